@@ -13,22 +13,20 @@ wait_for_disk() {
     say "Put in card $1 (done: $cards_done of $opt_series)${only_disk:+ at $only_disk}."
     while :; do
         now=$(disks_now)
-        still=
+        still='' new_disk=''
         while IFS= read -r disk; do
             [ -n "$disk" ] || continue
             if has "$known_disks" "$disk"; then
                 still="$still$disk
 "
             elif [ -z "$only_disk" ] || [ "$only_disk" = "$disk" ]; then
-                new_disk=$disk
-                known_disks="$known_disks
-$disk"
-                return 0
+                new_disk=${new_disk:-$disk}
             fi
         done <<DISKS
 $now
 DISKS
-        known_disks=$still
+        known_disks=$still$new_disk
+        [ -z "$new_disk" ] || return 0
         pause 0.5
     done
 }

@@ -187,6 +187,24 @@ def series(folder):
 
 
 @session
+def two_readers(folder):
+    """a series with two readers: a card is taken out of one when the next is in the other already"""
+    place = Place(folder)
+
+    def swap():
+        place.unplug("sdb")
+        place.disk("sdc")
+
+    # Cards move while a question waits, so that no look at the disks comes between.
+    place.run(f"bramble.img --series 2 --cluster home --hostname home-%n {PLAIN}", [
+        ("Put in card 1", lambda: place.disk("sdb")), ("Type sdb", swap), ("", "no\n"),
+        ("Type sdc", lambda: place.disk("sdb")), ("", "sdc\n"),
+        ("Type sdb", "sdb\n"),
+    ])
+    return place
+
+
+@session
 def files(folder):
     """a series into files, by a script without a terminal; the folder's name has a blank"""
     place = Place(folder)
