@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::{
-    Balance, Chain, Change, Data, DataType, Elements, Family, Rule, Set, Table, TableId, Values,
+    Balance, Chain, Change, Data, DataType, Elements, Family, Rule, Set, Table, TableId, Value, Values,
     value::{text, type_names},
 };
 
@@ -83,7 +83,7 @@ fn write_chain(f: &mut fmt::Formatter<'_>, family: Family, name: &str, chain: &C
     for rule in &chain.rules {
         match rule {
             Rule::Nft(rule) | Rule::Optional(rule) => writeln!(f, "\t\t{rule}")?,
-            Rule::Balance(rule) => writeln!(f, "\t\t{}", balance(rule, family))?,
+            Rule::Balance(rule) => write_balance(f, family, rule)?,
         }
     }
     f.write_str("\t}\n")
@@ -108,7 +108,7 @@ fn element(key: &Values, data: &Data) -> String {
     }
 }
 
-fn balance(rule: &Balance, family: Family) -> String {
+fn write_balance(f: &mut fmt::Formatter<'_>, family: Family, rule: &Balance) -> fmt::Result {
     let protocol = rule.protocol.map(|protocol| format!("meta l4proto {protocol} "));
     // Only a table of both families has to say which one's address is meant.
     let of = match (family, rule.is_ipv6()) {
@@ -116,12 +116,17 @@ fn balance(rule: &Balance, family: Family) -> String {
         (Family::Inet, true) => "ip6 ",
         (Family::Ip | Family::Ip6, _) => "",
     };
-    let turns = rule.to.iter().enumerate();
-    let turns: Vec<String> = turns.map(|(n, to)| format!("{n} : {}", text(to))).collect();
-    format!(
-        "{}dnat {of}to numgen inc mod {} map {{ {} }}",
-        protocol.unwrap_or_default(),
-        turns.len(),
-        turns.join(", ")
-    )
+    let dnat = format!("{}dnat {of}to", protocol.unwrap_or_default());
+    if rule.has_turns() {
+        let turns = rule.to.iter().enumerate();
+        let turns: Vec<String> = turns.map(|(n, to)| format!("{n} : {}", text(to))).collect();
+        let (count, turns) = (turns.len(), turns.join(", "));
+        writeln!(f, "\t\t{dnat} numgen inc mod {count} map {{ {turns} }}")?;
+    }
+    match rule.to.first().map(Vec::as_slice) {
+        Some([Value::Ipv4(address), Value::Port(port)]) => writeln!(f, "\t\t{dnat} {address}:{port}"),
+        Some([Value::Ipv6(address), Value::Port(port)]) => writeln!(f, "\t\t{dnat} [{address}]:{port}"),
+        Some(address) => writeln!(f, "\t\t{dnat} {}", text(address)),
+        None => Ok(()),
+    }
 }

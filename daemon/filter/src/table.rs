@@ -102,6 +102,10 @@ pub enum Rule {
 }
 
 /// A rule that hands new connections to several destinations one after the other: true round robin.
+///
+/// The kernel gets two: one that looks up whose turn it is in a map, and one that leads to the first destination. A packet that is in
+/// the chain at the moment of a change still meets the old rules, but finds their map empty. Without the second rule its connection
+/// would be refused. A single destination needs only that rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Balance {
     /// The protocol whose connections these are; none for all.
@@ -222,6 +226,11 @@ impl Set {
 }
 
 impl Balance {
+    /// True if there are destinations to choose from.
+    pub(crate) fn has_turns(&self) -> bool {
+        self.to.len() > 1
+    }
+
     /// True if the destinations are IPv6 addresses.
     pub(crate) fn is_ipv6(&self) -> bool {
         matches!(self.to.first().and_then(|to| to.first()), Some(Value::Ipv6(_)))

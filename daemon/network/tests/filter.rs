@@ -2,8 +2,9 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, Ipv6Addr},
+    net::{Ipv4Addr, Ipv6Addr, UdpSocket},
     path::Path,
+    sync::Arc,
 };
 
 use exec::{HostPort, OverlayEndpoint as LocalEndpoint, SandboxOptions};
@@ -19,7 +20,7 @@ use proptest::{
 use serde_json::Value as Json;
 use tokio::{runtime::Handle, task::block_in_place};
 
-use crate::place::{self, sh};
+use crate::place::{self, inside, sh};
 
 const PROTOCOLS: [PortProtocol; 3] = [PortProtocol::Tcp, PortProtocol::Udp, PortProtocol::Sctp];
 /// The address of the task whose namespace is looked at.
@@ -233,14 +234,13 @@ fn netlink_and_nft_come_to_the_same() {
 }
 
 /// A table with one element in each kind of set and map, and one chain for it to lead to.
-fn every_kind(family: Family, last: u8, protocol: Option<PortProtocol>, to: Vec<Value>) -> Table {
+fn every_kind(family: Family, last: u8, protocol: Option<PortProtocol>, to: Vec<Vec<Value>>) -> Table {
     let ipv4 = Value::from(Ipv4Addr::new(10, 0, 0, last));
     let ipv6 = Value::from(Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, last.into()));
     let link = Value::Link(format!("eth{last}"));
     let port = Value::Port(last.into());
     let mut table = Table::new(TableId { family, name: "t" });
     let chain = format!("to{last}");
-    let to = vec![to];
     table.chain(chain.clone(), [Rule::Balance(Balance { protocol, to })]);
     table.set("ipv4", Set::new(&[Type::Ipv4], [vec![ipv4]]));
     table.set("ipv6", Set::new(&[Type::Ipv6], [vec![ipv6.clone()]]));
@@ -273,23 +273,71 @@ fn every_kind_of_element_and_destination_has_its_words() {
             (Family::Inet, Some(PortProtocol::Udp), false, true),
             (Family::Inet, Some(PortProtocol::Sctp), true, true),
         ] {
-            let table = |last: u8| {
+            let destination = |last: u8| {
                 let address: Value = if is_ipv6 {
                     Ipv6Addr::new(0xfd00, 0, 0, 0, 0, 0, 0, last.into()).into()
                 } else {
                     Ipv4Addr::new(10, 0, 0, last).into()
                 };
                 let port = has_port.then(|| Value::Port(80 + u16::from(last)));
-                let to = std::iter::once(address).chain(port).collect();
-                every_kind(family, last, protocol, to)
+                std::iter::once(address).chain(port).collect()
             };
+            let table = |last: u8| every_kind(family, last, protocol, (11..=last).map(destination).collect());
             sh(&format!(
                 "nft flush ruleset; nsenter --net={} nft flush ruleset",
                 peer.display()
             ));
+            // To two destinations, and to one.
             assert!(compare(Some(&peer), None, &table(11), &table(12)).await);
+            assert!(compare(Some(&peer), None, &table(12), &table(11)).await);
             assert!(listed(None).len() > 9, "{family:?}");
         }
+    });
+}
+
+/// A table that hands calls of port 8080 to so many destinations, and then drops them: each datagram is a new call, and only one
+/// that was handed to nobody can be sent.
+fn dropping(destinations: u8) -> Table {
+    let mut table = Table::new(TableId {
+        family: Family::Inet,
+        name: "t",
+    });
+    let to = |last| vec![Ipv4Addr::new(127, 0, 1, last).into(), Value::Port(80)];
+    let rule = Balance {
+        protocol: Some(PortProtocol::Udp),
+        to: (1..=destinations).map(to).collect(),
+    };
+    table.chain("turns", [Rule::Balance(rule)]);
+    let calls = ["udp dport 8080 jump turns".into()];
+    table.base_chain("calling", "nat hook output priority -100", calls);
+    let handed = ["ct status dnat drop".into()];
+    table.base_chain("sending", "filter hook output priority filter", handed);
+    table
+}
+
+#[test]
+fn no_call_is_missed_while_its_destinations_change() {
+    place::run(async |_| {
+        let mut before = dropping(1);
+        filter::apply(None, None, &before).await.unwrap();
+        let changing = Arc::new(());
+        let goes_on = Arc::downgrade(&changing);
+        let calls = inside(None, move || {
+            let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+            let call = || socket.send_to(b"?", (Ipv4Addr::LOCALHOST, 8080));
+            let calls = std::iter::from_fn(|| goes_on.upgrade().map(|_| call()));
+            calls.flatten().count()
+        });
+        let changes = async move {
+            for destinations in [2, 3, 1].into_iter().cycle().take(300) {
+                let after = dropping(destinations);
+                filter::apply(None, Some(&before), &after).await.unwrap();
+                before = after;
+            }
+            drop(changing);
+        };
+        let (missed, ()) = tokio::join!(calls, changes);
+        assert_eq!(missed, 0);
     });
 }
 

@@ -6,8 +6,8 @@
 
 use model::PortProtocol;
 use netlink_packet_netfilter::nftables::{
-    Cmp, DataAttribute, ExpressionAttribute, Expressions, ListAttribute, Lookup, Meta, MetaKey, Operator,
-    Register, SetAttribute, SetDescription, SetElementAttribute, SetFlags,
+    Cmp, DataAttribute, ExpressionAttribute, Expressions, Immediate, ListAttribute, Lookup, Meta, MetaKey,
+    Operator, Register, SetAttribute, SetDescription, SetElementAttribute, SetFlags,
 };
 use nix::libc::{NFT_NAT_DNAT, NFT_NG_INCREMENTAL};
 use rtnetlink::packet_core::DefaultNla;
@@ -89,6 +89,22 @@ impl BalanceMessages {
     }
 }
 
+/// The rule that leads to the first destination, without a map; none if there is no destination.
+pub fn to_first(rule: &Balance) -> Option<Vec<ListAttribute<ExpressionAttribute>>> {
+    let first = rule.to.first()?;
+    let kind = Kind::of(first)?;
+    let mut expressions = rule.protocol.map(only).unwrap_or_default();
+    for (value, register) in first.chunks(1).zip([Register::Reg1, Register::Reg2]) {
+        let load = Expressions::Immediate(vec![
+            Immediate::DestinationRegister(register),
+            Immediate::Data(DataAttribute::Value(bytes(value))),
+        ]);
+        expressions.push(load.into());
+    }
+    expressions.push(dnat(kind.family, kind.port.and(Some(Register::Reg2))));
+    Some(expressions)
+}
+
 fn element(turn: u32, to: Vec<u8>) -> ListAttribute<SetElementAttribute> {
     ListAttribute::Element(vec![
         SetElementAttribute::Key(DataAttribute::Value(turn.to_ne_bytes().to_vec())),
@@ -134,11 +150,10 @@ fn only(protocol: PortProtocol) -> Vec<ListAttribute<ExpressionAttribute>> {
 }
 
 fn hand_out(kind: &Kind, count: u32, map: u32) -> [ListAttribute<ExpressionAttribute>; 3] {
-    let register = u32::from(Register::Reg1);
     let turn = raw(
         "numgen",
         &[
-            (NUMGEN_REGISTER, register),
+            (NUMGEN_REGISTER, u32::from(Register::Reg1)),
             (NUMGEN_MODULUS, count),
             (NUMGEN_TYPE, NFT_NG_INCREMENTAL.unsigned_abs()),
             (NUMGEN_OFFSET, 0),
@@ -150,13 +165,18 @@ fn hand_out(kind: &Kind, count: u32, map: u32) -> [ListAttribute<ExpressionAttri
         Lookup::Set(NAMELESS.to_owned()),
         Lookup::SetId(map),
     ]);
+    [turn, next.into(), dnat(kind.family, kind.port)]
+}
+
+/// Changes a connection's destination to the address in the first register, and to the port in this one.
+fn dnat(family: u32, port: Option<Register>) -> ListAttribute<ExpressionAttribute> {
     let mut attributes = vec![
         (NAT_TYPE, NFT_NAT_DNAT.unsigned_abs()),
-        (NAT_FAMILY, kind.family),
-        (NAT_ADDRESS_REGISTER, register),
+        (NAT_FAMILY, family),
+        (NAT_ADDRESS_REGISTER, u32::from(Register::Reg1)),
     ];
-    attributes.extend(kind.port.map(|port| (NAT_PORT_REGISTER, u32::from(port))));
-    [turn, next.into(), raw("nat", &attributes)]
+    attributes.extend(port.map(|port| (NAT_PORT_REGISTER, u32::from(port))));
+    raw("nat", &attributes)
 }
 
 /// An expression that the crate has no type for.

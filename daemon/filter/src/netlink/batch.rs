@@ -3,16 +3,16 @@
 use netlink_packet_netfilter::{
     NetfilterHeader, NetfilterMessage, NetfilterMessageInner, NetfilterProtoFamily, NetfilterSubsystem,
     nftables::{
-        ChainAttribute, ChainMessage, DataAttribute, ListAttribute, NfTablesMessage, RuleAttribute,
-        RuleMessage, SetAttribute, SetElementAttribute, SetElementList, SetElementMessage, SetMessage,
-        Verdict, VerdictAttribute,
+        ChainAttribute, ChainMessage, DataAttribute, ExpressionAttribute, ListAttribute, NfTablesMessage,
+        RuleAttribute, RuleMessage, SetAttribute, SetElementAttribute, SetElementList, SetElementMessage,
+        SetMessage, Verdict, VerdictAttribute,
     },
     none::ControlMessage,
 };
 use rtnetlink::packet_core::{NLM_F_ACK, NLM_F_APPEND, NLM_F_CREATE, NLM_F_REQUEST, NetlinkMessage};
 
-use super::balance::{BalanceMessages, NAMELESS};
-use crate::{Chain, Change, Data, Elements, Family, Rule, TableId, Values, value::bytes};
+use super::balance::{BalanceMessages, NAMELESS, to_first};
+use crate::{Balance, Chain, Change, Data, Elements, Family, Rule, TableId, Values, value::bytes};
 
 /// Elements in one message: some 80 bytes each, and an attribute has 64 KiB at most.
 const AT_ONCE: usize = 500;
@@ -113,20 +113,33 @@ impl Messages {
             let Rule::Balance(rule) = rule else {
                 return None;
             };
-            self.maps += 1;
-            let rule = BalanceMessages::of(rule, self.maps)?;
-            let mut attributes = vec![SetAttribute::Table(self.table_name())];
-            attributes.extend(rule.map);
-            self.add(NLM_F_CREATE, NfTablesMessage::NewSet(SetMessage { attributes }));
-            let map = [
-                SetElementList::Set(NAMELESS.to_owned()),
-                SetElementList::SetId(self.maps),
-            ];
-            self.pack(&map, rule.elements, true);
-            let rule = self.rule(name, vec![RuleAttribute::Expressions(rule.expressions)]);
-            self.add(NLM_F_CREATE | NLM_F_APPEND, NfTablesMessage::NewRule(rule));
+            if rule.has_turns() {
+                self.turns(name, rule)?;
+            }
+            self.append(name, to_first(rule)?);
         }
         Some(())
+    }
+
+    /// Adds the rule that hands out connections in turn, and its map.
+    fn turns(&mut self, chain: &str, rule: &Balance) -> Option<()> {
+        self.maps += 1;
+        let rule = BalanceMessages::of(rule, self.maps)?;
+        let mut attributes = vec![SetAttribute::Table(self.table_name())];
+        attributes.extend(rule.map);
+        self.add(NLM_F_CREATE, NfTablesMessage::NewSet(SetMessage { attributes }));
+        let map = [
+            SetElementList::Set(NAMELESS.to_owned()),
+            SetElementList::SetId(self.maps),
+        ];
+        self.pack(&map, rule.elements, true);
+        self.append(chain, rule.expressions);
+        Some(())
+    }
+
+    fn append(&mut self, chain: &str, expressions: Vec<ListAttribute<ExpressionAttribute>>) {
+        let rule = self.rule(chain, vec![RuleAttribute::Expressions(expressions)]);
+        self.add(NLM_F_CREATE | NLM_F_APPEND, NfTablesMessage::NewRule(rule));
     }
 
     fn chain(&self, name: &str) -> ChainMessage {

@@ -194,13 +194,20 @@ fn add_gone(table: &mut Table, sctp: Option<&'static str>) {
 /// two would look the same to the task, the kernel gives the later one another port.
 fn add_zones(table: &mut Table, policy_routes: &PolicyRoutes) {
     // Boards' addresses in one network differ in these bits, and keep their zone whoever comes or goes.
-    let zone = |board: Ipv4Addr| format!("{} : {}", Mac::of(board), u32::from(board) & 0xffff);
-    let zones: Vec<String> = policy_routes.ingress_nodes().map(zone).collect();
-    if zones.is_empty() {
+    let zone = |board: Ipv4Addr| u32::from(board) & 0xffff;
+    // A rule for each: a map within a rule is empty for a packet that comes just as the rule is replaced, and its connection would be reset.
+    let rule = |board| {
+        format!(
+            "ether saddr {} ct original zone set {}",
+            Mac::of(board),
+            zone(board)
+        )
+    };
+    let rules: Vec<Rule> = policy_routes.ingress_nodes().map(rule).map(Rule::from).collect();
+    if rules.is_empty() {
         return;
     }
-    let zones = format!("ct original zone set ether saddr map {{ {} }}", zones.join(", "));
-    table.base_chain("zones", "filter hook prerouting priority raw", [zones.into()]);
+    table.base_chain("zones", "filter hook prerouting priority raw", rules);
     // Nothing to translate, but for the kernel to look whether a port is taken.
     table.base_chain("coming", "nat hook input priority 100", []);
 }

@@ -223,7 +223,7 @@ fn a_task_that_was_made_with_other_ports_is_reached_by_those() {
     desired.apply(&network_map);
     let text = board_script(&desired);
     for line in [
-        "meta l4proto tcp dnat ip to numgen inc mod 1 map { 0 : 10.0.1.12 . 80 }",
+        "meta l4proto tcp dnat ip to 10.0.1.12:80",
         "meta l4proto udp dnat ip to numgen inc mod 2 map { 0 : 10.0.1.11 . 8000, 1 : 10.0.1.12 . 80 }",
     ] {
         assert!(lines(&text).contains(&line), "{line} in {text}");
@@ -239,7 +239,7 @@ fn a_task_that_was_made_with_other_ports_is_reached_by_those() {
         .retain(|one| one.address != address(12));
     desired.apply(&network_map);
     let text = board_script(&desired);
-    let line = "meta l4proto tcp dnat ip to numgen inc mod 1 map { 0 : 10.0.1.11 . 80 }";
+    let line = "meta l4proto tcp dnat ip to 10.0.1.11:80";
     assert!(lines(&text).contains(&line), "{line} in {text}");
 }
 
