@@ -126,10 +126,10 @@ impl Chaos {
 
     /// Has faults come and go under load, then checks what was promised.
     fn live(&self, lab: &Lab, kinds: &[Kind]) -> Result<()> {
-        let health = Health::of(self.boards);
-        let watch = Watch::start(lab.name(), self.boards, &health);
+        let (health, since) = (Health::of(self.boards), Stopwatch::now());
+        let watch = Watch::start(lab.name(), self.boards, &health, since);
         let clients = Clients::start(lab.name(), self.seed);
-        let outcome = self.faults(lab, kinds, &health, &clients)?;
+        let outcome = self.faults(lab, kinds, &health, &clients, since)?;
         let (ledger, seen) = (clients.stop()?, watch.stop()?);
         let (acknowledged, unsure) = ledger.counts();
         let synced: Vec<String> = seen.iter().flat_map(|seen| seen.synced.clone()).collect();
@@ -169,8 +169,15 @@ impl Chaos {
     }
 
     /// Lets faults come and go until the time is up and all are over.
-    fn faults(&self, lab: &Lab, kinds: &[Kind], health: &Health, clients: &Clients) -> Result<Outcome> {
-        let (since, length) = (Stopwatch::now(), Duration::from_secs_f64(self.minutes * 60.0));
+    fn faults(
+        &self,
+        lab: &Lab,
+        kinds: &[Kind],
+        health: &Health,
+        clients: &Clients,
+        since: Stopwatch,
+    ) -> Result<Outcome> {
+        let length = Duration::from_secs_f64(self.minutes * 60.0);
         let mut now = Active {
             lab,
             health,

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 use lab::{Lab, Name, Stopwatch};
 
 use super::notes;
@@ -66,11 +66,12 @@ pub struct Watch {
 }
 
 impl Watch {
-    pub fn start(name: &Name, boards: usize, health: &Health) -> Self {
+    /// Each request that fails at a board that is well is printed, with its time since then.
+    pub fn start(name: &Name, boards: usize, health: &Health, since: Stopwatch) -> Self {
         let stop = Arc::<AtomicBool>::default();
         let threads = (1..=boards).map(|number| {
             let (name, stop, health) = (name.clone(), stop.clone(), health.clone());
-            thread::spawn(move || look(&Lab::open(name)?, number, &stop, &health))
+            thread::spawn(move || look(&Lab::open(name)?, number, &stop, &health, since))
         });
         Watch {
             threads: threads.collect(),
@@ -99,7 +100,7 @@ impl Drop for Watch {
     clippy::disallowed_methods,
     reason = "a thread of its own, with no runtime to block"
 )]
-fn look(lab: &Lab, number: usize, stop: &AtomicBool, health: &Health) -> Result<Seen> {
+fn look(lab: &Lab, number: usize, stop: &AtomicBool, health: &Health, since: Stopwatch) -> Result<Seen> {
     let (board, mut seen) = (lab.board(number), Seen::default());
     for round in 0_u64.. {
         if stop.load(Ordering::Relaxed) {
@@ -113,12 +114,18 @@ fn look(lab: &Lab, number: usize, stop: &AtomicBool, health: &Health) -> Result<
         if round % NOW_AND_THEN == 0 {
             seen.synced.extend(notes::write(lab, number, round));
         }
-        let before = health.is_well(number);
-        let answer = lab.get((board.address(), PORT).into(), "/");
+        let (before, asked) = (health.is_well(number), since.seconds());
+        let answer = lab.get((board.address(), PORT).into(), "/").and_then(|answer| {
+            ensure!(answer.status == 200, "status {}", answer.status);
+            Ok(())
+        });
         // What fails while a fault begins is that fault's.
         if before && health.is_well(number) {
             seen.asked += 1;
-            seen.failed += u64::from(!answer.is_ok_and(|answer| answer.status == 200));
+            if let Err(error) = answer {
+                seen.failed += 1;
+                println!("[{asked:6.1} s]       board-{number} is well, but a request failed: {error:#}");
+            }
         }
         thread::sleep(PAUSE);
     }
