@@ -325,8 +325,7 @@ fn no_call_is_missed_while_its_destinations_change() {
         let calls = inside(None, move || {
             let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
             let call = || socket.send_to(b"?", (Ipv4Addr::LOCALHOST, 8080));
-            let calls = std::iter::from_fn(|| goes_on.upgrade().map(|_| call()));
-            calls.flatten().count()
+            std::iter::from_fn(|| goes_on.upgrade().map(|_| call())).any(|sent| sent.is_ok())
         });
         let changes = async move {
             for destinations in [2, 3, 1].into_iter().cycle().take(300) {
@@ -336,8 +335,8 @@ fn no_call_is_missed_while_its_destinations_change() {
             }
             drop(changing);
         };
-        let (missed, ()) = tokio::join!(calls, changes);
-        assert_eq!(missed, 0);
+        let (is_missed, ()) = tokio::join!(calls, changes);
+        assert!(!is_missed, "a call was handed to nobody");
     });
 }
 
