@@ -122,7 +122,8 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
         Kind::Cut => board.cut(),
         Kind::LoseSent => one_way::begin(board, one_way::Way::Sent),
         Kind::LoseReceived => one_way::begin(board, one_way::Way::Received),
-        Kind::Power => board.power_off(),
+        // A lab's board keeps its network without power. It would answer the others' probes, which no real one does.
+        Kind::Power => board.cut().and_then(|()| board.power_off()),
         Kind::PowerAll => lab.power_off_all(),
         Kind::Address => move_to(board, event.board, event.random),
         Kind::AddressAll => {
@@ -142,7 +143,8 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
 pub fn end(lab: &Lab, event: &Event) -> Result<()> {
     let board = lab.board(event.board);
     match event.kind {
-        Kind::Kill | Kind::Stop | Kind::Power => board.start(),
+        Kind::Kill | Kind::Stop => board.start(),
+        Kind::Power => board.heal().and_then(|()| board.start()),
         Kind::Hang => {
             hang::end(board);
             Ok(())
