@@ -12,6 +12,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use wire::Probed;
 
 /// Between two probes of a board that answered, or is known not to.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,7 +49,7 @@ pub(crate) async fn unreachable(
         // Let go before the probe: the session, which runs beside this, would wait for ever to write the state.
         let known = leader(&session_state.borrow());
         if let Some(leader) = known
-            && !wire::probe(leader.address).await
+            && wire::probe(leader.address).await == Probed::Silent
             && !heartbeats.has_changed().unwrap_or(true)
         {
             return leader;
@@ -69,7 +70,7 @@ fn leader(session_state: &SessionState) -> Option<Leader> {
     })
 }
 
-/// Lets no new connection go to a node that is unreachable, until it answers or managers know that it takes none.
+/// Lets no new connection go to a node that is unreachable, until its daemon answers or managers know that it takes none.
 pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
     if !networks.mark_unreachable(&leader.node) {
         return;
@@ -83,7 +84,7 @@ pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
         // It may be back at another address.
         let moved = networks.underlay(&leader.node);
         let address = moved.map_or(leader.address, |ip| (ip, leader.address.port()).into());
-        if wire::probe(address).await {
+        if wire::probe(address).await == Probed::Connected {
             break;
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Silence has two causes. A daemon that was killed leaves a kernel behind which refuses connections at once, and containers that
 //! go on serving: nothing is to change. A board without power or cable doesn't answer at all. So silent
-//! boards are probed: any answer, a refusal too, means that the board is there.
+//! boards are probed: a refusal means that the board is still there. One that was gone is back when its daemon is.
 //!
 //! Only the mesh looks at this. Tasks are not moved before a node is down by its heartbeats.
 
@@ -12,6 +12,7 @@ use model::NodeId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior};
+use wire::Probed;
 
 /// Time between two looks for silent nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -38,9 +39,9 @@ pub(crate) async fn watch(manager: &ManagerContext) {
         let mut answers = futures::stream::iter(addresses)
             .map(|(address, id)| async move { (id, wire::probe(address).await) })
             .buffer_unordered(AT_ONCE);
-        while let Some((id, answers)) = answers.next().await {
-            manager.reported.probed(&id, answers);
-            if answers {
+        while let Some((id, probed)) = answers.next().await {
+            manager.reported.probed(&id, probed);
+            if probed != Probed::Silent {
                 answered.insert(id, Instant::now());
             }
         }

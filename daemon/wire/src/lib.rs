@@ -26,7 +26,7 @@ pub use caller::Caller;
 pub use connection::{DialError, Dialed, OwnAddresses};
 pub use dial::{Dialer, dial};
 pub use pool::{Pool, PoolError};
-pub use probe::probe;
+pub use probe::{Probed, probe};
 pub use server::{Limits, Listeners, serve};
 
 /// Generated from proto/bramble.proto.

@@ -15,31 +15,52 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(150);
 /// No answer within this time is none: on a LAN it takes a millisecond, on a sleepy Wi-Fi a few hundred.
 const TIMEOUT: Duration = Duration::from_millis(750);
 
-/// True if anybody is at this address. A refusal is an answer too.
-pub async fn probe(address: SocketAddr) -> bool {
+/// The answer to a probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probed {
+    /// None: the board has no power or no cable.
+    Silent,
+    /// Its kernel is there, but not its daemon.
+    Refused,
+    /// Its daemon listens.
+    Connected,
+}
+
+impl Probed {
+    /// True if the board's tasks are to get connections. A refusal changes nothing: tasks go on when their daemon is killed, but a board
+    /// that was silent may be starting, and has no tasks before its daemon has made them again.
+    pub fn is_reachable(self, was_reachable: bool) -> bool {
+        match self {
+            Self::Silent => false,
+            Self::Refused => was_reachable,
+            Self::Connected => true,
+        }
+    }
+}
+
+/// Finds out who is at this address.
+pub async fn probe(address: SocketAddr) -> Probed {
     let one = |number: u32| async move {
         tokio::time::sleep(PROBE_INTERVAL * number).await;
-        answers(address).await
+        attempt(address).await
     };
     let mut attempts: FuturesUnordered<_> = (0..ATTEMPTS).map(one).collect();
     let any = async {
-        while let Some(answers) = attempts.next().await {
-            if answers {
-                return true;
+        while let Some(probed) = attempts.next().await {
+            if probed != Probed::Silent {
+                return probed;
             }
         }
-        false
+        Probed::Silent
     };
-    tokio::time::timeout(TIMEOUT, any).await.unwrap_or(false)
+    tokio::time::timeout(TIMEOUT, any).await.unwrap_or(Probed::Silent)
 }
 
-async fn answers(address: SocketAddr) -> bool {
-    match TcpStream::connect(address).await {
-        Ok(_) => true,
-        Err(error) => matches!(
-            error.kind(),
-            ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset
-        ),
+async fn attempt(address: SocketAddr) -> Probed {
+    match TcpStream::connect(address).await.map_err(|error| error.kind()) {
+        Ok(_) => Probed::Connected,
+        Err(ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset) => Probed::Refused,
+        Err(_) => Probed::Silent,
     }
 }
 
@@ -51,10 +72,19 @@ mod tests {
     async fn a_refusal_is_an_answer() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        assert!(probe(address).await);
+        assert_eq!(probe(address).await, Probed::Connected);
         drop(listener);
-        assert!(probe(address).await);
+        assert_eq!(probe(address).await, Probed::Refused);
         // TCP has no broadcast: the kernel refuses without sending anything.
-        assert!(!probe("255.255.255.255:9".parse().unwrap()).await);
+        assert_eq!(probe("255.255.255.255:9".parse().unwrap()).await, Probed::Silent);
+    }
+
+    #[test]
+    fn a_kernel_without_its_daemon_keeps_connections_but_gets_none_back() {
+        for was_reachable in [false, true] {
+            assert!(!Probed::Silent.is_reachable(was_reachable));
+            assert_eq!(Probed::Refused.is_reachable(was_reachable), was_reachable);
+            assert!(Probed::Connected.is_reachable(was_reachable));
+        }
     }
 }

@@ -254,7 +254,21 @@ fn a_board_that_is_cut_off_takes_only_its_own_connections_along(lab: &Lab) -> Re
     lab.ready()?;
     in_turn(lab, &[1, 2, 3], 3)?;
     let follower = leader(lab, lab.board(1))? % 3 + 1;
-    cut_off(lab, follower, "a board that follows")
+    cut_off(lab, follower, "a board that follows")?;
+    a_board_that_starts_gets_no_connections_before_its_daemon_is_there(lab, follower)
+}
+
+/// Its kernel answers long before its tasks do.
+fn a_board_that_starts_gets_no_connections_before_its_daemon_is_there(lab: &Lab, cut: usize) -> Result<()> {
+    let others: Vec<usize> = (1..=3).filter(|number| *number != cut).collect();
+    let load = lab.load(&at(lab, &others), Style::connecting())?;
+    lab.board(cut).power_off()?;
+    lab.board(cut).heal()?;
+    let state = format!("node inspect board-{cut} --format {{{{.Status.State}}}}");
+    lab.wait_for("the board to be down", TIMEOUT, || {
+        Ok((docker(lab.board(others[0]), &state)?.trim() == "down").then_some(()))
+    })?;
+    load.stop()?.clean().map(drop)
 }
 
 fn cut_off(lab: &Lab, cut: usize, which: &str) -> Result<()> {

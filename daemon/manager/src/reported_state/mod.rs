@@ -19,6 +19,7 @@ use std::time::Duration;
 use store::MemberInfo;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use wire::Probed;
 
 /// Between two heartbeats of a node, unless the cluster's settings say otherwise.
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(5);
@@ -214,12 +215,13 @@ impl ReportedState {
         self.lock().reached.is_some_and(|at| at.elapsed() < time)
     }
 
-    /// Notes whether the board of a silent node answered a probe.
-    pub fn probed(&self, id: &NodeId, answers: bool) {
+    /// Notes what the board of a silent node answered to a probe.
+    pub fn probed(&self, id: &NodeId, probed: Probed) {
         let mut inner = self.lock();
         let Some(report) = Arc::make_mut(&mut inner.reports).nodes.get_mut(id) else {
             return;
         };
+        let answers = probed.is_reachable(!report.unreachable);
         let news = std::mem::replace(&mut report.unreachable, !answers) == answers;
         drop(inner);
         if news {
