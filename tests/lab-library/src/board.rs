@@ -23,7 +23,7 @@ use crate::{
     command::{CommandOutput, run},
     docker::{self, Running},
     down,
-    faketime::preload,
+    faketime::{NO_SHARED_MEMORY, preload},
     faults::disk,
     http::{Request, Response},
     net,
@@ -202,6 +202,9 @@ impl Board {
         // As a board reads its card: leniently, and it takes the join key off.
         let args = ["daemon".as_ref(), "--card".as_ref(), config.as_os_str()];
         let (clock, daemon) = (preload(&self.clock_file())?, self.daemon());
+        if !clock.is_empty() {
+            self.sh(&NO_SHARED_MEMORY).ok()?;
+        }
         let mut words: Vec<&OsStr> = Vec::new();
         words.extend(clock.iter().map(OsStr::new));
         words.push(daemon.as_os_str());

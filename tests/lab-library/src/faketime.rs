@@ -7,6 +7,10 @@ use std::{
 
 use anyhow::{Context, Result};
 
+/// The command that keeps libfaketime from sharing a semaphore with all that the daemon starts. It names those by process ids and leaves
+/// them behind, and where a name is taken, runc and nft fail to start. A clock that is off by so much needs none.
+pub(crate) const NO_SHARED_MEMORY: [&str; 7] = ["mount", "-t", "tmpfs", "-o", "ro", "tmpfs", "/dev/shm"];
+
 /// The variable that the daemon's environment needs for the clock in `file`; none if there is no such file.
 pub(crate) fn preload(file: &Path) -> Result<Vec<String>> {
     if !file.exists() {
