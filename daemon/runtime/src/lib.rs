@@ -9,6 +9,7 @@
 //! Every step can be repeated after a crash; "not found" on removal is success. Containers and their shims outlive this daemon, which finds
 //! them again. This crate must not know Raft or services' policies.
 
+mod cgroup;
 mod config;
 mod container;
 mod container_files;

@@ -24,6 +24,7 @@ mod help;
 mod host;
 mod images;
 mod large_objects;
+mod leftovers;
 mod logs;
 mod mesh;
 mod names;

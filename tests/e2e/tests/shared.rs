@@ -2,9 +2,9 @@
 
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
-    containers_of_all_boards, devices, disks, hardware, large_objects, logs, names, networks, orchestration,
-    page_address, page_roles, page_shell, page_size, page_slow, page_stacks, quickstart, registry,
-    secrets_configs, stacks, standalone,
+    containers_of_all_boards, devices, disks, hardware, large_objects, leftovers, logs, names, networks,
+    orchestration, page_address, page_roles, page_shell, page_size, page_slow, page_stacks, quickstart,
+    registry, secrets_configs, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{part, script, until};
@@ -50,6 +50,9 @@ fn one_board_runs_services_and_containers() -> Result<()> {
     clear(lab)?;
     part("options of docker run", || {
         container_settings::settings_of_containers_are_in_force_and_shown(lab)
+    })?;
+    part("leftovers", || {
+        leftovers::a_process_that_containerd_does_not_know_ends_with_its_container(lab)
     })?;
     part("names", || names::names_are_answered_in_each_network(lab))?;
     part("mistakes", || {

@@ -1,6 +1,7 @@
 //! The container's process in containerd: what it does, its end, and what goes with that.
 
 use super::Container;
+use crate::cgroup;
 use crate::container_files;
 use crate::exit_status::{self, ExitStatus};
 use crate::secrets;
@@ -195,6 +196,12 @@ impl Container {
         };
         let deleted = ignore_not_found(self.engine.client.tasks().delete(request).await)
             .map_err(status_error("container"));
+        if deleted.is_ok() {
+            let group = oci::control_group(&self.task, &self.id);
+            if run_blocking(move || cgroup::clear(&group)).await? {
+                tracing::info!(container = %self.id, "killed a process that containerd had left behind");
+            }
+        }
         self.engine.logs.close(&self.id).await;
         let detached = self.engine.network.detach(&self.task.id).await;
         if deleted?.is_some() {

@@ -1,0 +1,48 @@
+//! Processes in a container's control group that containerd does not know of.
+//!
+//! A start is broken off when its task is to end meanwhile, or when the daemon ends. containerd then kills `runc create`, which may
+//! already have made the container's first process. That one, `runc init`, would wait for its start until the board is switched off.
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use std::fs;
+use std::path::PathBuf;
+
+/// The only hierarchy of cgroup v2, and the folder of all hierarchies of v1.
+const ROOT: &str = "/sys/fs/cgroup";
+
+/// Kills all that is in the control group of a container that has no process in containerd, and removes the group once it is empty.
+/// Returns whether there was anything to kill. Blocks.
+pub(crate) fn clear(group: &str) -> bool {
+    let below = fs::read_dir(ROOT).into_iter().flatten().flatten();
+    let hierarchies = below.map(|entry| entry.path()).chain([PathBuf::from(ROOT)]);
+    let mut killed = false;
+    for folder in hierarchies.map(|hierarchy| hierarchy.join(group.trim_start_matches('/'))) {
+        let Ok(listed) = fs::read_to_string(folder.join("cgroup.procs")) else {
+            continue;
+        };
+        for process in processes(&listed) {
+            killed |= kill(process, Signal::SIGKILL).is_ok();
+        }
+        // That fails while they are ending. The container's removal comes here again.
+        let _ = fs::remove_dir(folder);
+    }
+    killed
+}
+
+/// The processes of a `cgroup.procs`. Those of other namespaces are listed as 0, which to `kill` means the daemon's own group.
+fn processes(listed: &str) -> impl Iterator<Item = Pid> {
+    let numbers = listed.lines().filter_map(|line| line.parse().ok());
+    numbers.filter(|number| *number > 0).map(Pid::from_raw)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_process_that_can_not_be_named_is_not_signalled() {
+        let found: Vec<Pid> = processes("412\n0\n7\n").collect();
+        assert_eq!(found, [412, 7].map(Pid::from_raw));
+    }
+}
