@@ -1,7 +1,7 @@
 //! Processes in a container's control group that containerd does not know of.
 //!
-//! A start is broken off when its task is to end meanwhile, or when the daemon ends. containerd then kills `runc create`, which may
-//! already have made the container's first process. That one, `runc init`, would wait for its start until the board is switched off.
+//! When the daemon ends during a start, containerd kills `runc create`, which may already have made the container's first process.
+//! That one, `runc init`, would wait for its start until the board is switched off. So would one that runc has failed to delete.
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

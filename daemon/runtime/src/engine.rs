@@ -1,6 +1,7 @@
 //! The parts of the runtime that all containers of a board share.
 
 use crate::config::Config;
+use crate::creations::Creations;
 use crate::exec_store::ExecStore;
 use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
@@ -35,6 +36,7 @@ pub(crate) struct Engine {
     pub paused: PausedNote,
     pub secrets: SecretCache,
     pub starts: Starts,
+    pub creations: Creations,
     pub config: Config,
     pub board: TemplateBoard,
     pub sysinfo: SysInfo,

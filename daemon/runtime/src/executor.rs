@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::container::{Container, TASK_LABEL};
+use crate::creations::Creations;
 use crate::docker_layout;
 use crate::engine::Engine;
 use crate::exec_store::ExecStore;
@@ -101,6 +102,7 @@ impl Runtime {
             paused: PausedNote::new(&config.run_dir),
             secrets: SecretCache::default(),
             starts: Starts::default(),
+            creations: Creations::default(),
             volumes,
             transfers,
             board: TemplateBoard {

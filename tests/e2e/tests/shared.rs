@@ -44,6 +44,9 @@ fn one_board_runs_services_and_containers() -> Result<()> {
         networks::networks_are_made_shown_and_removed_as_with_docker(lab)
     })?;
     clear(lab)?;
+    part("starts are broken off", || {
+        leftovers::services_that_are_removed_while_they_start_leave_no_shims(lab)
+    })?;
     part("options of services", || {
         containers::options_for_containers_take_effect(lab)
     })?;

@@ -40,6 +40,7 @@ impl Container {
     /// # Errors
     /// [`Error::Temporary`] also if containerd does not know the state.
     pub async fn process(&self) -> Result<Option<(State, u32)>, Error> {
+        self.engine.creations.wait(&self.id).await;
         let request = GetRequest {
             container_id: self.id.clone(),
             exec_id: String::new(),

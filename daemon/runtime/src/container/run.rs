@@ -10,6 +10,7 @@ use disk::threads::run_blocking;
 use exec::Error;
 use logs::fifo;
 use model::log::Source;
+use std::sync::Arc;
 
 impl Container {
     /// Reads its output into its log.
@@ -76,8 +77,13 @@ impl Container {
             ..CreateTaskRequest::default()
         };
         let started = async {
-            let _turn = self.engine.starts.turn().await;
-            self.engine.client.tasks().create(request).await?;
+            let turn = Arc::new(self.engine.starts.turn().await);
+            let (mut tasks, held) = (self.engine.client.tasks(), Arc::clone(&turn));
+            let create = async move {
+                let _turn = held;
+                tasks.create(request).await.map(drop)
+            };
+            self.engine.creations.request(&self.id, create).await?;
             if let Err(error) = self.publish_start().await {
                 tracing::debug!(%error, "publishing the events of a start failed");
             }
