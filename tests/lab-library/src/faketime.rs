@@ -7,8 +7,10 @@ use std::{
 
 use anyhow::{Context, Result};
 
-/// The command that keeps libfaketime from sharing a semaphore with all that the daemon starts. It names those by process ids and leaves
-/// them behind, and where a name is taken, runc and nft fail to start. A clock that is off by so much needs none.
+/// The command that makes a board's `/dev/shm` read-only, so that libfaketime does without shared memory; a fixed offset needs none.
+///
+/// Otherwise each program that the daemon starts leaves a semaphore there, named by its process id. When an id comes round again,
+/// libfaketime finds the name taken and ends the program, which may be runc or nft.
 pub(crate) const NO_SHARED_MEMORY: [&str; 7] = ["mount", "-t", "tmpfs", "-o", "ro", "tmpfs", "/dev/shm"];
 
 /// The variable that the daemon's environment needs for the clock in `file`; none if there is no such file.
