@@ -37,7 +37,7 @@ const ROUNDS: u32 = 8;
 const MOST_MEMORY: u64 = 300_000;
 
 /// The run of `cargo lab test`: always the same faults, so that chance keeps no change from landing.
-pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "3.5", "--seed", "1"];
+pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "5", "--seed", "1"];
 
 /// Random faults under load, after which nothing that was acknowledged may be missing
 #[derive(Debug, Args)]
