@@ -9,8 +9,8 @@ use anyhow::{Context, Result};
 
 /// The command that makes a board's `/dev/shm` read-only, so that libfaketime does without shared memory; a fixed offset needs none.
 ///
-/// Otherwise each program that the daemon starts leaves a semaphore there, named by its process id. When an id comes round again,
-/// libfaketime finds the name taken and ends the program, which may be runc or nft.
+/// Otherwise each process that is killed leaves a semaphore there, named by its process id. A later process with that id,
+/// runc or nft for example, then fails to start.
 pub(crate) const NO_SHARED_MEMORY: [&str; 7] = ["mount", "-t", "tmpfs", "-o", "ro", "tmpfs", "/dev/shm"];
 
 /// The variable that the daemon's environment needs for the clock in `file`; none if there is no such file.
