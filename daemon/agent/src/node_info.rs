@@ -1,7 +1,7 @@
 //! A node as it introduces itself to its managers, beside its description.
 
 use exec::Engine;
-use model::{NodeDescription, TlsInfo, Unfit};
+use model::{Condition, NodeDescription, TlsInfo, Unfit};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,8 +25,8 @@ pub struct NodeInfo {
     pub raft_numbers: watch::Receiver<RaftNumbers>,
     /// The root certificate that it trusts, and the one that has signed its own.
     pub tls: watch::Receiver<TlsInfo>,
-    /// The reason why it is to get no new tasks.
-    pub unfit: watch::Receiver<Option<Unfit>>,
+    /// Its conditions, which also say whether it is to get new tasks.
+    pub conditions: watch::Receiver<Vec<Condition>>,
     /// Takes the milliseconds by which this board's clock is ahead of most boards' clocks, from the leader.
     pub clock_ahead: watch::Sender<i64>,
     /// Counts the turns of the session's loop.
@@ -59,8 +59,16 @@ pub struct RaftNumbers {
 
 impl NodeInfo {
     pub(crate) fn unfit(&self) -> bytes::Bytes {
-        let unfit = self.unfit.borrow();
+        let unfit = Unfit::of(&self.conditions.borrow());
         unfit.as_ref().map(wire::encode).unwrap_or_default()
+    }
+
+    pub(crate) fn encoded_conditions(&self) -> bytes::Bytes {
+        let conditions = self.conditions.borrow();
+        match conditions.is_empty() {
+            true => bytes::Bytes::new(),
+            false => wire::encode(&*conditions),
+        }
     }
 
     pub(crate) async fn describe(&self, engine: &Engine) -> Result<NodeDescription, exec::Error> {

@@ -8,7 +8,7 @@ use crate::version::{ENGINE_VERSION, RELEASE};
 use axum::Json;
 use axum::extract::{Request, State};
 use ipnet::IpNet;
-use model::LocalState;
+use model::{Condition, LocalState};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -19,14 +19,18 @@ const INDEX_SERVER: &str = "https://index.docker.io/v1/";
 
 /// `GET /info`
 pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Json<Value> {
-    let (mut facts, counts) = futures::join!(state.backend.facts(), counts(&state));
+    let backend = &state.backend;
+    let (mut facts, conditions, counts) =
+        futures::join!(backend.facts(), backend.conditions(), counts(&state));
+    let mut warnings: Vec<String> = conditions
+        .iter()
+        .map(|one| warning(one, &facts.node_id))
+        .collect();
     facts.cluster = facts.cluster.map(|cluster| Client::of(&request).visible(cluster));
     // buildx does not show why a build waits: `docker info` does.
     let starting = state.builds.starting().await;
-    facts
-        .warnings
-        .extend(starting.map(|text| format!("WARNING: a build waits: {text}")));
-    facts.warnings.extend(missing(facts.limits));
+    warnings.extend(starting.map(|text| format!("WARNING: a build waits: {text}")));
+    warnings.extend(missing(facts.limits));
     let mut all = serde_json::Map::new();
     for part in [machine(&facts), engine(&facts), abilities(facts.limits), counts] {
         if let Value::Object(fields) = part {
@@ -34,7 +38,14 @@ pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Jso
         }
     }
     all.insert("Swarm".to_owned(), swarm(&facts));
+    all.insert("Warnings".to_owned(), none_if_empty(&warnings));
     Json(Value::Object(all))
+}
+
+/// The docker command prints warnings as they come, so the word is a part of the line.
+fn warning(condition: &Condition, own_id: &str) -> String {
+    let word = if condition.is_warning() { "WARNING" } else { "HINT" };
+    format!("{word}: {}", condition.line(own_id))
 }
 
 /// Containers and images; what can't be counted now is no reason to say nothing of the board.
@@ -116,7 +127,6 @@ fn engine(facts: &Facts) -> Value {
         "RegistryConfig": registries(facts),
         "Labels": labels,
         "DockerRootDir": facts.root,
-        "Warnings": none_if_empty(&facts.warnings),
     })
 }
 

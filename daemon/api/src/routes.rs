@@ -87,6 +87,7 @@ fn board() -> Router<ApiState> {
         .route("/system/df", get(usage::disk_usage))
         .route("/events", get(events::follow))
         .route("/bramble/board", get(system::board))
+        .route(model::CONDITIONS_ROUTE, get(system::conditions))
         .route("/bramble/images/{*name}", get(images::on_this_board))
         .route(
             "/bramble/removed-images",

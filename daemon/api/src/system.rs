@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
 use httpserver::HttpError;
-use model::BoardReport;
+use model::{BoardReport, Condition};
 use serde_json::{Value, json};
 
 /// The form of `/metrics`, which Prometheus goes by.
@@ -81,6 +81,11 @@ pub(crate) async fn version(State(state): State<ApiState>) -> Json<Value> {
 /// `GET /bramble/board`: this board, member or not. Docker has no such route.
 pub(crate) async fn board(State(state): State<ApiState>) -> Json<BoardReport> {
     Json(state.backend.board().await)
+}
+
+/// `GET /bramble/conditions`: what is wrong with boards, services, volumes and backups. Every board answers, also without a leader.
+pub(crate) async fn conditions(State(state): State<ApiState>) -> Json<Vec<Condition>> {
+    Json(state.backend.conditions().await)
 }
 
 /// `GET /metrics`: for Prometheus. Docker's engine has it at an address of its own; here a client certificate that may look is

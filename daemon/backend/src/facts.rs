@@ -5,9 +5,8 @@ use appliance::system::{self, OS_RELEASE};
 use exec::Engine;
 use model::NodeRole;
 use node::LocalNodeState;
-use node::{Node, other_cluster};
+use node::Node;
 use runtime::Runtime;
-use statedir::set_aside::{self, Reason, SetAside};
 
 /// Registries of the settings.
 pub struct Registries {
@@ -39,14 +38,7 @@ pub async fn gather(node: &Node, runtime: &Runtime, engine: &Engine, registries:
             cpu_shares: sysinfo.cpu_shares,
             cpuset: sysinfo.cpuset,
         },
-        warnings: [
-            warnings(node),
-            undecided(runtime),
-            set_aside(node).await,
-            kept_copies(node).await,
-        ]
-        .concat(),
-        error: node.trouble.borrow().clone().unwrap_or_default(),
+        error: node.obstacle().unwrap_or_default(),
         ..Facts::default()
     };
     facts.state = local_node_state(node).to_owned();
@@ -100,49 +92,4 @@ fn add_cluster(facts: &mut Facts, node: &Node) {
         }
         facts.cluster = view.cluster().map(|cluster| cluster.public());
     }
-}
-
-/// Lists what is wrong with the board. Docker's command shows warnings as they come, so the word is in them.
-fn warnings(node: &Node) -> Vec<String> {
-    let problems = node.hardware.borrow().condition.problems();
-    let warning = |problem: String| format!("WARNING: {problem}");
-    let hidden = node.hidden_networks.borrow().clone();
-    let problems = problems.into_iter().chain(hidden);
-    let problems = problems.chain(other_cluster::problem(node));
-    let problems = problems.chain(node.lost_address());
-    let problems = problems.chain(node.problems.borrow().clone());
-    problems.map(warning).collect()
-}
-
-/// Lists volumes that wait for a manager's word.
-fn undecided(runtime: &Runtime) -> Vec<String> {
-    let reasons = runtime.volumes().undecided().into_iter();
-    reasons.map(|reason| format!("WARNING: {reason}")).collect()
-}
-
-/// Lists files of replicated volumes that no manager knows.
-async fn kept_copies(node: &Node) -> Vec<String> {
-    let state = node.config.state_dir.clone();
-    let listed = tokio::task::spawn_blocking(move || replication::kept_copies(&state)).await;
-    let kept = listed.unwrap_or_default().into_iter();
-    kept.map(|text| format!("WARNING: {text}")).collect()
-}
-
-/// Lists memberships that this board gave up, and a person may want back.
-async fn set_aside(node: &Node) -> Vec<String> {
-    let state = node.board.state.clone();
-    let listed = tokio::task::spawn_blocking(move || set_aside::list(&state)).await;
-    let all = listed.ok().and_then(Result::ok).unwrap_or_default();
-    let warning = |aside: SetAside| {
-        format!(
-            "WARNING: this board was another node before, which is set aside as {}: {} (see bramble restore)",
-            aside.name,
-            aside.about.reason.text()
-        )
-    };
-    // An unused cluster is nothing that anybody misses.
-    let missed = all
-        .into_iter()
-        .filter(|aside| aside.about.reason != Reason::Merged);
-    missed.map(warning).collect()
 }

@@ -47,8 +47,8 @@ impl Backend {
                 LocalNodeState::Active | LocalNodeState::Standalone
                     if self.node.membership.borrow().is_manager() =>
                 {
-                    let trouble = self.node.trouble.borrow();
-                    let why = trouble.as_deref().unwrap_or("it is being opened");
+                    let obstacle = self.node.obstacle();
+                    let why = obstacle.as_deref().unwrap_or("it is being opened");
                     NoManager::NotOpen(format!(
                         "This manager's store is not open: {why}. Meanwhile ask another manager."
                     ))

@@ -5,6 +5,7 @@
 
 mod backups;
 mod cluster_store;
+mod conditions;
 mod containers_client;
 mod containers_server;
 mod errors;
@@ -55,7 +56,6 @@ use model::{
 use node::LocalNodeState;
 use node::Node;
 use node::command::Command;
-use node::neighbours;
 use runtime::Runtime;
 use services::asked;
 use std::sync::Arc;
@@ -80,6 +80,8 @@ pub struct Backend {
     cluster_events: Arc<EventLog>,
     /// The leader's last answer about the cluster, on a worker.
     cluster_info: CachedClusterInfo,
+    /// What is kept between two looks at the conditions.
+    condition_cache: conditions::Cache,
     /// Registries of the settings.
     pub registries: Registries,
     /// The Engine API's socket, by which jobs of backups reach other boards.
@@ -107,6 +109,7 @@ impl Backend {
             engine,
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
             cluster_info: CachedClusterInfo::default(),
+            condition_cache: conditions::Cache::default(),
             registries: Registries {
                 mirror: config.registry_mirror.clone(),
                 insecure: config.insecure_registries.clone(),
@@ -155,12 +158,18 @@ impl api::Backend for Backend {
     }
 
     async fn board(&self) -> model::BoardReport {
+        self.check_files().await;
         node::report::gather(&self.node)
     }
 
+    async fn conditions(&self) -> Vec<model::Condition> {
+        self.all_conditions().await
+    }
+
     async fn metrics(&self) -> Result<String, Error> {
+        let conditions = self.all_conditions().await;
         let containers = self.runtime.local().containers().await.ok();
-        let text = node::metrics::gather(&self.node, containers.as_deref());
+        let text = node::metrics::gather(&self.node, containers.as_deref(), &conditions);
         text.map_err(|error| Error::Internal(format!("gathering metrics: {error}")))
     }
 
@@ -275,7 +284,10 @@ impl api::Backend for Backend {
     async fn nodes(&self) -> Result<Vec<Member>, Error> {
         let merged = self.manager()?.merged().await.map_err(refused)?;
         let mut nodes: Vec<Member> = merged.view.nodes().map(|node| merged.node(node)).collect();
-        neighbours::show_wrong_clocks(&self.node.peers.borrow(), &mut nodes);
+        let conditions = merged.board_conditions(&self.wrong_clocks());
+        for node in &mut nodes {
+            node.show_conditions(&conditions);
+        }
         Ok(nodes)
     }
 

@@ -20,6 +20,11 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
         "events of the cluster",
         shutdown.clone().run_until_cancelled_owned(events).map(drop),
     );
+    let checks = backend.clone().check_files_regularly();
+    tasks.spawn_optional(
+        "conditions",
+        shutdown.clone().run_until_cancelled_owned(checks).map(drop),
+    );
     let backups = backup_schedule::follow(backend.clone(), shutdown.clone());
     tasks.spawn_optional("scheduled backups", backups);
     let cleanup = image_cleanup::follow(backend.clone(), backend.image_cleanup, shutdown.clone());

@@ -14,7 +14,8 @@ mod signals;
 mod web_page;
 
 use crate::free_memory;
-use appliance::sensors::{Faults, Sensors};
+use appliance::conditions::BoardConditions;
+use appliance::sensors::Sensors;
 use backend::Backend;
 use board::Files;
 use discovery::Discovery;
@@ -25,7 +26,6 @@ use node::settings::Config;
 use node::{Life, neighbours, routes};
 use servers::Sockets;
 use statedir::BoardIdentity;
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use web_page::WebPage;
 
@@ -44,47 +44,38 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     let signalled = signals::follow(shutdown.clone())?;
     let mut tasks = Tasks::new(shutdown.clone());
 
-    let (faults, reported) = watch::channel(Faults::default());
+    let conditions = BoardConditions::default();
     let (files, data) = (Files::below(&own.board_root), own.state_dir.clone());
-    let sensors = Sensors::open(files, data, config.labels.clone(), reported).await;
+    let sensors = Sensors::open(files, data, config.labels.clone(), conditions.clone()).await;
     let page = WebPage::open(&config).await?;
     let page_port = page.shown.subscribe();
-    let mut problems = own.problems.clone();
-    let (network, engine, runtime) = engine::open(&config, sensors.labels(), &page, &mut problems).await?;
+    let (network, engine, runtime) = engine::open(&config, sensors.labels(), &page, &conditions).await?;
     let watcher = Watcher::new(own);
     let addresses = watcher.addresses();
     let reached = addresses.reached.clone();
     let chosen = move |_: &str, address| reached.borrow().contains(&address);
     let discovery = Discovery::start(chosen, board.key.clone())?;
     let sockets = Sockets::bind(&config, page)?;
-    let (hidden, hidden_networks) = watch::channel(Vec::new());
     let inputs = Inputs {
         engine: engine.clone(),
         peers: discovery.peers(),
         duplicates: discovery.duplicates(),
         hardware: sensors.hardware(),
-        unfit: sensors.unfit(),
-        faults,
-        hidden_networks,
+        conditions,
         installer: slots::Installer::new(slots::Paths::below(&own.board_root)),
     };
-    let settings = node::Config {
-        problems,
-        ..own.clone()
-    };
-    let life = Life::open(settings, addresses, board, inputs)?;
+    let life = Life::open(own.clone(), addresses, board, inputs)?;
     let node = life.node().clone();
 
     let backend = Backend::open(&config, node.clone(), runtime, engine).await;
-    let blinking = backend.blinking();
     let ended = CancellationToken::new();
     backend::upkeep::start(&backend, &mut tasks, &shutdown);
     tasks.spawn_optional("free memory", free_memory::give_back(shutdown.clone()));
-    sockets.serve(backend, &mut tasks, &shutdown, ended.clone());
-    hardware::start(&config, &node, blinking, &mut tasks, &shutdown);
+    sockets.serve(backend.clone(), &mut tasks, &shutdown, ended.clone());
+    hardware::start(&config, backend, &mut tasks, &shutdown);
     tasks.spawn("sensors", sensors.follow(shutdown.clone()));
     tasks.spawn("addresses", watcher.follow(node.others(), shutdown.clone()));
-    let routing = routes::follow(node.clone(), network, hidden, shutdown.clone());
+    let routing = routes::follow(node.clone(), network, shutdown.clone());
     tasks.spawn("routes", routing);
     tasks.spawn(
         "mDNS",

@@ -10,6 +10,7 @@
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
 //! founding, single_node                                      the first transaction of a cluster; docker swarm init and leave
+//! conditions                                                 what is wrong with boards, services, volumes and backups
 //! node_images                                                images that a node keeps for its services
 //! adoption                                                   containers and networks that a board has and the store has not
 //! validate, container_spec, subnets, size_limits             checks that several of them share
@@ -19,6 +20,7 @@ pub mod access;
 pub mod adoption;
 pub mod authority;
 pub mod cluster;
+pub mod conditions;
 pub mod container_spec;
 pub mod founding;
 mod mounts;

@@ -90,6 +90,18 @@ pub fn successor<'a>(view: &'a View, node: &Node) -> Option<&'a Node> {
         .map(|other| &**other)
 }
 
+/// Advice on a node that is down, if it has a successor.
+pub fn successor_advice(view: &View, node: &Node) -> Option<String> {
+    // Boards can share a name, and nothing that is stored tells a second board from a new card.
+    Some(format!(
+        "node {} has the name {} too. If it is this board with a new card, or its replacement, docker node rm {} removes this \
+         old entry. If it is another board, this one is just off",
+        successor(view, node)?.id,
+        node.description.hostname,
+        node.id
+    ))
+}
+
 /// Clocks of nodes may differ by this much.
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
 

@@ -56,6 +56,8 @@ pub struct Announcement {
     pub port: u16,
     /// A mistake on its card or another trouble, for people who browse; empty if there is none.
     pub trouble: String,
+    /// The kind of condition that `trouble` describes; empty also from boards of earlier releases.
+    pub condition: String,
 }
 
 /// Version of these texts.
@@ -74,6 +76,7 @@ impl Announcement {
             ("role", self.role.as_str()),
             ("node", self.node.as_str()),
             ("trouble", self.trouble.as_str()),
+            ("condition", self.condition.as_str()),
         ];
         texts
             .map(|(key, value)| {
@@ -99,6 +102,7 @@ impl Announcement {
             node: text("node").unwrap_or_default(),
             port,
             trouble: text("trouble").unwrap_or_default(),
+            condition: text("condition").unwrap_or_default(),
         })
     }
 }
@@ -118,6 +122,7 @@ mod tests {
                 node: "n".into(),
                 port: 2377,
                 trouble: "line 3: boards = 0".into(),
+                condition: "settings".into(),
             };
             let texts = announcement.texts();
             assert_eq!(

@@ -1,9 +1,12 @@
 //! The cluster as users see it.
 
 use crate::{Manager, Refusal};
-use controlapi::{nodes, volumes};
-use model::{Node, NodeId, NodeState, Reachability, ReplicatedVolume, Task, VolumeId, VolumeReport};
+use controlapi::{conditions, nodes, volumes};
+use model::{
+    Condition, Node, NodeId, NodeState, Reachability, ReplicatedVolume, Task, VolumeId, VolumeReport,
+};
 use state::View;
+use std::collections::BTreeSet;
 
 /// The store together with the states that nodes last reported. Only the leader has the latter.
 #[derive(Clone)]
@@ -50,6 +53,31 @@ impl ClusterView {
             .flatten()
     }
 
+    /// The conditions of the whole cluster; only the leader knows them. `wrong_clocks`: nodes that announce on the LAN that their clocks may be wrong.
+    pub fn conditions(&self, wrong_clocks: &BTreeSet<NodeId>) -> Vec<Condition> {
+        self.with_inputs(wrong_clocks, |inputs| conditions::all(inputs, &mut rand::rng()))
+    }
+
+    /// Those of [`Self::conditions`] that are about boards.
+    pub fn board_conditions(&self, wrong_clocks: &BTreeSet<NodeId>) -> Vec<Condition> {
+        self.with_inputs(wrong_clocks, conditions::of_boards)
+    }
+
+    fn with_inputs<T>(
+        &self,
+        wrong_clocks: &BTreeSet<NodeId>,
+        derive: impl FnOnce(&conditions::Inputs<'_>) -> T,
+    ) -> T {
+        let reported = &self.manager.inner.reported;
+        derive(&conditions::Inputs {
+            view: &self.view,
+            reports: &reported.reports(),
+            reported: &reported.conditions(),
+            wrong_clocks,
+            now: self.manager.now(),
+        })
+    }
+
     /// A node with its state and its part in the quorum.
     pub fn node(&self, node: &Node) -> Node {
         let mut shown = node.clone();
@@ -57,22 +85,14 @@ impl ClusterView {
         shown.lan_since = None;
         shown.spec_version = None;
         if let Some(report) = self.manager.inner.reported.node(&node.id) {
-            if let Some(unfit) = &report.unfit {
-                shown.show_ailment(unfit.ailment);
-            }
             shown.status.state = report.state;
             shown.status.message = report.message.or(report.unfit.map(|unfit| unfit.text));
             shown.status.addr = report.addr.or(shown.status.addr);
         }
         if shown.status.state == NodeState::Down
-            && let Some(newer) = nodes::successor(&self.view, node)
+            && let Some(advice) = nodes::successor_advice(&self.view, node)
         {
-            // Boards can share a name, and nothing that is stored tells a second board from a new card.
-            shown.status.message = Some(format!(
-                "node {} has the name {} too. If it is this board with a new card, or its replacement, docker node rm {} removes this \
-                 old entry. If it is another board, this one is just off",
-                newer.id, node.description.hostname, node.id
-            ));
+            shown.status.message = Some(advice);
         }
         let standing = self.manager.inner.store.status().borrow().clone();
         // One whose vote doesn't count yet would be taken for a manager that others can be lost for.

@@ -1,5 +1,6 @@
 //! A board's report on itself: to whoever stands before it (`GET /bramble/board`), and to the leader when it is not well.
 
+use crate::Condition;
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -31,7 +32,9 @@ pub struct BoardReport {
     pub expected: Option<usize>,
     /// Other boards that announce themselves on the LAN, by name; no more than 64.
     pub seen: Vec<BoardSeen>,
-    /// Problems, a sentence each, the worst first; empty if all is well.
+    /// The board's own conditions; absent from boards of earlier releases.
+    pub conditions: Option<Vec<Condition>>,
+    /// Its warnings, and what it waits for on its way into a cluster: a sentence each, the worst first.
     pub problems: Vec<String>,
     /// Tasks that are to run here, and how many do; absent of a board in no cluster.
     pub tasks: Option<BoardTasks>,

@@ -1,6 +1,6 @@
 //! Faults of a disk that can't be written, by what a person can do about them.
 
-use crate::Ailment;
+use crate::{Condition, ConditionKind};
 use std::io::ErrorKind;
 
 /// The reason why the data partition can't be used.
@@ -18,12 +18,18 @@ pub enum DiskFault {
 }
 
 impl DiskFault {
-    /// As a board's ailment.
-    pub fn ailment(&self) -> Ailment {
+    /// As a condition of the board.
+    pub fn condition(&self) -> Condition {
         match self {
-            Self::Full => Ailment::Full,
-            Self::ReadOnly => Ailment::ReadOnly,
-            Self::Failing(_) => Ailment::Failing,
+            Self::Full => Condition::new(ConditionKind::Full, "the data partition is full")
+                .advise("remove what is not needed, for example with docker system prune"),
+            Self::ReadOnly => Condition::new(ConditionKind::ReadOnly, "the data partition is read-only")
+                .advise("restart the board, and replace its card if that does not help"),
+            Self::Failing(why) => Condition::new(
+                ConditionKind::Failing,
+                format!("the data partition can't be used ({why})"),
+            )
+            .advise("the card may be failing: restart the board, and replace the card if that does not help"),
         }
     }
 }
@@ -48,7 +54,7 @@ mod tests {
         let [full, quota, read_only, io] = [28, 122, 30, 5].map(fault);
         assert_eq!([&full, &quota], [&DiskFault::Full; 2]);
         assert_eq!(read_only, DiskFault::ReadOnly);
-        assert_eq!(io.ailment(), Ailment::Failing);
+        assert_eq!(io.condition().kind, ConditionKind::Failing);
         assert!(io.to_string().contains("os error 5"), "{io}");
     }
 }

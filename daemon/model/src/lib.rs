@@ -27,6 +27,7 @@ pub mod access;
 pub mod any_case;
 pub mod board;
 pub mod cluster;
+mod condition;
 pub mod config;
 pub mod container;
 mod container_id;
@@ -81,6 +82,9 @@ pub mod wireguard;
 pub use access::*;
 pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit};
 pub use cluster::*;
+pub use condition::{
+    CONDITIONS_ROUTE, Condition, ConditionKind, Severity, Subject, SubjectKind, first_names,
+};
 pub use config::*;
 pub use container::*;
 pub use container_id::{container_id, is_short_id};

@@ -1,6 +1,6 @@
 //! Boards: what the user wants of one, what it says of itself, what the managers see of it.
 
-use crate::{Ailment, Labels, Meta, NetworkId, NodeId, Resources, Timestamp, Version, WireguardKey};
+use crate::{Labels, Meta, NetworkId, NodeId, Resources, Timestamp, Version, WireguardKey};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::cmp::Reverse;
@@ -58,15 +58,6 @@ impl Node {
     /// True if its spec is still what it was at `version`: a user's change does not conflict with what the cluster itself notes of a node.
     pub fn has_spec_of(&self, version: Version) -> bool {
         self.meta.has_spec_of(version, self.spec_version)
-    }
-
-    /// Shows an ailment in the one column of `docker node ls` that takes any text.
-    pub fn show_ailment(&mut self, ailment: Ailment) {
-        let version = self.description.engine.engine_version.get_or_insert_default();
-        let mark = format!(" ({})", ailment.as_str());
-        if !version.ends_with(&mark) {
-            version.push_str(&mark);
-        }
     }
 }
 

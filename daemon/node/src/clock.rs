@@ -3,9 +3,10 @@
 //! Nobody on a LAN without a time server knows what time it is, but most boards agree. The leader compares their clocks and tells
 //! each how far its own is off.
 
-use crate::faults::FaultReports;
 use crate::node::{Node, changed, subscribe};
+use appliance::conditions::Source;
 use manager::Manager;
+use model::{Condition, ConditionKind};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -25,19 +26,19 @@ const TRANSFER_PAUSE: Duration = Duration::from_secs(300);
 
 /// Lets this board count as unfit for as long as its clock is wrong. `ahead`: how far it is ahead of that of most boards, in
 /// milliseconds.
-pub async fn follow(node: &Node, faults: &FaultReports, mut ahead: watch::Receiver<i64>) -> Infallible {
+pub async fn follow(node: &Node, mut ahead: watch::Receiver<i64>) -> Infallible {
     let mut session_state = subscribe(&node.session_state);
     let mut next_transfer = Instant::now();
     loop {
         let is_connected = session_state.borrow_and_update().connected;
         node.expired.follow_session(is_connected);
         let mut wrong = explain_wrong_clock(*ahead.borrow_and_update());
-        if wrong.is_some() != faults.has_wrong_clock() {
+        if wrong.is_some() != node.conditions.first_of(Source::Clock).is_some() {
             tokio::time::sleep(SETTLE_TIME).await;
             wrong = explain_wrong_clock(*ahead.borrow_and_update());
         }
         let is_wrong = wrong.is_some();
-        faults.clock(wrong);
+        node.conditions.set(Source::Clock, wrong);
         if is_wrong && next_transfer <= Instant::now() {
             let pause = give_up_lead(node).await;
             next_transfer = Instant::now() + pause;
@@ -79,11 +80,12 @@ fn is_any_right(mut ahead: impl Iterator<Item = i64>) -> bool {
 }
 
 /// Explains what is wrong with a clock that is so many milliseconds ahead of that of most boards.
-fn explain_wrong_clock(ahead: i64) -> Option<String> {
+fn explain_wrong_clock(ahead: i64) -> Option<Condition> {
     let days = ahead.unsigned_abs() / DAY;
     let side = if ahead > 0 { "ahead of" } else { "behind" };
     (days >= WRONG).then(|| {
-        format!("its clock is {days} days {side} the other boards': set it, or let it reach a time server")
+        let message = format!("its clock is {days} days {side} the other boards'");
+        Condition::new(ConditionKind::Clock, message).advise("set it, or let it reach a time server")
     })
 }
 
@@ -100,7 +102,7 @@ mod tests {
             (30, Some("30 days ahead of")),
             (-365, Some("365 days behind")),
         ] {
-            let text = explain_wrong_clock(days * DAY);
+            let text = explain_wrong_clock(days * DAY).map(|wrong| wrong.message);
             assert_eq!(text.is_some(), said.is_some(), "{days}");
             assert!(text.unwrap_or_default().contains(said.unwrap_or_default()));
         }

@@ -1,8 +1,9 @@
 //! The fault of a board whose containerd does not answer, so that no container can be started or stopped: it gets no new tasks meanwhile. Its
 //! own tasks wait, and go on once containerd answers.
 
-use crate::faults::FaultReports;
+use appliance::conditions::{BoardConditions, Source};
 use exec::{Error, Executor};
+use model::{Condition, ConditionKind};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -10,20 +11,22 @@ use std::time::Duration;
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Reports the fault for as long as the executor is not ready.
-pub async fn follow(executor: &dyn Executor, faults: &FaultReports) -> Infallible {
+pub async fn follow(executor: &dyn Executor, conditions: &BoardConditions) -> Infallible {
     let mut failed_before = false;
     loop {
         let answer = executor.ready().await;
-        faults.containers(fault(&answer, failed_before));
+        conditions.set(Source::Containerd, fault(&answer, failed_before));
         failed_before = answer.is_err();
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
 /// The fault to report. One failed check is none yet, as containerd may be restarting.
-fn fault(answer: &Result<(), Error>, failed_before: bool) -> Option<String> {
+fn fault(answer: &Result<(), Error>, failed_before: bool) -> Option<Condition> {
     let error = answer.as_ref().err().filter(|_| failed_before);
-    error.map(ToString::to_string)
+    error.map(|error| {
+        Condition::new(ConditionKind::Containerd, error.to_string()).advise("restart the board if this lasts")
+    })
 }
 
 #[cfg(test)]
@@ -34,7 +37,7 @@ mod tests {
     fn a_containerd_that_is_restarting_is_no_fault_and_one_that_hangs_is() {
         let silent = Err(Error::Temporary("containerd does not answer".to_owned()));
         assert_eq!(fault(&silent, false), None);
-        let text = fault(&silent, true);
+        let text = fault(&silent, true).map(|fault| fault.message);
         assert_eq!(text.as_deref(), Some("containerd does not answer"));
         assert_eq!(fault(&Ok(()), true), None);
     }

@@ -4,26 +4,21 @@
 
 use crate::config::Config;
 use appliance::card_file;
+use appliance::conditions::{BoardConditions, Source};
 use appliance::setup::DATA_TROUBLE;
 use card::{CardSecret, WithoutSecret};
+use model::{Condition, ConditionKind};
 use statedir::join_key::KeptJoinKey;
 use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// After the disk or the card could not be written.
 const RETRY_INTERVAL: Duration = Duration::from_secs(300);
-/// The beginning of a problem with it.
-const STAYS: &str = "the join key stays on the card";
 
-/// Keeps the key of the cluster that this board is in by its card, then takes it off the card. Failures are among `problems` until
+/// Keeps the key of the cluster that this board is in by its card, then takes it off the card. A failure is a condition until
 /// it is done.
-pub(crate) async fn keep(
-    config: &Config,
-    cluster: &str,
-    problems: &watch::Sender<Vec<String>>,
-) -> Infallible {
+pub(crate) async fn keep(config: &Config, cluster: &str, conditions: &BoardConditions) -> Infallible {
     let of_card = config
         .cluster
         .as_ref()
@@ -37,12 +32,17 @@ pub(crate) async fn keep(
         let (state, card, kept) = (config.state_dir.clone(), config.card.clone(), kept.clone());
         let done = tokio::task::spawn_blocking(move || settle(&kept, &state, card.as_deref()));
         let done = done.await.map_err(anyhow::Error::from).and_then(|done| done);
-        let trouble = done.err().map(|error| format!("{STAYS}: {error:#}"));
-        crate::problems::replace(problems, STAYS, trouble.clone());
-        match trouble {
-            None => return std::future::pending().await,
-            Some(trouble) => tracing::warn!("{trouble}"),
-        }
+        let Err(error) = done else {
+            conditions.set(Source::JoinKey, None);
+            return std::future::pending().await;
+        };
+        let message = format!("the join key stays on the card: {error:#}");
+        tracing::warn!("{message}");
+        let condition = Condition::new(ConditionKind::JoinKeyOnCard, message);
+        conditions.set(
+            Source::JoinKey,
+            [condition.advise("keep the card where nobody else can read it")],
+        );
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }

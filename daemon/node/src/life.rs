@@ -34,7 +34,6 @@ use crate::command::Command;
 use crate::config::Config;
 use crate::connections::Connections;
 use crate::credentials::Credentials;
-use crate::faults::FaultReports;
 use crate::listening::SecondListener;
 use crate::node::Node;
 use crate::quorum::Quorum;
@@ -44,10 +43,12 @@ use crate::status::{LocalNodeState, Status};
 use crate::trust::{LastExpired, RemovedNodes, trust};
 use crate::uplink::Uplink;
 use anyhow::Context as _;
-use appliance::sensors::{Faults, Hardware};
+use appliance::conditions::{BoardConditions, Source};
+use appliance::sensors::Hardware;
 use discovery::{DuplicateAddresses, Peer};
 use exec::Engine;
 use member::End;
+use model::{Condition, ConditionKind};
 use pki::{Clock, JoinKey};
 use saved::Saved;
 use statedir::BoardIdentity;
@@ -74,14 +75,10 @@ pub struct Inputs {
     pub peers: watch::Receiver<Arc<Vec<Peer>>>,
     /// Addresses of boards with this board's own key.
     pub duplicates: watch::Receiver<DuplicateAddresses>,
-    /// The board's facts and condition.
+    /// The board's facts and readings.
     pub hardware: watch::Receiver<Arc<Hardware>>,
-    /// The reason why the board is to get no new tasks.
-    pub unfit: watch::Receiver<Option<model::Unfit>>,
-    /// Takes faults of the board that the node finds.
-    pub faults: watch::Sender<Faults>,
-    /// Networks of the cluster that the board can't reach.
-    pub hidden_networks: watch::Receiver<Vec<String>>,
+    /// The board's own conditions.
+    pub conditions: BoardConditions,
     /// Installs images on the board.
     pub installer: slots::Installer,
 }
@@ -103,11 +100,9 @@ struct Parts {
     uplink: Arc<Uplink>,
     renewal: Arc<Renewal>,
     quorum: Quorum,
-    faults: FaultReports,
     also: SecondListener,
     tasks: watch::Sender<Option<agent::Worker>>,
     is_original: watch::Sender<bool>,
-    problems: watch::Sender<Vec<String>>,
 }
 
 impl Life {
@@ -142,14 +137,17 @@ impl Life {
             own.held.clone(),
         );
         let credentials = Credentials::new(board.state.clone(), identity, trust.clone(), connections)?;
-        let mut problems = problems(&config, saved.member);
-        problems.extend(repairs);
-        let problems = watch::Sender::new(problems);
+        let conditions = inputs.conditions;
+        conditions.set(
+            Source::Startup,
+            startup_conditions(&config, saved.member, repairs),
+        );
         let raft_numbers = watch::Sender::new(agent::RaftNumbers {
             open: None,
             lost: saved.lost,
         });
-        let (status, session, also) = (Status::new(state), Session::default(), SecondListener::default());
+        let status = Status::new(state, conditions.clone());
+        let (session, also) = (Session::default(), SecondListener::default());
         let membership = Membership::new(board.state.clone(), saved);
         let (manager, tasks) = (watch::Sender::default(), watch::Sender::default());
         let (is_original, unreached) = (watch::Sender::default(), watch::Sender::default());
@@ -161,8 +159,7 @@ impl Life {
             clock,
             commands: sender,
             state: status.state(),
-            trouble: status.trouble(),
-            problems: problems.subscribe(),
+            conditions,
             membership: membership.subscribe(),
             is_original: is_original.subscribe(),
             identity: credentials.subscribe(),
@@ -180,12 +177,10 @@ impl Life {
             callers: Arc::new(credentials.connections().callers()),
             connections: credentials.connections().clone(),
             unreached: unreached.subscribe(),
-            hidden_networks: inputs.hidden_networks,
             founding_promise: Arc::default(),
             peers: inputs.peers,
             duplicates: inputs.duplicates,
             hardware: inputs.hardware,
-            unfit: inputs.unfit,
             installer: inputs.installer,
             config,
         });
@@ -219,11 +214,9 @@ impl Life {
             uplink,
             renewal,
             quorum,
-            faults: FaultReports::new(inputs.faults),
             also,
             tasks,
             is_original,
-            problems,
         };
         Ok(Self { parts, commands })
     }
@@ -289,16 +282,23 @@ impl Life {
     }
 }
 
-/// Mistakes on this board's card.
-fn problems(config: &Config, member: bool) -> Vec<String> {
-    let mut all = config.problems.clone();
+/// Mistakes on this board's card, and files of its state folder that were repaired.
+fn startup_conditions(config: &Config, member: bool, repairs: Vec<String>) -> Vec<Condition> {
+    let mut mistakes = config.problems.clone();
     if let (Some(cluster), None, false) = (&config.cluster, &config.join_key, member) {
         let text = format!(
             "cluster = \"{cluster}\" needs a join-key beside it, the same on all cards; until then the board waits for docker \
              swarm init or join"
         );
         tracing::warn!(problem = %text, "problem with the card");
-        all.push(text);
+        mistakes.push(text);
     }
-    all
+    let mistakes = mistakes.into_iter().map(|mistake| {
+        Condition::new(ConditionKind::Settings, mistake)
+            .advise("correct the board's settings, then restart it")
+    });
+    let repairs = repairs.into_iter().map(|repair| {
+        Condition::new(ConditionKind::StateDamaged, repair).advise("replace the card if this happens again")
+    });
+    mistakes.chain(repairs).collect()
 }

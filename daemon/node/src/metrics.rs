@@ -7,7 +7,7 @@ mod board;
 mod cluster;
 
 use crate::Node;
-use model::{LocalContainer, LocalState};
+use model::{Condition, LocalContainer, LocalState, Unfit};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
@@ -15,11 +15,15 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
 /// Gathers all metrics as Prometheus reads them (OpenMetrics 1.0). `containers`: this board's; none if they can't be counted now, which is
-/// no reason to say nothing of the board.
+/// no reason to say nothing of the board. `conditions`: those of the whole cluster.
 ///
 /// # Errors
 /// None that is known: text always takes more text.
-pub fn gather(node: &Node, containers: Option<&[LocalContainer]>) -> Result<String, std::fmt::Error> {
+pub fn gather(
+    node: &Node,
+    containers: Option<&[LocalContainer]>,
+    conditions: &[Condition],
+) -> Result<String, std::fmt::Error> {
     let mut all = Registry::default();
     all.register(
         "bramble_build",
@@ -27,7 +31,9 @@ pub fn gather(node: &Node, containers: Option<&[LocalContainer]>) -> Result<Stri
         Info::new([("version", env!("CARGO_PKG_VERSION"))]),
     );
     of_process(&mut all);
-    board::add(&mut all, &node.hardware.borrow());
+    let unfit = Unfit::of(&node.conditions.list()).is_some();
+    board::add(&mut all, &node.hardware.borrow(), unfit);
+    of_conditions(&mut all, conditions);
     if let Some(containers) = containers {
         of_containers(&mut all, containers);
     }
@@ -101,6 +107,32 @@ fn of_process(all: &mut Registry) {
     }
 }
 
+fn of_conditions(all: &mut Registry, conditions: &[Condition]) {
+    let family = Family::<[(&'static str, &'static str); 2], Gauge>::default();
+    for condition in conditions {
+        let labels = [
+            ("kind", condition.kind.as_str()),
+            ("severity", condition.severity.as_str()),
+        ];
+        family.get_or_create(&labels).inc();
+    }
+    all.register(
+        "bramble_conditions",
+        "Conditions of boards, services, volumes and backups",
+        family,
+    );
+    let warnings = conditions
+        .iter()
+        .filter(|condition| condition.is_warning())
+        .count();
+    count(
+        all,
+        "bramble_warnings",
+        "Conditions that are warnings or critical; 0 while all is well",
+        warnings,
+    );
+}
+
 fn of_containers(all: &mut Registry, containers: &[LocalContainer]) {
     let with = |fits: fn(LocalState) -> bool| containers.iter().filter(|one| fits(one.state)).count();
     let states = [
@@ -141,6 +173,24 @@ mod tests {
             "process_open_fds ",
         ] {
             assert!(text.contains(name), "{name} in {text}");
+        }
+    }
+
+    #[test]
+    fn conditions_are_counted_by_kind_and_hints_are_no_warnings() {
+        use model::ConditionKind::{Hot, NoBackup};
+        let mut all = Registry::default();
+        of_conditions(
+            &mut all,
+            &[Hot, Hot, NoBackup].map(|kind| Condition::new(kind, "")),
+        );
+        let text = text(&all);
+        for line in [
+            "bramble_conditions{kind=\"hot\",severity=\"warning\"} 2\n",
+            "bramble_conditions{kind=\"no-backup\",severity=\"hint\"} 1\n",
+            "\nbramble_warnings 2\n",
+        ] {
+            assert!(text.contains(line), "{line} in {text}");
         }
     }
 

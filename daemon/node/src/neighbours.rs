@@ -2,10 +2,10 @@
 
 use crate::cluster_name;
 use crate::node::{Node, subscribe};
-use crate::other_cluster;
 use crate::status::LocalNodeState;
 use discovery::{Announcement, Discovery, Peer, Role};
-use model::{Ailment, NodeState};
+use model::{Condition, ConditionKind, NodeId};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -13,8 +13,18 @@ use tokio_util::sync::CancellationToken;
 
 /// Between two looks at what is announced.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The beginning of the trouble that a board announces whose clock may be wrong.
+/// The beginning of the trouble that a board announces whose clock may be wrong. Earlier releases announce no kind, and read only this text.
 const WRONG_CLOCK: &str = "this board's clock may be wrong";
+/// Conditions that are announced: they explain why a board is not in its cluster, or were found when it started. Anybody on the LAN can read them.
+const ANNOUNCED: [ConditionKind; 7] = [
+    ConditionKind::OtherCluster,
+    ConditionKind::Settings,
+    ConditionKind::StateDamaged,
+    ConditionKind::JoinKeyOnCard,
+    ConditionKind::JoinKeyMismatch,
+    ConditionKind::TwoClusters,
+    ConditionKind::UnlistedContainers,
+];
 
 /// Announces this board until shutdown. `page`: the port of the web page while it is shown on the LAN.
 pub async fn announce(
@@ -23,11 +33,11 @@ pub async fn announce(
     mut page: watch::Receiver<Option<u16>>,
     shutdown: CancellationToken,
 ) {
-    let (mut state, mut saved, mut managers, mut problems) = (
+    let (mut state, mut saved, mut managers, mut conditions) = (
         subscribe(&node.state),
         subscribe(&node.membership),
         subscribe(&node.manager),
-        subscribe(&node.problems),
+        node.conditions.subscribe(),
     );
     // A copy of a card would be taken for the board that has the original.
     let mut is_original = node.is_original.clone();
@@ -50,7 +60,7 @@ pub async fn announce(
             Ok(()) = state.changed() => {}
             Ok(()) = saved.changed() => {}
             Ok(()) = managers.changed() => {}
-            Ok(()) = problems.changed() => {}
+            Ok(()) = conditions.changed() => {}
             Ok(()) = reached.changed() => {}
             Ok(()) = page.changed() => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
@@ -70,6 +80,10 @@ fn announcement(node: &Node) -> Announcement {
         LocalNodeState::Inactive | LocalNodeState::Standalone => Role::Left,
     };
     let member = role.is_member();
+    let mut conditions = node.conditions.list().into_iter();
+    let trouble = clock_trouble(node)
+        .filter(|_| member)
+        .or_else(|| conditions.find(|condition| ANNOUNCED.contains(&condition.kind)));
     Announcement {
         board: node.board.key.clone(),
         hostname: node.config.hostname.clone(),
@@ -85,37 +99,33 @@ fn announcement(node: &Node) -> Announcement {
             String::new()
         },
         port: node.config.listen.port(),
-        trouble: clock_trouble(node)
-            .filter(|_| member)
-            .or_else(|| other_cluster::problem(node))
-            .or_else(|| node.problems.borrow().first().cloned())
-            .unwrap_or_default(),
+        trouble: trouble.as_ref().map(Condition::text).unwrap_or_default(),
+        condition: trouble.map_or("", |trouble| trouble.kind.as_str()).to_owned(),
     }
 }
 
 /// The trouble of a board without a session by whose clock other members' certificates have expired.
-fn clock_trouble(node: &Node) -> Option<String> {
+fn clock_trouble(node: &Node) -> Option<Condition> {
+    node.expired.get()?;
     let date = node.clock.now().strftime("%Y-%m-%d");
-    node.expired
-        .get()
-        .map(|_| format!("{WRONG_CLOCK}: it says {date}"))
+    Some(Condition::new(
+        ConditionKind::Clock,
+        format!("{WRONG_CLOCK}: it says {date}"),
+    ))
 }
 
-/// Says of nodes that are down if their boards announce that their clocks may be wrong. They can't tell the leader, whose certificate has expired by
-/// those. Anybody could announce it, so it is only shown.
-pub fn show_wrong_clocks(peers: &[Peer], nodes: &mut [model::Node]) {
-    let is_wrong = |node: &model::Node| {
-        let mut announced = peers.iter().map(|peer| &peer.announcement);
-        announced.any(|one| one.node == node.id.as_str() && one.trouble.starts_with(WRONG_CLOCK))
+/// Nodes whose boards announce that their clocks may be wrong. They can't tell the leader, whose certificate has expired by those clocks.
+/// Anybody could announce it, so it is only shown.
+pub fn wrong_clocks(peers: &[Peer]) -> BTreeSet<NodeId> {
+    let is_wrong = |announcement: &&Announcement| match announcement.condition.as_str() {
+        "" => announcement.trouble.starts_with(WRONG_CLOCK),
+        kind => kind == ConditionKind::Clock.as_str(),
     };
-    for node in nodes {
-        if node.status.state == NodeState::Down && is_wrong(node) {
-            // The leader may show it already: it may have known before the session ended.
-            node.show_ailment(Ailment::Clock);
-            node.status.message =
-                Some("its clock may be wrong: docker info on that board says more".to_owned());
-        }
-    }
+    let announced = peers.iter().map(|peer| &peer.announcement);
+    announced
+        .filter(is_wrong)
+        .map(|one| one.node.as_str().into())
+        .collect()
 }
 
 #[cfg(test)]
@@ -124,10 +134,11 @@ mod tests {
     use tokio::time::Instant;
 
     #[test]
-    fn a_node_that_is_down_for_its_clock_is_shown_so() {
-        let peer = |node: &str, trouble: &str| Peer {
+    fn wrong_clocks_are_recognised_by_their_kind_or_an_earlier_releases_text() {
+        let peer = |node: &str, condition: &str, trouble: &str| Peer {
             announcement: Announcement {
                 node: node.to_owned(),
+                condition: condition.to_owned(),
                 trouble: trouble.to_owned(),
                 ..Announcement::default()
             },
@@ -135,26 +146,11 @@ mod tests {
             since: Instant::now(),
         };
         let peers = [
-            peer("n1", "this board's clock may be wrong: it says 2031-02-03"),
-            peer("n2", "line 3: boards = 0"),
+            peer("n1", "", "this board's clock may be wrong: it says 2031-02-03"),
+            peer("n2", "", "line 3: boards = 0"),
+            peer("n3", "clock", "any words"),
+            peer("n4", "settings", WRONG_CLOCK),
         ];
-        let node = |id: &str, state| {
-            let mut node = model::Node {
-                id: id.into(),
-                ..model::Node::default()
-            };
-            node.status.state = state;
-            node
-        };
-        let mut nodes = [
-            node("n1", NodeState::Down),
-            node("n2", NodeState::Down),
-            // It has a session again, and its last announcement is still known.
-            node("n1", NodeState::Ready),
-        ];
-        show_wrong_clocks(&peers, &mut nodes);
-        let messages = nodes.map(|node| node.status.message.unwrap_or_default());
-        assert!(messages[0].starts_with("its clock may be wrong"), "{messages:?}");
-        assert_eq!(messages[1..], ["", ""]);
+        assert_eq!(wrong_clocks(&peers), ["n1", "n3"].map(NodeId::from).into());
     }
 }

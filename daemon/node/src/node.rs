@@ -10,12 +10,13 @@ use crate::promise::FoundingPromise;
 use crate::status::LocalNodeState;
 use crate::trust::LastExpired;
 use agent::{LoopCounter, SessionState};
+use appliance::conditions::{BoardConditions, Source};
 use appliance::sensors::Hardware;
 use appliance::watchdog::{self, Liveness};
 use discovery::{DuplicateAddresses, Peer};
 use manager::copied_card::CardHistory;
 use manager::{Callers, Manager};
-use model::TlsInfo;
+use model::{Condition, TlsInfo};
 use pki::{Clock, Identity, JoinKey, Trust};
 use rustls::ServerConfig;
 use statedir::{BoardIdentity, SavedMembership};
@@ -41,10 +42,8 @@ pub struct Node {
 
     /// Its state.
     pub state: watch::Receiver<LocalNodeState>,
-    /// The trouble that keeps it from the state that it should have, for `docker info`.
-    pub trouble: watch::Receiver<Option<String>>,
-    /// Mistakes on the card, and what could not be done with it.
-    pub problems: watch::Receiver<Vec<String>>,
+    /// The board's own conditions; each [`Source`] has one writer.
+    pub conditions: BoardConditions,
     /// The membership on its disk.
     pub membership: watch::Receiver<SavedMembership>,
     /// True once no other machine is known to be this node.
@@ -82,8 +81,6 @@ pub struct Node {
     pub connections: Connections,
     /// Addresses of managers, while none of them answered.
     pub unreached: watch::Receiver<BTreeSet<Ipv4Addr>>,
-    /// Networks of the cluster that this board can't reach because its LAN has their addresses; written by [`crate::routes`].
-    pub hidden_networks: watch::Receiver<Vec<String>>,
 
     /// The board that this one has promised to let found a cluster.
     pub founding_promise: Arc<FoundingPromise>,
@@ -91,10 +88,8 @@ pub struct Node {
     pub peers: watch::Receiver<Arc<Vec<Peer>>>,
     /// Addresses of boards with this board's own key.
     pub duplicates: watch::Receiver<DuplicateAddresses>,
-    /// The board's facts and condition; written by its sensors, as the next.
+    /// The board's facts and readings; written by its sensors.
     pub hardware: watch::Receiver<Arc<Hardware>>,
-    /// The reason why the board is to get no new tasks.
-    pub unfit: watch::Receiver<Option<model::Unfit>>,
     /// Installs images on this board.
     pub installer: slots::Installer,
 }
@@ -144,15 +139,12 @@ impl Node {
         *self.own.listen.borrow()
     }
 
-    /// The problem of a board that lacks the address at which its settings have it listen.
-    pub fn lost_address(&self) -> Option<String> {
-        let wanted = self.config.listen;
-        (self.listen() != wanted).then(|| {
-            format!(
-                "the settings say listen = \"{wanted}\", and this board does not have that address: other boards can't call it. Give it the \
-                 address, or change the setting"
-            )
-        })
+    /// What keeps the node from the state that it should have.
+    pub fn obstacle(&self) -> Option<String> {
+        self.conditions
+            .first_of(Source::Life)
+            .as_ref()
+            .map(Condition::text)
     }
 
     /// The other nodes, on which the choice of this board's address depends.

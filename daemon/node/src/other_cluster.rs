@@ -10,20 +10,23 @@
 use crate::node::Node;
 use crate::status::LocalNodeState;
 use discovery::{Announcement, Role};
+use model::{Condition, ConditionKind};
 use statedir::SavedMembership;
 
-/// The explanation, if this board's card or its neighbours say otherwise than its membership.
-pub fn problem(node: &Node) -> Option<String> {
+/// The condition, if this board's card or its neighbours say otherwise than its membership.
+pub(crate) fn condition(node: &Node) -> Option<Condition> {
     if *node.state.borrow() == LocalNodeState::Standalone {
         let card = node
             .config
             .cluster
             .as_ref()
             .filter(|_| card_names_other_cluster(node))?;
-        return Some(format!(
-            "the card says cluster = \"{card}\", but this board has containers or networks of its own, which can't go with it: once \
-             they are removed (docker rm, docker network rm) it goes to {card}"
-        ));
+        return mismatch(
+            format!(
+                "the card says cluster = \"{card}\", but this board has containers or networks of its own, which can't go with it"
+            ),
+            format!("once they are removed (docker rm, docker network rm) it goes to {card}"),
+        );
     }
     if *node.state.borrow() != LocalNodeState::Active {
         return None;
@@ -41,6 +44,10 @@ pub fn problem(node: &Node) -> Option<String> {
         alone,
         seen,
     )
+}
+
+fn mismatch(message: String, advice: impl Into<String>) -> Option<Condition> {
+    Some(Condition::new(ConditionKind::OtherCluster, message).advise(advice))
 }
 
 /// True if the card has another join key than the cluster that this board manages: somebody has changed it since.
@@ -65,37 +72,52 @@ fn explain<'a>(
     saved: &SavedMembership,
     alone: bool,
     mut seen: impl Iterator<Item = &'a Announcement>,
-) -> Option<String> {
+) -> Option<Condition> {
     let (card, cluster) = (card?, saved.cluster.as_str());
     if !saved.by_card() {
         return None;
     }
     if !card.eq_ignore_ascii_case(cluster) {
-        return Some(format!(
-            "the card says cluster = \"{card}\", but this board is in the cluster {cluster} and stays there: docker swarm leave \
-             --force makes it go to {card}"
-        ));
+        return mismatch(
+            format!(
+                "the card says cluster = \"{card}\", but this board is in the cluster {cluster} and stays there"
+            ),
+            format!("docker swarm leave --force makes it go to {card}"),
+        );
     }
     if has_other_key {
-        return Some(format!(
-            "the card has another join-key than this board's cluster {cluster}, which keeps its own: boards without that one join it by the \
-             command that docker swarm join-token worker prints"
-        ));
+        return mismatch(
+            format!("the card has another join-key than this board's cluster {cluster}, which keeps its own"),
+            "boards without that one join it by the command that docker swarm join-token worker prints",
+        );
     }
     let known = |node: &str| saved.managers.iter().any(|(manager, _)| manager == node);
     let stranger = alone.then(|| {
         seen.find(|one| one.cluster == cluster && one.role == Role::Manager && !known(&one.node))
     })??;
-    Some(format!(
-        "none of the managers of this board's cluster answers, and {} is in another cluster that is named {cluster} too: if this \
-         board's own is gone for good, docker swarm leave --force, then docker swarm join brings it there",
-        stranger.hostname
-    ))
+    mismatch(
+        format!(
+            "none of the managers of this board's cluster answers, and {} is in another cluster that is named {cluster} too",
+            stranger.hostname
+        ),
+        "if this board's own is gone for good, docker swarm leave --force, then docker swarm join brings it there",
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn explained<'a>(
+        card: (Option<&str>, bool),
+        saved: &SavedMembership,
+        alone: bool,
+        seen: impl Iterator<Item = &'a Announcement>,
+    ) -> Option<String> {
+        super::explain(card, saved, alone, seen)
+            .as_ref()
+            .map(Condition::text)
+    }
 
     #[test]
     fn a_person_reads_why_a_board_is_not_where_its_card_says() {
@@ -179,7 +201,7 @@ mod tests {
             ),
         ];
         for (what, card, cluster, alone, seen, expected) in rows {
-            let said = explain((card, false), &saved(cluster), alone, [&seen].into_iter());
+            let said = explained((card, false), &saved(cluster), alone, [&seen].into_iter());
             match expected {
                 None => assert_eq!(said, None, "{what}"),
                 Some(part) => assert!(
@@ -198,7 +220,7 @@ mod tests {
                 cluster: cluster.into(),
                 ..SavedMembership::default()
             };
-            explain((Some("home"), true), &saved, false, std::iter::empty())
+            explained((Some("home"), true), &saved, false, std::iter::empty())
         };
         assert!(said("home").is_some_and(|text| text.contains("docker swarm join-token")));
         // By hand: the card's key is of another cluster.

@@ -2,7 +2,11 @@
 
 use crate::node::{Node, subscribe};
 use crate::status::LocalNodeState;
-use model::{BoardReport, BoardSeen, BoardState, BoardTasks, NodeRole, TaskState};
+use appliance::conditions::Source;
+use model::{
+    BoardReport, BoardSeen, BoardState, BoardTasks, Condition, ConditionKind, NodeRole, Subject, SubjectKind,
+    TaskState,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -29,10 +33,15 @@ pub fn gather(node: &Node) -> BoardReport {
     };
     let hardware = node.hardware.borrow().clone();
     // It reads files of a card that may be failing, and there are two threads for all that is async.
-    let of_board = block_in_place(|| appliance::report::gather(&hardware, node.installer.paths()));
-    let (state, mut problems) = state(node);
-    problems.extend(of_board.problems);
-    problems.extend(node.problems.borrow().iter().cloned());
+    let of_board = block_in_place(|| appliance::report::gather(&hardware));
+    let (state, conditions) = (refresh(node), conditions(node));
+    let is_problem =
+        |condition: &&Condition| condition.is_warning() || condition.kind == ConditionKind::Joining;
+    let problems = conditions
+        .iter()
+        .filter(is_problem)
+        .map(Condition::text)
+        .collect();
     let mut report = BoardReport {
         name: node.config.hostname.clone(),
         addresses: node
@@ -48,6 +57,7 @@ pub fn gather(node: &Node) -> BoardReport {
         seen: seen(node),
         tasks: node.tasks.borrow().as_ref().map(tasks),
         state,
+        conditions: Some(conditions),
         problems,
         ..of_board
     };
@@ -65,7 +75,17 @@ pub fn gather(node: &Node) -> BoardReport {
     report
 }
 
-/// Keeps the state that the LED shows up to date until shutdown.
+/// The board's own conditions as of now, with the board as their subject.
+pub fn conditions(node: &Node) -> Vec<Condition> {
+    refresh(node);
+    let is_active = *node.state.borrow() == LocalNodeState::Active;
+    let id = if is_active { node.id() } else { String::new() };
+    let subject = Subject::new(SubjectKind::Board, &node.config.hostname, id);
+    let own = node.conditions.list().into_iter();
+    own.map(|condition| condition.about(subject.clone())).collect()
+}
+
+/// Keeps `state`, and the conditions that follow from the node's membership, up to date until shutdown.
 pub async fn follow(node: Arc<Node>, state: watch::Sender<BoardState>, shutdown: CancellationToken) {
     let (mut node_state, mut managers, mut session_state) = (
         subscribe(&node.state),
@@ -73,8 +93,7 @@ pub async fn follow(node: Arc<Node>, state: watch::Sender<BoardState>, shutdown:
         subscribe(&node.session_state),
     );
     loop {
-        let (now, problems) = self::state(&node);
-        let now = with_problems(now, &problems);
+        let now = refresh(&node);
         state.send_if_modified(|known| std::mem::replace(known, now) != now);
         tokio::select! {
             () = shutdown.cancelled() => return,
@@ -86,49 +105,57 @@ pub async fn follow(node: Arc<Node>, state: watch::Sender<BoardState>, shutdown:
     }
 }
 
-/// The state that the LED shows of a node with these problems. A member with one is in trouble, as its user may look at nothing else; a board on its
-/// way into a cluster only says what it waits for.
-fn with_problems(state: BoardState, problems: &[String]) -> BoardState {
-    match state {
-        BoardState::Worker | BoardState::Manager | BoardState::Leader if !problems.is_empty() => {
-            BoardState::Trouble
-        }
-        _ => state,
-    }
-}
-
-/// The node's state, and what keeps it from doing its part there.
-pub fn state(node: &Node) -> (BoardState, Vec<String>) {
-    let mut problems: Vec<String> = node.trouble.borrow().clone().into_iter().collect();
-    problems.extend(crate::other_cluster::problem(node));
-    problems.extend(node.lost_address());
-    let state = match *node.state.borrow() {
+/// Updates the conditions that follow from the node's membership, session and quorum; returns the node's state.
+fn refresh(node: &Node) -> BoardState {
+    let mut found = Vec::from_iter(crate::other_cluster::condition(node));
+    found.extend(lost_address(node));
+    let node_state = *node.state.borrow();
+    let state = match node_state {
         LocalNodeState::Inactive | LocalNodeState::Standalone => BoardState::Idle,
         LocalNodeState::Pending => BoardState::Searching,
         LocalNodeState::Locked => {
-            problems.insert(0, crate::lock::LOCKED.to_owned());
+            found.push(Condition::new(ConditionKind::Locked, crate::lock::LOCKED));
             BoardState::Locked
         }
-        LocalNodeState::Active => {
-            let silent = node.session_error();
-            let cut_off = silent.is_some();
-            problems.extend(silent.map(|why| format!("no session with a manager: {why}")));
-            let quorum = node.store().map(|store| store.status().borrow().clone());
-            match quorum {
-                None if node.membership.borrow().is_manager() => BoardState::Trouble,
-                Some(quorum) if quorum.leader.is_none() => {
-                    problems
-                        .push("no manager leads: more than half of the managers must be there".to_owned());
-                    BoardState::Trouble
-                }
-                _ if cut_off => BoardState::Trouble,
-                None => BoardState::Worker,
-                Some(quorum) if quorum.is_leader => BoardState::Leader,
-                Some(_) => BoardState::Manager,
-            }
-        }
+        LocalNodeState::Active => state_of_member(node, &mut found),
     };
-    (state, problems)
+    node.conditions.set(Source::Membership, found);
+    state
+}
+
+fn state_of_member(node: &Node, found: &mut Vec<Condition>) -> BoardState {
+    let silent = node.session_error();
+    let cut_off = silent.is_some();
+    found.extend(silent.map(|why| {
+        Condition::new(
+            ConditionKind::NoSession,
+            format!("no session with a manager: {why}"),
+        )
+        .advise("check the network, and that more than half of the managers are on")
+    }));
+    match node.store().map(|store| store.status().borrow().clone()) {
+        None if node.membership.borrow().is_manager() => BoardState::Trouble,
+        Some(quorum) if quorum.leader.is_none() => {
+            let no_leader = Condition::new(ConditionKind::NoLeader, "no manager leads");
+            found.push(no_leader.advise("more than half of the managers must be there"));
+            BoardState::Trouble
+        }
+        _ if cut_off => BoardState::Trouble,
+        None => BoardState::Worker,
+        Some(quorum) if quorum.is_leader => BoardState::Leader,
+        Some(_) => BoardState::Manager,
+    }
+}
+
+/// The condition of a board that lacks the address at which its settings have it listen.
+fn lost_address(node: &Node) -> Option<Condition> {
+    let wanted = node.config.listen;
+    (node.listen() != wanted).then(|| {
+        let message = format!(
+            "the settings say listen = \"{wanted}\", and this board does not have that address: other boards can't call it"
+        );
+        Condition::new(ConditionKind::AddressLost, message).advise("give it the address, or change the setting")
+    })
 }
 
 fn tasks(board: &agent::Worker) -> BoardTasks {
@@ -164,21 +191,4 @@ fn seen(node: &Node) -> Vec<BoardSeen> {
     all.sort();
     all.truncate(SEEN);
     all
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Such as a worker whose containerd does not start.
-    #[test]
-    fn the_led_shows_that_a_member_has_a_problem() {
-        let problems = ["containerd does not answer".to_owned()];
-        for state in [BoardState::Worker, BoardState::Manager, BoardState::Leader] {
-            assert_eq!(with_problems(state, &[]), state);
-            assert_eq!(with_problems(state, &problems), BoardState::Trouble);
-        }
-        let searching = BoardState::Searching;
-        assert_eq!(with_problems(searching, &problems), searching);
-    }
 }

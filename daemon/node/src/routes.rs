@@ -1,25 +1,20 @@
 //! Routes of the cluster's networks beside those of the LAN: where both have the same addresses, the LAN comes first.
 
 use crate::node::{Node, subscribe};
-use model::{BOARD_SUBNET, LastMessage};
+use appliance::conditions::Source;
+use model::{BOARD_SUBNET, Condition, ConditionKind, LastMessage};
 use network::Network;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// Between two looks, even if this board's addresses stay.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Lets the board's network know when the LAN may be another one, until shutdown. What the board can't reach as both have the same
-/// addresses goes to `hidden`.
-pub async fn follow(
-    node: Arc<Node>,
-    network: Network,
-    hidden: watch::Sender<Vec<String>>,
-    shutdown: CancellationToken,
-) {
+/// addresses is a condition.
+pub async fn follow(node: Arc<Node>, network: Network, shutdown: CancellationToken) {
     let (mut held, mut unreached) = (subscribe(&node.own.held), subscribe(&node.unreached));
     let mut last_error = LastMessage::default();
     loop {
@@ -28,14 +23,15 @@ pub async fn follow(
         match network.reconcile_lan(others).await {
             Ok(networks) => {
                 last_error.clear();
-                let texts = networks.into_iter().map(|(name, subnet)| {
-                    format!(
-                        "this board's LAN has addresses of network {name} ({subnet}), so the board can't reach the network. The \
-                         cluster moves it to another subnet; one that was made with --subnet has to be made anew with another"
+                let hidden = networks.into_iter().map(|(name, subnet)| {
+                    let message =
+                        format!("this board's LAN has addresses of network {name} ({subnet}), so the board can't reach the network");
+                    Condition::new(ConditionKind::SubnetConflict, message).advise(
+                        "the cluster moves it to another subnet; one that was made with --subnet has to be made anew with another",
                     )
                 });
                 let own = own_subnet(&node.own.reached.borrow());
-                hidden.send_replace(texts.chain(own).collect());
+                node.conditions.set(Source::Routes, hidden.chain(own));
             }
             Err(error) => {
                 if last_error.is_news(&error.to_string()) {
@@ -53,14 +49,15 @@ pub async fn follow(
 }
 
 /// The problem of a board whose LAN has the addresses that every board gives its containers. Nobody can move those.
-fn own_subnet(reached: &[IpAddr]) -> Option<String> {
+fn own_subnet(reached: &[IpAddr]) -> Option<Condition> {
     let in_both =
         |address: &&IpAddr| matches!(address, IpAddr::V4(address) if BOARD_SUBNET.contains(*address));
     reached.iter().find(in_both).map(|address| {
-        format!(
+        let message = format!(
             "this board's LAN has addresses of {BOARD_SUBNET} ({address}), which boards use for containers: these can't reach the LAN, \
-             and perhaps the board can't either. Set other addresses for the LAN, in its router"
-        )
+             and perhaps the board can't either"
+        );
+        Condition::new(ConditionKind::SubnetConflict, message).advise("set other addresses for the LAN, in its router")
     })
 }
 
@@ -72,7 +69,7 @@ mod tests {
     fn a_lan_with_the_addresses_of_containers_is_reported() {
         let problem = |address: &str| own_subnet(&["fd00::9".parse().unwrap(), address.parse().unwrap()]);
         assert_eq!(problem("172.31.0.7"), None);
-        let text = problem("172.30.4.7").unwrap();
+        let text = problem("172.30.4.7").unwrap().message;
         assert!(text.contains("172.30.0.0/16 (172.30.4.7)"), "{text}");
     }
 }

@@ -1,5 +1,7 @@
 //! The state of the node, as `docker info` shows it.
 
+use appliance::conditions::{BoardConditions, Source};
+use model::Condition;
 use statedir::SavedMembership;
 use tokio::sync::watch;
 
@@ -42,14 +44,14 @@ impl LocalNodeState {
 /// The node's state, and what keeps it from the one that it should have. Changed by the node's life only.
 pub(crate) struct Status {
     state: watch::Sender<LocalNodeState>,
-    trouble: watch::Sender<Option<String>>,
+    conditions: BoardConditions,
 }
 
 impl Status {
-    pub fn new(state: LocalNodeState) -> Self {
+    pub fn new(state: LocalNodeState, conditions: BoardConditions) -> Self {
         Self {
             state: watch::Sender::new(state),
-            trouble: watch::Sender::default(),
+            conditions,
         }
     }
 
@@ -57,21 +59,16 @@ impl Status {
         self.state.subscribe()
     }
 
-    pub fn trouble(&self) -> watch::Receiver<Option<String>> {
-        self.trouble.subscribe()
-    }
-
     /// Enters a state.
     pub fn enter(&self, state: LocalNodeState) {
         self.state.send_replace(state);
     }
 
-    /// Says what is wrong; true if that is news.
-    pub fn explain(&self, trouble: Option<String>) -> bool {
-        self.trouble.send_if_modified(|known| {
-            let news = *known != trouble;
-            *known = trouble;
-            news
-        })
+    /// Says what keeps the node from its state; true if the message is new.
+    pub fn explain(&self, obstacle: Option<Condition>) -> bool {
+        let known = self.conditions.first_of(Source::Life);
+        let is_new = known.as_ref().map(Condition::text) != obstacle.as_ref().map(Condition::text);
+        self.conditions.set(Source::Life, obstacle);
+        is_new
     }
 }

@@ -1,6 +1,7 @@
 //! A board as a person reads it. Pure.
 
-use model::{Availability, BoardReport, BoardState, Node, NodeState, Reachability};
+use crate::conditions;
+use model::{Availability, BoardReport, BoardState, Condition, Node, NodeState, Reachability, SubjectKind};
 
 /// The condition of something, which chooses the colour beside the text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,8 +39,6 @@ pub(crate) struct Board {
     /// Its state in a word or two.
     pub state: &'static str,
     pub gauges: Vec<Gauge>,
-    /// Its problems, and what to do.
-    pub notes: Vec<String>,
 }
 
 /// A reading, with the values from which on it is high and too high.
@@ -53,17 +52,14 @@ pub(crate) struct Gauge {
     pub most: f64,
 }
 
-/// The advice on a board that does not answer.
-const SILENT: &str = "It does not answer. Look at its power and its cable. Its services run on the other boards meanwhile if they can.";
-
-/// The advice on one that does not answer while it is being updated.
-const RESTARTING: &str = "It restarts, which takes a few minutes. If it stays away, look at its screen.";
 /// The node label of a board that is being updated.
 const UPDATING: &str = "bramble.updating";
 
 impl Board {
-    /// A member of the cluster, and what it reports if it answers.
-    pub fn of_node(node: &Node, report: Option<&BoardReport>) -> Self {
+    /// A member of the cluster, and what it reports if it answers. `all`: the cluster's conditions.
+    pub fn of_node(node: &Node, report: Option<&BoardReport>, all: &[Condition]) -> Self {
+        let own = conditions::about(all, SubjectKind::Board, node.id.as_str());
+        let has_warning = own.iter().any(|condition| condition.is_warning());
         let manager = node.manager_status.as_ref();
         let part = match manager {
             Some(manager) if manager.leader => "leads the cluster",
@@ -76,35 +72,30 @@ impl Board {
             name: node.description.hostname.clone(),
             about: model_of(report).into_iter().chain([part.to_owned()]).collect(),
             gauges: report.map(gauges).unwrap_or_default(),
-            notes: report.map(|report| report.problems.clone()).unwrap_or_default(),
             ..Self::default()
         };
         if node.spec.labels.contains_key(UPDATING) {
             board.state = "Being updated";
-            if node.status.state != NodeState::Ready {
-                board.notes = vec![RESTARTING.to_owned()];
-            }
             return board;
         }
         (board.level, board.state) = match (node.status.state, node.spec.availability) {
             (NodeState::Down, _) => (Level::Bad, "Silent"),
             (NodeState::Unknown | NodeState::Disconnected, _) => (Level::Quiet, "Connecting"),
             (NodeState::Ready, _) if cut_off => (Level::Bad, "Silent"),
-            (NodeState::Ready, _) if !board.notes.is_empty() => (Level::Warm, "Needs attention"),
+            (NodeState::Ready, _) if has_warning => (Level::Warm, "Needs attention"),
             (NodeState::Ready, Availability::Active) => (Level::Well, "Well"),
             (NodeState::Ready, Availability::Pause) => (Level::Quiet, "Takes no new services"),
             (NodeState::Ready, Availability::Drain) => (Level::Quiet, "Runs no services"),
         };
-        if board.level == Level::Bad {
-            board.notes = vec![SILENT.to_owned()];
-        }
         board
     }
 
     /// This board alone, where the cluster can't be asked.
     pub fn alone(report: &BoardReport) -> Self {
         let (level, state) = match report.state {
-            _ if !report.problems.is_empty() => (Level::Warm, "Needs attention"),
+            _ if report.conditions.iter().flatten().any(Condition::is_warning) => {
+                (Level::Warm, "Needs attention")
+            }
             BoardState::Searching => (Level::Quiet, "Looking for its cluster"),
             BoardState::Idle => (Level::Quiet, "In no cluster"),
             BoardState::Locked => (Level::Warm, "Locked"),
@@ -118,7 +109,6 @@ impl Board {
             level,
             state,
             gauges: gauges(report),
-            notes: report.problems.clone(),
         }
     }
 }
@@ -176,7 +166,7 @@ pub(crate) fn gauges(report: &BoardReport) -> Vec<Gauge> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{ManagerStatus, NodeStatus};
+    use model::{ConditionKind, ManagerStatus, NodeStatus, Subject};
     use serde_json::json;
 
     fn report() -> BoardReport {
@@ -207,7 +197,7 @@ mod tests {
 
     #[test]
     fn a_board_that_is_well_shows_its_readings() {
-        let board = Board::of_node(&node(NodeState::Ready), Some(&report()));
+        let board = Board::of_node(&node(NodeState::Ready), Some(&report()), &[]);
         assert_eq!((board.level, board.state), (Level::Well, "Well"));
         assert_eq!(board.about, ["Raspberry Pi 4 Model B", "leads the cluster"]);
         let gauges: Vec<_> = board
@@ -222,19 +212,25 @@ mod tests {
     fn a_board_that_is_being_updated_is_not_in_trouble() {
         let mut away = node(NodeState::Down);
         away.spec.labels.insert(UPDATING.to_owned(), "active".to_owned());
-        let board = Board::of_node(&away, None);
+        let board = Board::of_node(&away, None, &[]);
         assert_eq!((board.level, board.state), (Level::Quiet, "Being updated"));
-        assert_eq!(board.notes, [RESTARTING]);
     }
 
     #[test]
-    fn what_troubles_a_board_is_said() {
-        let mut hot = report();
-        hot.problems = vec!["hot: 82 °C; no new tasks".to_owned()];
-        let board = Board::of_node(&node(NodeState::Ready), Some(&hot));
-        assert_eq!((board.level, &board.notes), (Level::Warm, &hot.problems));
-        let silent = Board::of_node(&node(NodeState::Down), None);
+    fn a_board_needs_attention_only_for_its_own_warnings() {
+        let ready = node(NodeState::Ready);
+        let level =
+            |kind, subject| Board::of_node(&ready, None, &[Condition::new(kind, "").about(subject)]).level;
+        assert_eq!(level(ConditionKind::Hot, Subject::board(&ready)), Level::Warm);
+        assert_eq!(
+            level(ConditionKind::SetAside, Subject::board(&ready)),
+            Level::Well
+        );
+        assert_eq!(
+            level(ConditionKind::BackupFailed, Subject::backups()),
+            Level::Well
+        );
+        let silent = Board::of_node(&node(NodeState::Down), None, &[]);
         assert_eq!((silent.level, silent.state), (Level::Bad, "Silent"));
-        assert!(silent.notes[0].contains("power") && silent.gauges.is_empty());
     }
 }

@@ -1,9 +1,12 @@
 //! The cluster as the Engine API shows it: asked once for all browsers.
 
+use crate::conditions;
 use crate::refusal::readable;
 use api::{Engine, Error};
 use futures::future::join_all;
-use model::{AccessRole, BoardReport, Node, NodeId, NodeState, Service, Task, Timestamp};
+use model::{
+    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, Node, NodeId, NodeState, Service, Task, Timestamp,
+};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -34,6 +37,8 @@ pub(crate) struct ClusterState {
     pub own: BoardReport,
     /// The reason why not all of it is known, in the API's words.
     pub silence: Option<String>,
+    /// What is wrong, the most serious first.
+    pub conditions: Vec<Condition>,
     /// Its nodes.
     pub nodes: Vec<Node>,
     /// Reports of those that answered.
@@ -151,13 +156,15 @@ impl Observer {
 
     /// Asks anew for all but these reports. `known`: the containers of the last look.
     async fn look(&self, reports: &BTreeMap<NodeId, BoardReport>, known: &[Container]) -> ClusterState {
-        let (own, containers, nodes) = futures::join!(
+        let (own, conditions, containers, nodes) = futures::join!(
             self.ask("/bramble/board"),
+            self.list(CONDITIONS_ROUTE),
             within(CONTAINERS_TIMEOUT, self.engine.list(CONTAINERS)),
             self.list::<Node>("/nodes")
         );
         let state = ClusterState {
             own: own.unwrap_or_default(),
+            conditions: conditions.unwrap_or_else(|error| vec![conditions::unknown(&error.to_string())]),
             // No answer does not mean that there are none.
             containers: containers.unwrap_or_else(|_| known.to_vec()),
             ..ClusterState::default()
@@ -176,8 +183,10 @@ impl Observer {
             self.list::<Service>("/services?status=true"),
             self.list::<Task>("/tasks")
         );
+        let reports = reports.into_iter().flatten().collect();
         let state = ClusterState {
-            reports: reports.into_iter().flatten().collect(),
+            conditions: conditions::with_reports(state.conditions, &nodes, &reports),
+            reports,
             nodes,
             ..state
         };

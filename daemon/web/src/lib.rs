@@ -13,6 +13,7 @@ mod actions;
 mod assets;
 mod boards;
 mod cluster;
+mod conditions;
 mod credentials;
 mod guard;
 mod guesses;

@@ -6,13 +6,13 @@ use lab::{Board, Lab};
 use std::fs;
 use std::io::Write as _;
 
-const TEMPERATURE: &str = "sys/class/thermal/thermal_zone0/temp";
+pub const TEMPERATURE: &str = "sys/class/thermal/thermal_zone0/temp";
 /// Raspberry Pi's own kernel says 1 here while the supply gives too little.
 const UNDER_VOLTAGE: &str = "sys/class/hwmon/hwmon1/in0_lcrit_alarm";
-const LED: &str = "sys/class/leds/ACT/trigger";
+pub const LED: &str = "sys/class/leds/ACT/trigger";
 const WATCHDOG: &str = "dev/watchdog0";
 
-fn put(board: &Board, path: &str, text: &str) -> Result<()> {
+pub fn put(board: &Board, path: &str, text: &str) -> Result<()> {
     let path = board.hardware().join(path);
     fs::create_dir_all(path.parent().context("the path has no folder above it")?)?;
     // In one step: the daemon may look at any moment.
@@ -21,12 +21,12 @@ fn put(board: &Board, path: &str, text: &str) -> Result<()> {
     Ok(fs::rename(next, path)?)
 }
 
-fn read(board: &Board, path: &str) -> Result<String> {
+pub fn read(board: &Board, path: &str) -> Result<String> {
     Ok(fs::read_to_string(board.hardware().join(path))?)
 }
 
 /// Gives the board the files of a Pi 5.
-fn become_a_pi(board: &Board) -> Result<()> {
+pub fn become_a_pi(board: &Board) -> Result<()> {
     for (path, text) in [
         ("proc/device-tree/model", "Raspberry Pi 5 Model B Rev 1.0\0"),
         ("proc/device-tree/serial-number", "9f8e7d6c5b4a3921\0"),

@@ -10,6 +10,7 @@ mod board;
 mod card;
 mod cards;
 mod clocks;
+mod conditions;
 mod container_networks;
 mod container_settings;
 mod containers;

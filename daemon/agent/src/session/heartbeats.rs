@@ -17,6 +17,7 @@ pub(super) fn heartbeat(me: &NodeInfo, description: Option<&NodeDescription>) ->
         lost: raft_numbers.lost.unwrap_or_default(),
         description: description.map(wire::encode).unwrap_or_default(),
         unfit: me.unfit(),
+        conditions: me.encoded_conditions(),
         // As the clock says, however hard that is to believe.
         time_ms: Timestamp::now().as_millisecond(),
     })
@@ -28,7 +29,7 @@ pub(super) async fn send(
     out: mpsc::Sender<FromNode>,
     mut period: watch::Receiver<Duration>,
 ) -> Status {
-    let (mut raft_numbers, mut unfit) = (me.raft_numbers.clone(), me.unfit.clone());
+    let (mut raft_numbers, mut conditions) = (me.raft_numbers.clone(), me.conditions.clone());
     loop {
         let message = Some(heartbeat(me, None));
         if out.send(FromNode { message }).await.is_err() {
@@ -39,7 +40,7 @@ pub(super) async fn send(
             () = tokio::time::sleep(next) => Ok(()),
             changed = period.changed() => changed,
             changed = raft_numbers.changed() => changed,
-            changed = unfit.changed() => changed,
+            changed = conditions.changed() => changed,
         };
         if changed.is_err() {
             return Status::cancelled("closing");

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::{Stream, StreamExt as _};
 use model::network_map::NetworkMap;
-use model::{Task, TaskState, TaskStatus, TlsInfo, Unfit};
+use model::{Condition, Task, TaskState, TaskStatus, TlsInfo};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl Sessions for Leader {
 struct Reported {
     raft_numbers: watch::Sender<RaftNumbers>,
     tls: watch::Sender<TlsInfo>,
-    unfit: watch::Sender<Option<Unfit>>,
+    conditions: watch::Sender<Vec<Condition>>,
 }
 
 impl Reported {
@@ -108,7 +108,7 @@ impl Reported {
             address: watch::channel(([127, 0, 0, 1], 2377).into()).1,
             raft_numbers: self.raft_numbers.subscribe(),
             tls: self.tls.subscribe(),
-            unfit: self.unfit.subscribe(),
+            conditions: self.conditions.subscribe(),
             clock_ahead: watch::Sender::default(),
             turns: Arc::new(LoopCounter::default()),
         }

@@ -97,6 +97,9 @@ impl Backend for MockBackend {
             ..BoardReport::default()
         }
     }
+    async fn conditions(&self) -> Vec<model::Condition> {
+        Vec::new()
+    }
     async fn metrics(&self) -> Result<String, Error> {
         Ok("# EOF\n".into())
     }

@@ -35,8 +35,6 @@ pub struct Facts {
     pub image_cleanup: u8,
     /// This board's time.
     pub now: Timestamp,
-    /// Things that a person should know.
-    pub warnings: Vec<String>,
     /// `inactive`, `pending`, `active`, `locked` or `error`.
     pub state: String,
     /// True of a manager.

@@ -22,9 +22,9 @@ use backups::Backups;
 use containers::local::LocalRuntime;
 use hardware::Hardware;
 use model::{
-    BoardReport, Cluster, ClusterSpec, Config, ConfigSpec, Event, Grant, Hidden, LogLine, LogOptions,
-    LogSelector, NetworkId, Node, NodeId, NodeSpec, Secret, SecretSpec, ServiceId, ServiceSpec, Timestamp,
-    Version,
+    BoardReport, Cluster, ClusterSpec, Condition, Config, ConfigSpec, Event, Grant, Hidden, LogLine,
+    LogOptions, LogSelector, NetworkId, Node, NodeId, NodeSpec, Secret, SecretSpec, ServiceId, ServiceSpec,
+    Timestamp, Version,
 };
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -66,6 +66,8 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     async fn facts(&self) -> Facts;
     /// The report of this board for whoever stands before it.
     async fn board(&self) -> BoardReport;
+    /// The conditions of this board and, as far as a leader answers, of the whole cluster; the most serious first.
+    async fn conditions(&self) -> Vec<Condition>;
     /// Numbers of this board, its daemon and what that knows of the cluster, as OpenMetrics text.
     async fn metrics(&self) -> Result<String, Error>;
     /// Makes a cluster of this board alone; its node id.

@@ -2,8 +2,9 @@
 
 use super::web_page::WebPage;
 use anyhow::Context as _;
+use appliance::conditions::{BoardConditions, Source};
 use exec::{Engine, Networking, Replication as _};
-use model::Labels;
+use model::{Condition, ConditionKind, Labels};
 use network::{Network, PagesNetworking};
 use node::settings::Config;
 use replication::Replicated;
@@ -12,8 +13,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Takes up the containers, networks and copies of volumes that are there. `labels`: those of the board. `problems` gets what is wrong with them,
-/// for a person.
+/// Takes up the containers, networks and copies of volumes that are there. `labels`: those of the board. `conditions` takes what is wrong
+/// with them.
 ///
 /// # Errors
 /// If the kernel or containerd can't be used.
@@ -21,7 +22,7 @@ pub async fn open(
     config: &Config,
     labels: watch::Receiver<Labels>,
     page: &WebPage,
-    problems: &mut Vec<String>,
+    conditions: &BoardConditions,
 ) -> anyhow::Result<(Network, Engine, Runtime)> {
     let network = Network::open(networking(config, page.port_80()))
         .await
@@ -38,7 +39,11 @@ pub async fn open(
     let runtime = Runtime::open(containers(config, paths, labels), networking.clone(), mounts)
         .await
         .context("containers")?;
-    problems.extend(replicated.problem());
+    let damage = replicated.problem();
+    conditions.set(
+        Source::Copies,
+        damage.map(|text| Condition::new(ConditionKind::StateDamaged, text)),
+    );
     let engine = Engine {
         executor: Arc::new(runtime.clone()),
         networking,

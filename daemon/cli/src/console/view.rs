@@ -3,7 +3,7 @@
 use super::page::Page;
 use crate::api_client::ApiClient;
 use http::Method;
-use model::BoardReport;
+use model::{BoardReport, CONDITIONS_ROUTE, Condition};
 use nix::ifaddrs::getifaddrs;
 use std::path::Path;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(crate) struct View {
     pub name: String,
     /// The board's addresses.
     pub addresses: Vec<String>,
-    /// Mistakes on the card, if the daemon can't tell them.
+    /// The cluster's conditions, a line each; mistakes on the card if the daemon does not answer.
     pub problems: Vec<String>,
     /// True if somebody may log in.
     pub ssh: bool,
@@ -43,10 +43,16 @@ pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
     let ssh = Path::new(KEYS).exists();
     let silence = match asked.await {
         Ok(Ok(report)) => {
+            let conditions = api_client.json::<Vec<Condition>>(Method::GET, CONDITIONS_ROUTE, None);
+            let problems = match tokio::time::timeout(timeout, conditions).await {
+                Ok(Ok(conditions)) => lines(&conditions, &report),
+                // The daemon may be of an earlier release.
+                _ => report.problems.clone(),
+            };
             return View {
                 name: report.name.clone(),
                 addresses: report.addresses.clone(),
-                problems: report.problems.clone(),
+                problems,
                 report: Some(report),
                 ssh,
                 ..View::default()
@@ -67,6 +73,15 @@ pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
         ssh,
         page: None,
     }
+}
+
+fn lines(conditions: &[Condition], report: &BoardReport) -> Vec<String> {
+    let own_id = report.node_id.as_deref().unwrap_or_default();
+    let line = |condition: &Condition| match condition.is_warning() {
+        true => condition.line(own_id),
+        false => format!("Hint: {}", condition.line(own_id)),
+    };
+    conditions.iter().map(line).collect()
 }
 
 /// Of all interfaces but loopback and what the daemon made.

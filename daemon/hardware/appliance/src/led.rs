@@ -1,10 +1,8 @@
-//! The board's LED, which shows the state of its node.
+//! The board's LED, which shows the state of its node and whether there are warnings.
 
-use crate::sensors::Hardware;
 use board::{Files, Led, LedState};
-use model::BoardState;
+use model::{BoardState, Condition, ConditionKind};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -17,10 +15,10 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub struct Inputs {
     /// The state of the node.
     pub state: watch::Receiver<BoardState>,
-    /// Mistakes on the card.
-    pub problems: watch::Receiver<Vec<String>>,
-    /// The board's condition.
-    pub hardware: watch::Receiver<Arc<Hardware>>,
+    /// The board's own conditions.
+    pub conditions: watch::Receiver<Vec<Condition>>,
+    /// True while another board, a service, a volume or the backups have a warning.
+    pub elsewhere: watch::Receiver<bool>,
     /// The time until which it blinks for somebody who looks for this board.
     pub blinking: watch::Receiver<Option<Instant>>,
 }
@@ -30,14 +28,16 @@ impl Inputs {
         if self.blinking.borrow().is_some_and(|until| Instant::now() < until) {
             return LedState::Found;
         }
-        // A mistake on the card is trouble too: the LED may be all that its user looks at.
-        let trouble =
-            self.hardware.borrow().condition.refusal().is_some() || !self.problems.borrow().is_empty();
-        sign(*self.state.borrow(), trouble)
+        sign(
+            *self.state.borrow(),
+            &self.conditions.borrow(),
+            *self.elsewhere.borrow(),
+        )
     }
 }
 
 /// Shows signs until shutdown, then lets the LED show again what it showed before, which is noted in the file `before`.
+/// Returns at once on a board without an LED.
 pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: CancellationToken) {
     let mut led = match Led::take(&files, before) {
         Ok(Some(led)) => led,
@@ -57,7 +57,8 @@ pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: Can
         tokio::select! {
             () = shutdown.cancelled() => break,
             Ok(()) = inputs.state.changed() => {}
-            Ok(()) = inputs.problems.changed() => {}
+            Ok(()) = inputs.conditions.changed() => {}
+            Ok(()) = inputs.elsewhere.changed() => {}
             Ok(()) = inputs.blinking.changed() => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
@@ -67,12 +68,16 @@ pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: Can
     }
 }
 
-fn sign(state: BoardState, trouble: bool) -> LedState {
+fn sign(state: BoardState, own: &[Condition], elsewhere: bool) -> LedState {
+    // A board that can't join yet goes on searching, and its LED says so.
+    let is_trouble =
+        |condition: &Condition| condition.is_warning() && condition.kind != ConditionKind::Joining;
     match state {
         BoardState::Trouble | BoardState::Locked => LedState::Trouble,
-        _ if trouble => LedState::Trouble,
+        _ if own.iter().any(is_trouble) => LedState::Trouble,
         BoardState::Idle => LedState::Idle,
         BoardState::Searching => LedState::Searching,
+        _ if elsewhere => LedState::Attention,
         BoardState::Worker => LedState::Member,
         BoardState::Manager | BoardState::Leader => LedState::Manager,
     }
@@ -81,12 +86,23 @@ fn sign(state: BoardState, trouble: bool) -> LedState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Severity;
 
     #[test]
-    fn trouble_is_seen_before_all_else() {
-        assert_eq!(sign(BoardState::Leader, false), LedState::Manager);
-        assert_eq!(sign(BoardState::Leader, true), LedState::Trouble);
-        assert_eq!(sign(BoardState::Locked, false), LedState::Trouble);
-        assert_eq!(sign(BoardState::Worker, false), LedState::Member);
+    fn own_warnings_come_before_the_clusters_and_hints_do_not_count() {
+        use BoardState::{Leader, Locked, Searching, Worker};
+        let one = |kind| vec![Condition::new(kind, "")];
+        let refused = Condition::new(ConditionKind::Joining, "").with_severity(Severity::Warning);
+        for (state, own, elsewhere, shown) in [
+            (Leader, vec![], false, LedState::Manager),
+            (Worker, one(ConditionKind::SetAside), false, LedState::Member),
+            (Leader, vec![], true, LedState::Attention),
+            (Worker, one(ConditionKind::NotReady), true, LedState::Trouble),
+            (Locked, vec![], false, LedState::Trouble),
+            (Searching, vec![refused], false, LedState::Searching),
+            (Searching, one(ConditionKind::Settings), false, LedState::Trouble),
+        ] {
+            assert_eq!(sign(state, &own, elsewhere), shown, "{state:?} {own:?}");
+        }
     }
 }

@@ -4,12 +4,13 @@
 //!  SD card ── setup ──→ host name, network, ssh, time zone        before the network is up
 //!             card_file ←── the daemon takes secrets off the card
 //!  sensors ──→ labels, conditions ──→ the managers (no new tasks for an unfit board)
-//!  led, watchdog ←── the state of the node                        handed in by the daemon
+//!  led, watchdog ←── the node's state and conditions              handed in by the daemon
 //!  slot, confirm ──→ which of the card's two systems starts
 //! ```
 //! This crate must not know clusters. The daemon passes in what the LED shows and whether the watchdog is fed.
 
 pub mod card_file;
+pub mod conditions;
 pub mod confirm;
 pub mod led;
 mod other_files;

@@ -2,20 +2,27 @@
 
 use crate::sensors::Hardware;
 use crate::system;
-use model::BoardReport;
+use model::{BoardReport, Condition, ConditionKind};
 use slots::Paths;
 
-/// Names the machine, what runs on it, its readings, and what is wrong with them.
-pub fn gather(hardware: &Hardware, slots: &Paths) -> BoardReport {
+/// The conditions of the card's two systems. Reads the card.
+pub fn system_conditions(slots: &Paths) -> Vec<Condition> {
+    let problems = slots::facts(slots).into_iter().flat_map(|facts| facts.problems);
+    let condition = |problem| {
+        Condition::new(ConditionKind::SystemUpdate, problem)
+            .advise("bramble slot status on the board says more")
+    };
+    problems.map(condition).collect()
+}
+
+/// Names the machine, what runs on it, and its readings.
+pub fn gather(hardware: &Hardware) -> BoardReport {
     let mut report = BoardReport {
         model: hardware.facts.model.clone(),
         serial: hardware.facts.serial.clone(),
         system: system::system(),
         ..BoardReport::default()
     };
-    let of_slots = slots::facts(slots).into_iter().flat_map(|facts| facts.problems);
-    report.problems.extend(of_slots);
-    report.problems.extend(hardware.condition.problems());
     if let Ok(serde_json::Value::Object(readings)) = serde_json::to_value(&hardware.readings) {
         report.readings = readings;
     }

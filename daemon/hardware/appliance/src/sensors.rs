@@ -2,8 +2,9 @@
 //!
 //! Numbers that change stay here and in metrics; only a changed label, or a board that gets a fault or loses it, is reported.
 
-use board::{Condition, Facts, Files, Readings, Space, assess};
-use model::{Ailment, DiskFault, Labels, Unfit};
+use crate::conditions::{BoardConditions, Source};
+use board::{Assessment, Facts, Files, Readings, Space, assess};
+use model::Labels;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,33 +24,8 @@ pub struct Hardware {
     pub facts: Facts,
     /// Readings, which change.
     pub readings: Readings,
-    /// The condition that follows from them.
-    pub condition: Condition,
-}
-
-/// Faults of the board that other parts of the daemon find.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Faults {
-    /// The fault that keeps the manager's store from being used.
-    pub store: Option<DiskFault>,
-    /// The fault that keeps the board's assignments from being kept.
-    pub assignments: Option<DiskFault>,
-    /// The reason why no container can be started or stopped.
-    pub containers: Option<String>,
-    /// An explanation how far its clock is from that of the other boards, if that is too far.
-    pub clock: Option<String>,
-}
-
-impl Faults {
-    /// Lists what keeps the board from getting new tasks, each with a sentence for a person.
-    fn ailments(&self) -> Vec<(Ailment, String)> {
-        let disk = self.store.iter().chain(&self.assignments);
-        let disk = disk.map(|fault| (fault.ailment(), fault.to_string()));
-        let containers = self.containers.iter();
-        let containers = containers.map(|text| (Ailment::Containerd, text.clone()));
-        let clock = self.clock.iter().map(|text| (Ailment::Clock, text.clone()));
-        disk.chain(containers).chain(clock).collect()
-    }
+    /// What follows from them.
+    pub assessment: Assessment,
 }
 
 /// Looks at the board.
@@ -61,14 +37,13 @@ pub struct Sensors {
     began: Instant,
     hardware: watch::Sender<Arc<Hardware>>,
     labels: watch::Sender<Labels>,
-    unfit: watch::Sender<Option<Unfit>>,
-    faults: watch::Receiver<Faults>,
+    conditions: BoardConditions,
 }
 
 impl Sensors {
     /// Takes the first look, so that the board's first report is whole.
-    /// `data`: where the board keeps its data; `given`: labels of its settings; `faults`: what other parts find wrong with it.
-    pub async fn open(files: Files, data: PathBuf, given: Labels, faults: watch::Receiver<Faults>) -> Self {
+    /// `data`: where the board keeps its data; `given`: labels of its settings; `conditions` takes what the readings show.
+    pub async fn open(files: Files, data: PathBuf, given: Labels, conditions: BoardConditions) -> Self {
         let sensors = Self {
             files,
             data,
@@ -76,8 +51,7 @@ impl Sensors {
             began: Instant::now(),
             hardware: watch::Sender::default(),
             labels: watch::Sender::default(),
-            unfit: watch::Sender::default(),
-            faults,
+            conditions,
         };
         sensors.recognise(sensors.facts().await);
         sensors.look().await;
@@ -94,26 +68,16 @@ impl Sensors {
         self.labels.subscribe()
     }
 
-    /// The reason why it is to get no new tasks.
-    pub fn unfit(&self) -> watch::Receiver<Option<Unfit>> {
-        self.unfit.subscribe()
-    }
-
     /// Looks until shutdown.
     pub async fn follow(self, shutdown: CancellationToken) {
         let mut looks = tokio::time::interval_at(Instant::now() + CHECK_INTERVAL, CHECK_INTERVAL);
         looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut seen = self.hardware.borrow().facts.clone();
         let mut count = 0;
-        let mut faults = self.faults.clone();
         loop {
             tokio::select! {
                 () = shutdown.cancelled() => return,
                 _ = looks.tick() => {}
-                Ok(()) = faults.changed() => {
-                    self.look().await;
-                    continue;
-                }
             }
             self.look().await;
             count += 1;
@@ -157,31 +121,21 @@ impl Sensors {
         let Ok(readings) = read.await else { return };
         let before = self.hardware.borrow().clone();
         let readings = readings.after(&before.readings);
-        let condition = assess(&readings, self.began.elapsed(), &before.condition);
-        let condition = condition.with(self.faults.borrow().ailments());
-        let refusal = condition.refusal();
-        match (before.condition.refusal(), &refusal) {
-            (None, Some((_, why))) => tracing::warn!(%why, "the board has a fault"),
-            (Some(_), None) => tracing::info!("the board's fault is gone"),
-            _ => {}
-        }
+        let assessment = assess(&readings, self.began.elapsed(), &before.assessment);
+        let conditions = assessment.conditions();
         self.hardware.send_replace(Arc::new(Hardware {
             facts: before.facts.clone(),
             readings,
-            condition,
+            assessment,
         }));
-        let unfit = refusal.map(|(ailment, text)| Unfit { ailment, text });
-        self.unfit.send_if_modified(|known| {
-            let news = *known != unfit;
-            *known = unfit;
-            news
-        });
+        self.conditions.set(Source::Sensors, conditions);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::Unfit;
 
     fn write(root: &std::path::Path, path: &str, text: &str) {
         let path = root.join(path);
@@ -191,8 +145,13 @@ mod tests {
 
     async fn sensors(root: &std::path::Path) -> Sensors {
         let given = [("bramble.model".to_owned(), "mine".to_owned())];
-        let faults = watch::channel(Faults::default()).1;
-        Sensors::open(Files::below(root), root.to_owned(), given.into(), faults).await
+        Sensors::open(
+            Files::below(root),
+            root.to_owned(),
+            given.into(),
+            BoardConditions::default(),
+        )
+        .await
     }
 
     #[tokio::test(start_paused = true)]
@@ -211,12 +170,12 @@ mod tests {
         let temperature = "sys/class/thermal/thermal_zone0/temp";
         write(root.path(), temperature, "82000\n");
         let sensors = sensors(root.path()).await;
-        let (mut unfit, stop) = (sensors.unfit(), CancellationToken::new());
-        let text = |unfit: &Option<Unfit>| unfit.as_ref().map(|unfit| unfit.text.clone());
-        assert_eq!(text(&unfit.borrow()).as_deref(), Some("hot: 82 °C; no new tasks"));
+        let (mut conditions, stop) = (sensors.conditions.subscribe(), CancellationToken::new());
+        let unfit = Unfit::of(&conditions.borrow()).unwrap();
+        assert_eq!(unfit.text, "hot: 82 °C; no new tasks");
         let following = tokio::spawn(sensors.follow(stop.clone()));
         write(root.path(), temperature, "74000\n");
-        assert_eq!(*unfit.wait_for(Option::is_none).await.unwrap(), None);
+        assert_eq!(*conditions.wait_for(Vec::is_empty).await.unwrap(), []);
         stop.cancel();
         following.await.unwrap();
     }

@@ -18,8 +18,10 @@ pub enum LedState {
     Member,
     /// A manager: steady light.
     Manager,
-    /// Something is wrong: quick blinking.
+    /// Something is wrong with this board: quick blinking.
     Trouble,
+    /// Something is wrong elsewhere in the cluster: two seconds on, two seconds off.
+    Attention,
     /// Somebody looks for this board: mostly on, with a short gap twice a second.
     Found,
 }
@@ -35,6 +37,7 @@ impl LedState {
             Self::Member => ("heartbeat", &[]),
             Self::Manager => ("default-on", &[]),
             Self::Trouble => ("timer", &[("delay_on", "100"), ("delay_off", "100")]),
+            Self::Attention => ("timer", &[("delay_on", "2000"), ("delay_off", "2000")]),
             Self::Found => ("timer", &[("delay_on", "400"), ("delay_off", "100")]),
         }
     }
@@ -43,7 +46,7 @@ impl LedState {
     fn plain(self) -> &'static str {
         match self {
             Self::Member | Self::Manager | Self::Found => "1",
-            Self::Idle | Self::Searching | Self::Trouble => "0",
+            Self::Idle | Self::Searching | Self::Trouble | Self::Attention => "0",
         }
     }
 }

@@ -6,7 +6,7 @@
 //! ```text
 //!   Files ── Facts     what stays: model, serial number, memory, boot medium, clock, cable   → labels
 //!         └─ Readings  what changes: temperature, voltage, card, load                        → metrics
-//!                └ judge(readings, now, before) → Condition                                  → no new tasks, problems
+//!                └ assess(readings, now, before) → Assessment                                → conditions
 //!   Led        shows the board's state
 //!   Watchdog   restarts a board whose daemon has ended or hangs
 //! ```
@@ -17,7 +17,7 @@
 //! `unsafe` is in one place: the two ioctls of the watchdog's timeout, for which the kernel has no file.
 #![deny(missing_docs)]
 
-mod condition;
+mod assessment;
 mod disk;
 mod facts;
 mod files;
@@ -27,7 +27,7 @@ mod readings;
 mod thermal;
 mod watchdog;
 
-pub use condition::{Condition, assess};
+pub use assessment::{Assessment, assess};
 pub use disk::{Medium, Space};
 pub use facts::Facts;
 pub use files::Files;

@@ -4,8 +4,8 @@
 //! the boards in hand. A tree that was recorded on a board (`grep -r` over these files) may take their place at any time.
 #![allow(clippy::unwrap_used, reason = "a test may stop where it finds nonsense")]
 
-use bramble_board::{Condition, Facts, Files, Led, LedState, Readings, Space, assess};
-use model::Ailment;
+use bramble_board::{Assessment, Facts, Files, Led, LedState, Readings, Space, assess};
+use model::{Ailment, Unfit};
 use std::path::Path;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -53,7 +53,7 @@ fn plain(text: &str) -> Vec<u8> {
     bytes
 }
 
-fn read(name: &str) -> (Facts, Readings, Condition) {
+fn read(name: &str) -> (Facts, Readings, Assessment) {
     let (_root, files) = unfold(name);
     let data = Path::new(DATA);
     let space = Space {
@@ -61,8 +61,8 @@ fn read(name: &str) -> (Facts, Readings, Condition) {
         free: 16 << 30,
     };
     let readings = Readings::read(&files, data, Some(space));
-    let condition = assess(&readings, Duration::ZERO, &Condition::default());
-    (Facts::read(&files, data), readings, condition)
+    let assessment = assess(&readings, Duration::ZERO, &Assessment::default());
+    (Facts::read(&files, data), readings, assessment)
 }
 
 fn labels(facts: &Facts) -> String {
@@ -73,9 +73,13 @@ fn labels(facts: &Facts) -> String {
     texts.collect::<Vec<_>>().join(" ")
 }
 
+fn refusal(assessment: &Assessment) -> Option<(Ailment, String)> {
+    Unfit::of(&assessment.conditions()).map(|unfit| (unfit.ailment, unfit.text))
+}
+
 #[test]
 fn a_pi_3_that_is_too_hot() {
-    let (facts, readings, condition) = read("pi-3b");
+    let (facts, readings, assessment) = read("pi-3b");
     assert_eq!(
         labels(&facts),
         "boot=sd memory=1GB model=pi-3b rtc=false wired=true"
@@ -102,14 +106,14 @@ fn a_pi_3_that_is_too_hot() {
         (Some(812_344 * 512), Some(204_800 * 512))
     );
     assert_eq!(
-        condition.refusal(),
+        refusal(&assessment),
         Some((Ailment::Hot, "hot: 82 °C; no new tasks".to_owned()))
     );
 }
 
 #[test]
 fn a_pi_4_with_too_weak_a_supply() {
-    let (facts, readings, condition) = read("pi-4b");
+    let (facts, readings, assessment) = read("pi-4b");
     assert_eq!(
         labels(&facts),
         "boot=usb memory=4GB model=pi-4b rtc=false wired=false"
@@ -132,7 +136,7 @@ fn a_pi_4_with_too_weak_a_supply() {
         (Some(600), Some(1800))
     );
     assert_eq!(
-        condition.refusal().map(|(ailment, _)| ailment),
+        refusal(&assessment).map(|(ailment, _)| ailment),
         Some(Ailment::UnderVoltage)
     );
 }
@@ -163,7 +167,7 @@ fn under_voltage_is_remembered_once_the_firmware_has_forgotten_it() {
 
 #[test]
 fn a_pi_5_that_is_well() {
-    let (facts, readings, condition) = read("pi-5");
+    let (facts, readings, assessment) = read("pi-5");
     assert_eq!(
         labels(&facts),
         "boot=nvme memory=8GB model=pi-5 rtc=true wired=true"
@@ -176,7 +180,7 @@ fn a_pi_5_that_is_well() {
         (readings.data_device.as_deref(), readings.data_read_only),
         (Some("nvme0n1p7"), Some(false))
     );
-    assert_eq!(condition, Condition::default());
+    assert_eq!(assessment, Assessment::default());
 }
 
 /// A reading that the kernel has no file for is not known: neither good nor bad.
@@ -192,18 +196,18 @@ fn debians_kernel_knows_less_of_a_pi() {
             readings.soft_temperature_limit,
         ]
     };
-    let (facts, readings, condition) = read("pi-3b-debian");
+    let (facts, readings, assessment) = read("pi-3b-debian");
     assert_eq!(
         labels(&facts),
         "boot=sd memory=1GB model=pi-3b rtc=false wired=true"
     );
     assert_eq!(power(&readings), [None; 6]);
     assert_eq!(
-        condition.refusal().map(|(ailment, _)| ailment),
+        refusal(&assessment).map(|(ailment, _)| ailment),
         Some(Ailment::Hot)
     );
 
-    let (facts, readings, condition) = read("pi-5-debian");
+    let (facts, readings, assessment) = read("pi-5-debian");
     assert_eq!(
         labels(&facts),
         "boot=nvme memory=8GB model=pi-5 rtc=false wired=true"
@@ -211,41 +215,41 @@ fn debians_kernel_knows_less_of_a_pi() {
     assert_eq!(power(&readings), [None; 6]);
     // The NVMe's own heat is not the board's.
     assert_eq!((readings.temperature_celsius, readings.fan_rpm), (None, None));
-    assert_eq!(condition, Condition::default());
+    assert_eq!(assessment, Assessment::default());
 }
 
 #[test]
 fn a_zero_2_whose_card_fails() {
-    let (facts, readings, condition) = read("pi-zero-2w");
+    let (facts, readings, assessment) = read("pi-zero-2w");
     assert_eq!(labels(&facts), "boot=sd memory=512MB model=pi-zero-2w rtc=false");
     assert_eq!(readings.data_errors, Some(17));
     assert_eq!(
-        condition.refusal().map(|(ailment, _)| ailment),
+        refusal(&assessment).map(|(ailment, _)| ailment),
         Some(Ailment::ReadOnly)
     );
-    assert_eq!(condition.problems().len(), 2);
+    assert_eq!(assessment.conditions().len(), 2);
 }
 
 #[test]
 fn a_compute_module_whose_memory_wears_out() {
-    let (facts, readings, condition) = read("pi-cm4");
+    let (facts, readings, assessment) = read("pi-cm4");
     assert_eq!(labels(&facts), "boot=emmc memory=2GB model=pi-cm4");
     assert_eq!(
         (readings.card_life_used_percent, readings.card_spare_level),
         (Some(90), Some(2))
     );
-    assert_eq!((condition.refusal(), condition.problems().len()), (None, 1));
+    assert_eq!((refusal(&assessment), assessment.conditions().len()), (None, 1));
 }
 
 #[test]
 fn a_computer_that_is_no_pi() {
-    let (facts, readings, condition) = read("pc");
+    let (facts, readings, assessment) = read("pc");
     assert_eq!(labels(&facts), "memory=32GB rtc=true wired=true");
     assert_eq!(
         (readings.temperature_celsius, readings.hot_from_celsius),
         (Some(91.0), None)
     );
-    assert_eq!(condition, Condition::default());
+    assert_eq!(assessment, Assessment::default());
 }
 
 #[test]

@@ -4,15 +4,16 @@
 //! is never held over an await.
 
 mod clocks;
+mod conditions;
 mod deadlines;
 mod volumes;
 
 use jiff::SignedDuration;
-use model::{NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit};
+use model::{Condition, NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit};
 use pki::Clock;
 use plan::{NodeReport, Reports};
 use state::View;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -70,6 +71,8 @@ struct Inner {
     moment: Option<(Instant, Timestamp)>,
     /// The lead of each node's clock over ours.
     ahead: HashMap<NodeId, SignedDuration>,
+    /// The conditions that boards report of themselves. They are no part of `reports`: no plan depends on them.
+    conditions: BTreeMap<NodeId, Vec<Condition>>,
 }
 
 /// A node's report of its part in Raft.
@@ -308,6 +311,7 @@ impl ReportedState {
         inner.raft_reports.retain(|id, _| view.node(id).is_some());
         inner.heard.retain(|id, _| view.node(id).is_some());
         inner.ahead.retain(|id, _| view.node(id).is_some());
+        inner.conditions.retain(|id, _| view.node(id).is_some());
     }
 }
 

@@ -4,12 +4,11 @@ use super::Parts;
 use super::transition::Purpose;
 use crate::candidates::reach;
 use crate::joining::{self, JoinCredential, Joined, OtherKey, Rejected};
-use crate::problems::first_names;
 use discovery::founding::{self, Situation, Step, WaitReason};
 use discovery::{Announcement, Peer, Role};
 use futures::future::join_all;
 use manager::Founding;
-use model::{Availability, ClusterSpec};
+use model::{Availability, ClusterSpec, Condition, ConditionKind, Severity, first_names};
 use pki::JoinKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -55,6 +54,10 @@ impl AskedBoards {
     }
 }
 
+fn cannot_join(reason: &str) -> Condition {
+    Condition::new(ConditionKind::Joining, reason).with_severity(Severity::Warning)
+}
+
 impl Parts {
     /// Looks for the way into the card's cluster. May be dropped at any time.
     pub(super) async fn form(&self) -> FormationOutcome {
@@ -94,7 +97,10 @@ impl Parts {
         let cluster = founding::spelling(cluster, &others).to_owned();
         match self.decide(&cluster, others, seen, started, &asked.strangers()) {
             Step::Wait(wait, because) => {
-                if self.status.explain(Some(because.to_string())) {
+                if self
+                    .status
+                    .explain(Some(Condition::new(ConditionKind::Joining, because.to_string())))
+                {
                     tracing::info!(%because, "forming");
                 }
                 // One with another join key would be waited for in vain.
@@ -123,7 +129,7 @@ impl Parts {
                         }
                         Err(error) => {
                             let reason = without_manager(&cluster, seen).ok_or(error)?;
-                            if self.status.explain(Some(reason.clone())) {
+                            if self.status.explain(Some(cannot_join(&reason))) {
                                 tracing::warn!(reason, "joining the cluster has to wait");
                             }
                             Ok(Done::Wait(RETRY_INTERVAL))
@@ -167,7 +173,7 @@ impl Parts {
     fn explain(&self, error: &anyhow::Error) {
         let text = format!("{error:#}");
         tracing::warn!(error = %text, "forming or joining the cluster failed, retrying");
-        self.status.explain(Some(text));
+        self.status.explain(Some(cannot_join(&text)));
     }
 
     fn decide(

@@ -9,8 +9,9 @@ use crate::node::{changed, subscribe};
 use crate::status::LocalNodeState;
 use crate::{candidates, clock, copied_card, engine_fault, lock};
 use agent::{Ended, NodeInfo, Worker};
-use model::DiskFault;
+use appliance::conditions::Source;
 use model::errdefs::Error;
+use model::{Condition, ConditionKind, DiskFault};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,6 +26,19 @@ const TASKS_TIMEOUT: Duration = Duration::from_secs(40);
 const TAKE_UP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Between two tries to use a disk that fails.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Sources of conditions that only a member checks. Their conditions end with the membership.
+const SOURCES_OF_MEMBER: [Source; 9] = [
+    Source::Store,
+    Source::Assignments,
+    Source::Containerd,
+    Source::Clock,
+    Source::Life,
+    Source::JoinKey,
+    Source::KeptOut,
+    Source::Merging,
+    Source::Unlisted,
+];
 
 /// The end of a member's life.
 pub(super) enum End {
@@ -82,7 +96,7 @@ impl Parts {
             address: node.own.address.clone(),
             raft_numbers: self.quorum.raft_numbers.subscribe(),
             tls: node.tls_info.clone(),
-            unfit: node.unfit.clone(),
+            conditions: node.conditions.subscribe(),
             clock_ahead,
             turns: node.turns.clone(),
         };
@@ -105,9 +119,9 @@ impl Parts {
             }
         }
         self.tasks.send_replace(None);
-        self.forget_other_boards();
-        self.forget_unlisted();
-        self.faults.clear();
+        for source in SOURCES_OF_MEMBER {
+            self.node.conditions.set(source, None);
+        }
         self.quorum.close().await;
         end
     }
@@ -144,16 +158,16 @@ impl Parts {
             () = copied_card::appears(node) => End::Copied,
             () = self.card_can_be_followed() => End::CardNamesCluster,
             () = self.give_way() => End::GaveWay,
-            never = self.quorum.follow_role(&self.status, &self.faults) => match never {},
+            never = self.quorum.follow_role(&self.status) => match never {},
             never = self.renewal.in_time() => match never {},
             never = self.renewal.follow_trust() => match never {},
             never = self.remember_managers() => match never {},
             never = lock::keep(&node.board.state, &self.credentials, node.manager.clone()) => match never {},
-            never = join_key::keep(&node.config, &cluster, &self.problems) => match never {},
+            never = join_key::keep(&node.config, &cluster, &node.conditions) => match never {},
             never = self.follow_fault(tasks.fault()) => match never {},
             never = self.report_unlisted(&tasks) => match never {},
-            never = engine_fault::follow(&*self.engine.executor, &self.faults) => match never {},
-            never = clock::follow(node, &self.faults, clock_ahead) => match never {},
+            never = engine_fault::follow(&*self.engine.executor, &node.conditions) => match never {},
+            never = clock::follow(node, clock_ahead) => match never {},
         }
     }
 
@@ -171,22 +185,22 @@ impl Parts {
             now: Arc::new(move || clock.now()),
         };
         loop {
-            let text = match self.engine.executor.ready().await {
-                Err(error) => error.to_string(),
+            let obstacle = match self.engine.executor.ready().await {
+                Err(error) => Condition::new(ConditionKind::NotReady, error.to_string()),
                 Ok(()) => match Worker::open(config.clone(), self.engine.clone()).await {
                     Ok(tasks) => {
                         self.status.explain(None);
                         return Some(tasks);
                     }
                     Err(error) => {
-                        let fault = error.fault();
-                        let text = fault.to_string();
-                        self.faults.assignments(Some(fault));
-                        text
+                        let fault = error.fault().condition();
+                        self.node.conditions.set(Source::Assignments, [fault.clone()]);
+                        fault
                     }
                 },
             };
-            if self.status.explain(Some(text.clone())) {
+            let text = obstacle.text();
+            if self.status.explain(Some(obstacle)) {
                 tracing::error!(reason = text, "this board's tasks can't be taken up, retrying");
             }
             let again = tokio::time::sleep(RETRY_INTERVAL);
@@ -208,14 +222,14 @@ impl Parts {
         if *self.node.state.borrow() == LocalNodeState::Locked {
             return std::future::pending().await;
         }
-        self.quorum.follow_role(&self.status, &self.faults).await
+        self.quorum.follow_role(&self.status).await
     }
 
     /// Lets this board count as unfit for as long as its assignments can't be kept.
     async fn follow_fault(&self, mut fault: watch::Receiver<Option<DiskFault>>) -> Infallible {
         loop {
-            let now = fault.borrow_and_update().clone();
-            self.faults.assignments(now);
+            let now = fault.borrow_and_update().as_ref().map(DiskFault::condition);
+            self.node.conditions.set(Source::Assignments, now);
             changed(&mut fault).await;
         }
     }

@@ -2,20 +2,22 @@
 //!
 //! Anybody can announce a cluster: first its members prove the join key, and show certificates of another cluster than this one. Then the
 //! store is taken from all who could join or change it, and looked at once more: a cluster that anybody has used stays. Where two clusters
-//! stay, a problem says what a person can do. What is given up is set aside: `bramble restore` has it.
+//! stay, a condition says what a person can do. What is given up is set aside: `bramble restore` has it.
 //!
 //! A board whose card has a mistyped join key founds a cluster alone if it is on first, and keeps the other boards out. It says so, and gives
 //! the cluster up once somebody has written another join key on its card.
 
 use super::Parts;
 use crate::candidates::reach;
+use crate::joining;
 use crate::other_cluster::card_has_other_join_key;
-use crate::{joining, problems};
 use agent::Worker;
+use appliance::conditions::Source;
 use discovery::merging::{OtherMember, gives_way};
 use discovery::{Announcement, Peer};
 use futures::future::join_all;
 use manager::{Manager, single_node};
+use model::{Condition, ConditionKind, first_names};
 use pki::{JoinKey, Role};
 use state::View;
 use std::time::Duration;
@@ -30,10 +32,6 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(90);
 const MERGE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Boards that are asked at one look: anybody can announce many.
 const MAX_BOARDS: usize = 16;
-/// The beginning of the problem that there are two clusters.
-const TWO: &str = "there are two clusters with the name and join key of this board's card";
-/// The beginning of the problem that boards can't join this one.
-const KEPT_OUT: &str = "boards with another join-key than this one want to be in its cluster";
 
 impl Parts {
     /// Returns once this board's cluster is given up, and its store closed.
@@ -168,32 +166,27 @@ impl Parts {
             && is_unused(&store.status().borrow(), &store.view())
     }
 
-    /// Removes the problems of a cluster that this board is not in any more.
-    pub(super) fn forget_other_boards(&self) {
-        self.report_two_clusters(false);
-        self.report_kept_out(&[]);
-    }
-
-    /// Adds the problem that these boards can't join, or removes it.
+    /// Adds the condition that these boards can't join, or removes it.
     fn report_kept_out(&self, names: &[String]) {
-        let problem = (!names.is_empty()).then(|| {
-            format!(
-                "{KEPT_OUT}: {}. Write the same join-key on all cards, and restart the boards that had the wrong one",
-                problems::first_names(names)
-            )
+        let condition = (!names.is_empty()).then(|| {
+            let message = format!(
+                "boards with another join-key than this one want to be in its cluster: {}",
+                first_names(names)
+            );
+            Condition::new(ConditionKind::JoinKeyMismatch, message)
+                .advise("write the same join-key on all cards, and restart the boards that had the wrong one")
         });
-        problems::replace(&self.problems, KEPT_OUT, problem);
+        self.node.conditions.set(Source::KeptOut, condition);
     }
 
-    /// Adds the problem that there are two clusters, or removes it.
+    /// Adds the condition that there are two clusters, or removes it.
     fn report_two_clusters(&self, two: bool) {
-        let problem = two.then(|| {
-            format!(
-                "{TWO}, and neither gives way: docker swarm leave --force on the boards of one of them, then docker swarm join with a \
-                 token of the other, makes them one"
-            )
-        });
-        problems::replace(&self.problems, TWO, problem);
+        const MESSAGE: &str =
+            "there are two clusters with the name and join key of this board's card, and neither gives way";
+        const ADVICE: &str = "docker swarm leave --force on the boards of one of them, then docker swarm join with a token of the \
+                              other, makes them one";
+        let condition = two.then(|| Condition::new(ConditionKind::TwoClusters, MESSAGE).advise(ADVICE));
+        self.node.conditions.set(Source::Merging, condition);
     }
 }
 

@@ -25,7 +25,7 @@ impl Parts {
     pub(super) async fn carry_out_standalone(&self, command: Command) -> Option<End> {
         let manager = self.node.manager.borrow().clone();
         let Some(manager) = manager else {
-            let why = self.node.trouble.borrow().clone();
+            let why = self.node.obstacle();
             let why = why.unwrap_or_else(|| "it is being opened".to_owned());
             command.refuse(Error::Unavailable(format!(
                 "This board's store is not open: {why}"

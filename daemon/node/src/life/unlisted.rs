@@ -2,33 +2,27 @@
 
 use super::Parts;
 use crate::node::changed;
-use crate::problems;
 use agent::Worker;
+use appliance::conditions::Source;
+use model::{Condition, ConditionKind, first_names};
 use std::convert::Infallible;
 
-/// The beginning of the problem.
-const UNLISTED: &str = "docker ps lacks containers of this board";
-
 impl Parts {
-    /// Keeps the problem up to date while this board is a member.
+    /// Keeps the condition up to date while this board is a member.
     pub(super) async fn report_unlisted(&self, tasks: &Worker) -> Infallible {
         let mut unlisted = tasks.unlisted();
         loop {
             let reasons: Vec<String> = unlisted.borrow_and_update().values().flatten().cloned().collect();
-            let problem = (!reasons.is_empty()).then(|| {
-                format!(
-                    "{UNLISTED}, as the managers go on from a backup that is older than these: {}. They run on, and are listed again once \
-                     nothing is in their way",
-                    problems::first_names(&reasons)
-                )
+            let condition = (!reasons.is_empty()).then(|| {
+                let message = format!(
+                    "docker ps lacks containers of this board, as the managers go on from a backup that is older than these: {}",
+                    first_names(&reasons)
+                );
+                Condition::new(ConditionKind::UnlistedContainers, message)
+                    .advise("they run on, and are listed again once nothing is in their way")
             });
-            problems::replace(&self.problems, UNLISTED, problem);
+            self.node.conditions.set(Source::Unlisted, condition);
             changed(&mut unlisted).await;
         }
-    }
-
-    /// Takes the problem away: this board is no member any more, and has given up its containers.
-    pub(super) fn forget_unlisted(&self) {
-        problems::replace(&self.problems, UNLISTED, None);
     }
 }

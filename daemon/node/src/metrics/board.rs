@@ -162,7 +162,7 @@ const METRICS: &[(&str, &str, Reading)] = &[
 ];
 
 /// Adds what the board's sensors and counters say.
-pub(super) fn add(all: &mut Registry, hardware: &Hardware) {
+pub(super) fn add(all: &mut Registry, hardware: &Hardware, unfit: bool) {
     let all = all.sub_registry_with_prefix("bramble_board");
     if let Some(model) = hardware.facts.model.clone() {
         all.register("model", "The board", Info::new([("model", model)]));
@@ -185,7 +185,6 @@ pub(super) fn add(all: &mut Registry, hardware: &Hardware) {
             all.register(*name, *help, ConstGauge::new(value));
         }
     }
-    let unfit = hardware.condition.refusal().is_some();
     flag(
         all,
         "unfit",
@@ -206,7 +205,7 @@ mod tests {
         hardware.readings.under_voltage = Some(false);
         hardware.readings.disk_written_bytes = Some(4096);
         let mut all = Registry::default();
-        add(&mut all, &hardware);
+        add(&mut all, &hardware, false);
         let text = text(&all);
         for line in [
             "bramble_board_temperature_celsius 44.65",

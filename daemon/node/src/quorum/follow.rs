@@ -4,12 +4,12 @@ use super::steps::{Part, Step, steps};
 use super::{Quorum, files};
 use crate::candidates;
 use crate::copied_card;
-use crate::faults::FaultReports;
 use crate::lock;
 use crate::node::changed;
 use crate::status::Status;
 use anyhow::Context as _;
-use model::{DiskFault, LastMessage};
+use appliance::conditions::Source;
+use model::{Condition, ConditionKind, DiskFault, LastMessage};
 use pki::Role;
 use statedir::set_aside::stores;
 use std::collections::BTreeSet;
@@ -29,7 +29,7 @@ const ONLY_ONE_SET_ASIDE: &str = "the store of this cluster's only manager was d
 
 impl Quorum {
     /// Takes on each role that the managers give this board.
-    pub async fn follow_role(&self, status: &Status, faults: &FaultReports) -> Infallible {
+    pub async fn follow_role(&self, status: &Status) -> Infallible {
         copied_card::wait_for_leader_contact(&self.node).await;
         let mut session_state = self.session.subscribe();
         let mut generation = self.generation.subscribe();
@@ -40,7 +40,7 @@ impl Quorum {
             generation.mark_unchanged();
             managers.mark_unchanged();
             let followed = self.follow().await;
-            faults.store(followed.as_ref().err().and_then(disk_fault));
+            self.report_fault(followed.as_ref().err().and_then(disk_fault));
             if let Err(error) = followed {
                 let text = format!("{error:#}");
                 if last_error.is_news(&text) {
@@ -49,7 +49,7 @@ impl Quorum {
                         "taking on the role that the managers want failed, retrying"
                     );
                 }
-                status.explain(Some(text));
+                status.explain(Some(Condition::new(ConditionKind::NotReady, text)));
                 tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
             }
@@ -61,11 +61,11 @@ impl Quorum {
                 // A command of a user has closed the store and opened it again, or could not: then it is opened here, once that works.
                 Ok(()) = managers.changed() => {}
                 () = self.follow_removed_nodes() => {}
-                never = self.follow_hangs(faults) => match never {},
+                never = self.follow_hangs() => match never {},
                 fault = self.failed() => {
                     tracing::warn!("this manager's store is closed until the disk works again");
-                    status.explain(Some(fault.to_string()));
-                    faults.store(Some(fault));
+                    status.explain(Some(fault.condition()));
+                    self.report_fault(Some(fault));
                     {
                         let _turn = self.turn().await;
                         self.close().await;
@@ -77,15 +77,20 @@ impl Quorum {
         }
     }
 
+    fn report_fault(&self, fault: Option<DiskFault>) {
+        let condition = fault.as_ref().map(DiskFault::condition);
+        self.node.conditions.set(Source::Store, condition);
+    }
+
     /// Names a disk that hangs under the store, for as long as it does. The store stays open: the hardware watchdog asks it whether the board is
     /// to be restarted.
-    async fn follow_hangs(&self, faults: &FaultReports) -> Infallible {
+    async fn follow_hangs(&self) -> Infallible {
         let Some(mut hang) = self.node.store().map(|store| store.hang()) else {
             return std::future::pending().await;
         };
         loop {
             let fault = hang.borrow_and_update().clone();
-            faults.store(fault);
+            self.report_fault(fault);
             changed(&mut hang).await;
         }
     }

@@ -1,6 +1,5 @@
 //! The boards.
 
-use super::notes;
 use crate::boards::{Board, Gauge};
 use maud::{Markup, html};
 
@@ -22,7 +21,6 @@ pub(super) fn list(boards: &[Board]) -> Markup {
                     @if !board.gauges.is_empty() {
                         dl.gauges { @for reading in &board.gauges { (gauge(reading)) } }
                     }
-                    (notes(board.level, &board.notes))
                 }
             }
         }

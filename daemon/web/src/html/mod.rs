@@ -2,6 +2,7 @@
 //! page's own.
 
 mod boards;
+mod conditions;
 mod graph;
 mod head;
 mod panel;
@@ -30,7 +31,7 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
         None => state
             .nodes
             .iter()
-            .map(|node| Board::of_node(node, state.reports.get(&node.id)))
+            .map(|node| Board::of_node(node, state.reports.get(&node.id), &state.conditions))
             .collect(),
     };
     boards.sort_by_cached_key(|board| order::key(&board.name));
@@ -41,7 +42,7 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
         header.top {
             img src="/icon.svg" alt="";
             h1 { (name) }
-            (summary::summary(state.silence.is_some(), &boards, &[&services, &containers]))
+            (summary::summary(state.silence.is_some(), &state.conditions, &boards, &[&services, &containers]))
             @if role == AccessRole::Admin {
                 button.plain type="button" data-open="/panel/password/all" aria-label="Change passwords" { "Passwords" }
             } @else {
@@ -53,6 +54,7 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
             @if let Some(silence) = &state.silence {
                 p.note { "The cluster can't be asked now. " (silence) }
             }
+            (conditions::section(&state.conditions, now))
             section aria-labelledby="boards" {
                 div.title {
                     h2 #boards { "Boards" }
@@ -95,12 +97,15 @@ fn place_and_time(place: &str, time: &str) -> String {
 
 /// Notes on something with this level.
 fn notes(level: Level, texts: &[String]) -> Markup {
-    let class = match level {
+    html! { @for text in texts { p class=(note_class(level)) { (text) } } }
+}
+
+fn note_class(level: Level) -> &'static str {
+    match level {
         Level::Quiet | Level::Well => "note calm",
         Level::Warm => "note",
         Level::Bad => "note bad",
-    };
-    html! { @for text in texts { p class=(class) { (text) } } }
+    }
 }
 
 #[cfg(test)]

@@ -1,14 +1,15 @@
 //! One thing in detail, and what can be done with it.
 
 use super::head::head;
-use super::{graph, notes, password, place_and_time, stack};
+use super::{conditions, graph, notes, password, place_and_time, stack};
 use crate::boards::{Board, Level};
 use crate::cluster::ClusterState;
+use crate::conditions::about;
 use crate::history::Day;
 use crate::rows;
 use crate::tasks::{self, TaskRow};
 use maud::{Markup, html};
-use model::{AccessRole, Availability, NodeState, Service, Timestamp};
+use model::{AccessRole, Availability, NodeState, Service, SubjectKind, Timestamp};
 
 /// The meaning of removing a board.
 const FORGOTTEN: &str = "For a board that is lost for good: the cluster forgets it, with the containers and volumes that only it has. \
@@ -29,7 +30,7 @@ pub(crate) fn panel(
     match kind {
         "services" => service(state, role, id, now),
         "containers" => container(state, role, id, now),
-        "nodes" => board(state, role, id, days),
+        "nodes" => board(state, role, id, days, now),
         "new" => stack::panel(state, id),
         "password" if role == AccessRole::Admin => Some(password::panel()),
         "shell" => Some(shell(id)),
@@ -167,17 +168,17 @@ fn container_actions(state: &str) -> &'static [(&'static str, &'static str)] {
     }
 }
 
-fn board(state: &ClusterState, role: AccessRole, id: &str, days: &[Day]) -> Option<Markup> {
+fn board(state: &ClusterState, role: AccessRole, id: &str, days: &[Day], now: Timestamp) -> Option<Markup> {
     let node = state.nodes.iter().find(|node| node.id.as_str() == id)?;
     let report = state.reports.get(&node.id);
-    let board = Board::of_node(node, report);
+    let board = Board::of_node(node, report, &state.conditions);
     let fact = |name: &str, value: String| html! { div { dt { (name) } dd { (value) } } };
     let active = node.spec.availability == Availability::Active;
     let is_lost = node.status.state == NodeState::Down && board.level == Level::Bad;
     let to = format!("/act/nodes/{id}");
     Some(html! {
         (head(&board.name, board.level, board.state))
-        (notes(board.level, &board.notes))
+        (conditions::notes(&about(&state.conditions, SubjectKind::Board, id), now))
         @if !days.is_empty() {
             h3 { "Last day" }
             div.days { @for day in days { (graph::day(day)) } }

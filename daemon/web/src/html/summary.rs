@@ -1,31 +1,60 @@
 //! The first thing to know of a cluster, in a few words.
 
 use crate::boards::{Board, Level};
+use crate::conditions::level;
 use crate::rows::Row;
 use maud::{Markup, html};
+use model::Condition;
+use std::collections::BTreeSet;
 
 /// A link to what needs attention, or that all is well. `is_silent`: the cluster can't be asked.
-pub(super) fn summary(is_silent: bool, boards: &[Board], rows: &[&[Row]]) -> Markup {
+pub(super) fn summary(
+    is_silent: bool,
+    conditions: &[Condition],
+    boards: &[Board],
+    rows: &[&[Row]],
+) -> Markup {
     if is_silent {
         return state(Level::Warm, &html! { "The cluster does not answer" });
     }
-    let boards_and_places = boards
-        .iter()
-        .map(|board| (board.level, &board.name, format!("#board-{}", board.id)));
+    let of_conditions = conditions.iter().map(|condition| {
+        let name = super::conditions::name(condition);
+        (
+            level(condition),
+            name,
+            "#attention".to_owned(),
+            &condition.subject.id,
+        )
+    });
+    // Containers have no conditions, and a board may show as silent before the leader gives it up.
+    let of_boards = boards.iter().map(|board| {
+        (
+            board.level,
+            board.name.clone(),
+            format!("#board-{}", board.id),
+            &board.id,
+        )
+    });
     let rows = rows.iter().copied().flatten();
-    let rows_and_places = rows.map(|row| (row.level, &row.name, format!("#row-{}", row.id)));
-    let all = boards_and_places.chain(rows_and_places);
-    let unwell: Vec<_> = all
-        .filter(|(level, ..)| matches!(level, Level::Warm | Level::Bad))
-        .collect();
-    let Some((_, name, place)) = unwell.first() else {
+    let of_rows = rows.map(|row| (row.level, row.name.clone(), format!("#row-{}", row.id), &row.id));
+    let mut unwell: Vec<_> = of_conditions.chain(of_boards).chain(of_rows).collect();
+    unwell.retain(|(level, ..)| matches!(level, Level::Warm | Level::Bad));
+    let is_bad = unwell.iter().any(|(level, ..)| *level == Level::Bad);
+    let mut seen = BTreeSet::new();
+    unwell.retain(|(_, name, _, id)| {
+        seen.insert(if id.is_empty() {
+            name.clone()
+        } else {
+            (*id).clone()
+        })
+    });
+    let Some((_, name, place, _)) = unwell.first() else {
         let count = boards.len();
         return state(
             Level::Well,
             &html! { (count) @if count == 1 { " board" } @else { " boards" } ", all is well" },
         );
     };
-    let is_bad = unwell.iter().any(|(level, ..)| *level == Level::Bad);
     let level = if is_bad { Level::Bad } else { Level::Warm };
     let text = match unwell.len() - 1 {
         0 => format!("{name} needs attention"),
@@ -87,10 +116,27 @@ mod tests {
                 "<a href=\"#row-web\">web and 2 more need attention</a>",
             ),
         ] {
-            let shown = summary(false, &boards, &[&services, &containers]).into_string();
+            let shown = summary(false, &[], &boards, &[&services, &containers]).into_string();
             let expected = format!("<p class=\"state {class}\" role=\"status\">{text}</p>");
             assert_eq!(shown, expected);
         }
+    }
+
+    #[test]
+    fn all_is_well_only_without_a_warning() {
+        use model::{ConditionKind, Subject};
+        let shown = |kinds: &[ConditionKind]| {
+            let conditions = kinds
+                .iter()
+                .map(|kind| Condition::new(*kind, "").about(Subject::backups()));
+            summary(false, &conditions.collect::<Vec<_>>(), &[Board::default()], &[]).into_string()
+        };
+        assert!(shown(&[ConditionKind::NoBackup]).contains("all is well"));
+        let failed = shown(&[ConditionKind::BackupFailed, ConditionKind::BackupOverdue]);
+        assert!(
+            failed.contains("\"#attention\">The backup needs attention<"),
+            "{failed}"
+        );
     }
 
     #[test]
@@ -99,7 +145,7 @@ mod tests {
             level: Level::Well,
             ..Board::default()
         };
-        let shown = summary(true, &[board], &[]).into_string();
+        let shown = summary(true, &[], &[board], &[]).into_string();
         assert!(shown.contains("state warm") && !shown.contains("well"), "{shown}");
     }
 }

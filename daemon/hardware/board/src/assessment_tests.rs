@@ -1,4 +1,5 @@
 use super::*;
+use model::{Ailment, Unfit};
 use proptest::prelude::*;
 
 fn at(celsius: f64) -> Readings {
@@ -13,13 +14,17 @@ fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
+fn refusal(assessment: &Assessment) -> Option<(Ailment, String)> {
+    Unfit::of(&assessment.conditions()).map(|unfit| (unfit.ailment, unfit.text))
+}
+
 #[test]
 fn hot_from_80_and_well_below_75() {
-    let mut condition = Condition::default();
+    let mut assessment = Assessment::default();
     let mut seen = Vec::new();
     for celsius in [79.9, 80.0, 82.4, 75.0, 79.0, 74.9, 79.9] {
-        condition = assess(&at(celsius), seconds(0), &condition);
-        seen.push(condition.refusal().map(|(_, text)| text));
+        assessment = assess(&at(celsius), seconds(0), &assessment);
+        seen.push(refusal(&assessment).map(|(_, text)| text));
     }
     let hot = |degrees: &str| Some(format!("hot: {degrees} °C; no new tasks"));
     assert_eq!(
@@ -34,17 +39,16 @@ fn under_voltage_counts_for_five_minutes() {
         under_voltage: Some(is),
         ..Readings::default()
     };
-    let now = assess(&low(true), seconds(10), &Condition::default());
-    assert!(now.refusal().unwrap().1.starts_with("under-voltage now: "));
+    let now = assess(&low(true), seconds(10), &Assessment::default());
+    assert!(refusal(&now).unwrap().1.starts_with("under-voltage now: "));
     let later = assess(&low(false), seconds(309), &now);
     assert!(
-        later
-            .refusal()
+        refusal(&later)
             .unwrap()
             .1
             .starts_with("under-voltage within the last 5 minutes: ")
     );
-    assert_eq!(assess(&low(false), seconds(310), &later).refusal(), None);
+    assert_eq!(refusal(&assess(&low(false), seconds(310), &later)), None);
 }
 
 #[test]
@@ -54,20 +58,20 @@ fn a_full_partition_is_well_again_with_twice_as_much() {
         data_free_bytes: Some(mib << 20),
         ..Readings::default()
     };
-    let full = assess(&left(255), seconds(0), &Condition::default());
-    assert_eq!(full.refusal().unwrap().0, Ailment::Full);
+    let full = assess(&left(255), seconds(0), &Assessment::default());
+    assert_eq!(refusal(&full).unwrap().0, Ailment::Full);
     let still = assess(&left(511), seconds(0), &full);
     assert_eq!(
-        still.refusal().unwrap().1,
+        refusal(&still).unwrap().1,
         "its data partition is full: 511 MB left; no new tasks"
     );
-    assert_eq!(assess(&left(512), seconds(0), &still).refusal(), None);
+    assert_eq!(refusal(&assess(&left(512), seconds(0), &still)), None);
     // A small partition is not always full.
     let small = Readings {
         data_total_bytes: Some(1 << 30),
         ..left(60)
     };
-    assert_eq!(assess(&small, seconds(0), &Condition::default()).refusal(), None);
+    assert_eq!(refusal(&assess(&small, seconds(0), &Assessment::default())), None);
 }
 
 #[test]
@@ -78,14 +82,18 @@ fn the_worst_comes_first_and_wear_is_only_a_note() {
         card_spare_level: Some(3),
         ..at(85.0)
     };
-    let condition = assess(&readings, seconds(0), &Condition::default());
-    let (worst, text) = condition.refusal().unwrap();
+    let assessment = assess(&readings, seconds(0), &Assessment::default());
+    let (worst, text) = refusal(&assessment).unwrap();
     assert_eq!(worst, Ailment::ReadOnly);
     assert!(
         text.contains("read-only") && text.ends_with("hot: 85 °C; no new tasks"),
         "{text}"
     );
-    let problems = condition.problems();
+    let problems: Vec<String> = assessment
+        .conditions()
+        .iter()
+        .map(model::Condition::text)
+        .collect();
     assert_eq!(problems.len(), 4);
     assert_eq!(problems[1], "hot: 85 °C; give it more air, or a fan");
     let worn = Readings {
@@ -93,42 +101,22 @@ fn the_worst_comes_first_and_wear_is_only_a_note() {
         data_read_only: None,
         ..readings
     };
-    let condition = assess(&worn, seconds(0), &Condition::default());
-    assert_eq!((condition.refusal(), condition.problems().len()), (None, 2));
-}
-
-#[test]
-fn reported_faults_are_listed_once_in_their_order() {
-    let full = Readings {
-        data_total_bytes: Some(32 << 30),
-        data_free_bytes: Some(0),
-        ..at(85.0)
-    };
-    let found = vec![
-        (Ailment::Clock, "its clock is wrong".to_owned()),
-        (Ailment::Full, "full".to_owned()),
-    ];
-    let condition = assess(&full, seconds(0), &Condition::default()).with(found);
-    let ailments: Vec<_> = condition
-        .ailments()
-        .into_iter()
-        .map(|(ailment, _)| ailment)
-        .collect();
-    assert_eq!(ailments, [Ailment::Full, Ailment::Clock, Ailment::Hot]);
+    let assessment = assess(&worn, seconds(0), &Assessment::default());
+    assert_eq!((refusal(&assessment), assessment.conditions().len()), (None, 2));
 }
 
 proptest! {
     /// Between the thresholds nothing changes; beyond them there is no doubt.
     #[test]
     fn nothing_flaps(celsius in prop::collection::vec(40.0..100.0f64, 1..50)) {
-        let mut condition = Condition::default();
+        let mut assessment = Assessment::default();
         for celsius in celsius {
-            let next = assess(&at(celsius), seconds(0), &condition);
-            let (was, is) = (condition.refusal().is_some(), next.refusal().is_some());
+            let next = assess(&at(celsius), seconds(0), &assessment);
+            let (was, is) = (refusal(&assessment).is_some(), refusal(&next).is_some());
             prop_assert!(celsius < 80.0 || is);
             prop_assert!(celsius >= 75.0 || !is);
             prop_assert!(!(75.0..80.0).contains(&celsius) || was == is);
-            condition = next;
+            assessment = next;
         }
     }
 
@@ -140,7 +128,7 @@ proptest! {
             data_read_only: Some(read_only),
             ..at(celsius)
         };
-        let before = assess(&readings, seconds(0), &Condition::default());
-        prop_assert_eq!(assess(&Readings::default(), RECOVERY_TIME, &before), Condition::default());
+        let before = assess(&readings, seconds(0), &Assessment::default());
+        prop_assert_eq!(assess(&Readings::default(), RECOVERY_TIME, &before), Assessment::default());
     }
 }

@@ -1,0 +1,97 @@
+//! Conditions of boards: those that they report, and those that only the leader sees.
+
+use super::{Inputs, Unknown};
+use crate::nodes::successor_advice;
+use model::{Condition, ConditionKind, Node, NodeState, Severity, Subject, Timestamp};
+
+/// The node label of a board that is being updated.
+const UPDATING: &str = "bramble.updating";
+/// The time for which a board that is being updated may be away, in seconds.
+const RESTART_LIMIT: i64 = 15 * 60;
+/// The time that a manager has to open its store after its session began, in seconds.
+const UNREACHABLE_GRACE: i64 = 30;
+
+/// The conditions of all boards.
+pub fn of_boards(inputs: &Inputs<'_>) -> Vec<Condition> {
+    let of_node = |node: &Node| {
+        let (found, subject) = (of_board(inputs, node), Subject::board(node));
+        found.into_iter().map(move |one| one.about(subject.clone()))
+    };
+    inputs.view.nodes().flat_map(|node| of_node(node)).collect()
+}
+
+fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
+    let Some(report) = inputs.reports.nodes.get(&node.id) else {
+        return Vec::new();
+    };
+    if report.state == NodeState::Down {
+        return of_down_board(inputs, node, report.since);
+    }
+    let mut found = inputs.reported.get(&node.id).cloned().unwrap_or_default();
+    // The heartbeat that brought it has disproved it.
+    found.retain(|condition| condition.kind != ConditionKind::NoSession);
+    // Boards of earlier releases report nothing but their ailment.
+    if let Some(unfit) = &report.unfit
+        && !found.iter().any(|condition| condition.blocks_scheduling)
+    {
+        found.push(Condition {
+            blocks_scheduling: true,
+            ..Condition::new(unfit.ailment.into(), &unfit.text).since(report.unfit_since)
+        });
+    }
+    if let Some(&since) = inputs.reports.unreachable_managers.get(&node.id)
+        && node.membership.role == model::NodeRole::Manager
+        && inputs.seconds_since(since) >= UNREACHABLE_GRACE
+    {
+        let message = "the leader can't reach this manager, so its vote does not count";
+        let condition = Condition::new(ConditionKind::ManagerUnreachable, message).since(since);
+        found.push(condition.advise("check that no firewall blocks its port 2377"));
+    }
+    found
+}
+
+fn of_down_board(inputs: &Inputs<'_>, node: &Node, since: Timestamp) -> Vec<Condition> {
+    let mut condition = down().since(since);
+    if node.spec.labels.contains_key(UPDATING) && inputs.seconds_since(since) < RESTART_LIMIT {
+        condition = restarting().since(since);
+    } else if let Some(advice) = successor_advice(inputs.view, node) {
+        condition = condition.advise(advice);
+    }
+    let clock = inputs.wrong_clocks.contains(&node.id).then(|| {
+        let clock = Condition::new(ConditionKind::Clock, "its clock may be wrong").since(since);
+        clock.advise("docker info on that board says more")
+    });
+    std::iter::once(condition).chain(clock).collect()
+}
+
+fn down() -> Condition {
+    Condition::new(ConditionKind::BoardDown, "the board does not answer").advise(
+        "check its power and its cable. Its services run on other boards meanwhile if they can. If it is gone for good, \
+         docker node rm removes it",
+    )
+}
+
+fn restarting() -> Condition {
+    Condition::new(ConditionKind::BoardDown, "the board restarts for its update")
+        .with_severity(Severity::Hint)
+        .advise("this takes a few minutes. If the board stays away, look at its screen")
+}
+
+/// The conditions that the nodes in an earlier release's `GET /nodes` show.
+pub fn of_earlier_leader(nodes: &[Node]) -> Vec<Condition> {
+    let of_node = |node: &Node| {
+        let condition = match (node.status.state, &node.status.message) {
+            (NodeState::Down, _) if node.spec.labels.contains_key(UPDATING) => restarting(),
+            (NodeState::Down, _) => down(),
+            // The only message of a node that is up is its ailment.
+            (NodeState::Ready, Some(ailment)) => Condition {
+                blocks_scheduling: true,
+                ..Condition::new(ConditionKind::Other, ailment)
+            },
+            _ => return None,
+        };
+        Some(condition.about(Subject::board(node)))
+    };
+    let of_nodes = nodes.iter().filter_map(of_node);
+    of_nodes.chain([Unknown::EarlierLeader.condition()]).collect()
+}

@@ -1,0 +1,105 @@
+//! The conditions of a cluster, as a function of the store's view and the nodes' reports. Nothing here is stored.
+
+mod backups;
+mod boards;
+mod replicated_volumes;
+mod services;
+
+pub use boards::{of_boards, of_earlier_leader};
+
+use model::{Condition, ConditionKind, NodeId, Severity, Subject, Timestamp};
+use plan::Reports;
+use rand::Rng;
+use state::View;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// All that the conditions of a cluster depend on.
+#[derive(Clone, Copy)]
+pub struct Inputs<'a> {
+    /// The store.
+    pub view: &'a View,
+    /// The states of nodes, tasks and copies of volumes.
+    pub reports: &'a Reports,
+    /// The conditions that boards report of themselves.
+    pub reported: &'a BTreeMap<NodeId, Vec<Condition>>,
+    /// Nodes that announce on the LAN that their clocks may be wrong.
+    pub wrong_clocks: &'a BTreeSet<NodeId>,
+    /// The leader's time.
+    pub now: Timestamp,
+}
+
+impl Inputs<'_> {
+    /// The host name of a node; its id if the node was removed.
+    fn board_name(&self, id: &NodeId) -> String {
+        let node = self.view.node(id);
+        node.map_or_else(|| id.to_string(), |node| node.description.hostname.clone())
+    }
+
+    /// True of a node that is down or was removed.
+    fn is_gone(&self, id: &NodeId) -> bool {
+        self.reports.is_down(id) || self.view.node(id).is_none()
+    }
+
+    fn seconds_since(&self, time: Timestamp) -> i64 {
+        self.now.as_second() - time.as_second()
+    }
+}
+
+/// All conditions of a cluster, the most serious first.
+pub fn all(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
+    let mut all = of_boards(inputs);
+    all.extend(services::conditions(inputs));
+    all.extend(replicated_volumes::conditions(inputs, rng));
+    all.extend(backups::conditions(inputs));
+    Condition::sort(&mut all);
+    all
+}
+
+/// The list of one board: its `own` conditions replace the leader's older copy of them.
+pub fn merge(own: Vec<Condition>, mut of_cluster: Vec<Condition>, own_id: &str) -> Vec<Condition> {
+    of_cluster.retain(|condition| {
+        !condition.subject.is_own_board(own_id) || condition.kind == ConditionKind::ManagerUnreachable
+    });
+    of_cluster.extend(own);
+    Condition::sort(&mut of_cluster);
+    of_cluster
+}
+
+/// Why a board does not know the conditions of the whole cluster.
+#[derive(Clone, Copy, Debug)]
+pub enum Unknown {
+    /// No leader answers.
+    NoLeader,
+    /// The board is a worker that may not ask about the cluster.
+    NotTrusted,
+    /// The leader runs a release without conditions.
+    EarlierLeader,
+}
+
+impl Unknown {
+    /// The condition that says so.
+    pub fn condition(self) -> Condition {
+        let (severity, message, advice) = match self {
+            Self::NoLeader => (
+                Severity::Warning,
+                "no leader answers, so only this board's conditions are known",
+                "ask another board",
+            ),
+            Self::NotTrusted => (
+                Severity::Hint,
+                "this worker may not ask about the cluster, so only its own conditions are known",
+                "ask a manager",
+            ),
+            Self::EarlierLeader => (
+                Severity::Hint,
+                "the leader runs an earlier release, so services, volumes and backups are not checked",
+                "update all boards",
+            ),
+        };
+        let condition = Condition::new(ConditionKind::Incomplete, message).about(Subject::cluster());
+        condition.with_severity(severity).advise(advice)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,141 @@
+//! Conditions of replicated volumes.
+
+use super::Inputs;
+use crate::volumes::{missing_copy, move_obstacle};
+use model::{
+    Condition, ConditionKind, CopyState, NodeId, ReplicatedVolume, Severity, Subject, Timestamp, VolumeCopy,
+    VolumeReport, is_being_filled,
+};
+use rand::Rng;
+
+pub(super) fn conditions(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
+    let mut all = Vec::new();
+    for volume in inputs
+        .view
+        .volumes()
+        .filter(|volume| !is_being_filled(&volume.spec.name))
+    {
+        let mut found = Vec::from_iter(unavailable(inputs, volume).or_else(|| degraded(inputs, volume)));
+        found.extend(
+            volume
+                .copies
+                .iter()
+                .filter_map(|copy| of_report(inputs, volume, &copy.node)),
+        );
+        if let Some(obstacle) = move_obstacle(inputs.view, inputs.reports, volume, inputs.now, rng) {
+            let blocked = Condition::new(ConditionKind::MoveBlocked, format!("its move waits: {obstacle}"));
+            found.push(blocked.advise("remove the cause, or move the volume to another board"));
+        }
+        let subject = Subject::volume(&volume.spec.name);
+        all.extend(found.into_iter().map(|one| one.about(subject.clone())));
+    }
+    all
+}
+
+fn report<'a>(inputs: &Inputs<'a>, volume: &ReplicatedVolume, node: &NodeId) -> Option<&'a VolumeReport> {
+    inputs.reports.volumes.get(node)?.copies.get(&volume.id)
+}
+
+fn is_usable(inputs: &Inputs<'_>, copy: &VolumeCopy) -> bool {
+    copy.state == CopyState::InStep && !inputs.is_gone(&copy.node)
+}
+
+fn down_since(inputs: &Inputs<'_>, node: &NodeId) -> Option<Timestamp> {
+    let report = inputs.reports.nodes.get(node);
+    report.filter(|_| inputs.is_gone(node)).map(|report| report.since)
+}
+
+/// A volume that was in use, and has no complete copy on a board that is up.
+fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition> {
+    if volume.epoch == 0 || volume.copies.iter().any(|copy| is_usable(inputs, copy)) {
+        return None;
+    }
+    let complete = || {
+        volume
+            .copies
+            .iter()
+            .filter(|copy| copy.state == CopyState::InStep)
+    };
+    let boards: Vec<String> = complete().map(|copy| inputs.board_name(&copy.node)).collect();
+    let outdated = volume
+        .copies
+        .iter()
+        .find(|copy| !inputs.is_gone(&copy.node) && !copy.has_nothing(report(inputs, volume, &copy.node)));
+    let way_on = match outdated.map(|copy| inputs.board_name(&copy.node)) {
+        Some(board) => format!(
+            "bramble volume accept-outdated {} --board {board} goes on with the older files there",
+            volume.spec.name
+        ),
+        None => "bramble restore --lost restores the last backup".to_owned(),
+    };
+    let advice = match boards.is_empty() {
+        true => way_on,
+        false => format!(
+            "switch {} on. If that is not possible, {way_on}",
+            boards.join(" or ")
+        ),
+    };
+    let since = complete().filter_map(|copy| down_since(inputs, &copy.node)).max();
+    let condition = Condition::new(
+        ConditionKind::VolumeUnavailable,
+        "no board that is up has all of its files",
+    );
+    Some(condition.since(since).advise(advice))
+}
+
+/// A volume with fewer complete copies than it is to have.
+fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition> {
+    let usable = volume
+        .copies
+        .iter()
+        .filter(|copy| is_usable(inputs, copy))
+        .count();
+    let wanted = volume.spec.copies;
+    if usable >= usize::from(wanted) {
+        return None;
+    }
+    let degraded = |why: String| {
+        Condition::new(
+            ConditionKind::VolumeDegraded,
+            format!("{usable} of {wanted} copies can be used: {why}"),
+        )
+    };
+    let Some(copy) = volume.copies.iter().find(|copy| !is_usable(inputs, copy)) else {
+        let why = missing_copy(inputs.view, inputs.reports, volume)?;
+        return Some(degraded(why).advise("add a board that can hold a copy, or make room on one"));
+    };
+    let board = inputs.board_name(&copy.node);
+    if inputs.is_gone(&copy.node) {
+        let condition =
+            degraded(format!("{board} is down")).since(copy.since.or(down_since(inputs, &copy.node)));
+        return Some(condition.advise(format!(
+            "switch {board} on, or wait until a third board gets the copy"
+        )));
+    }
+    let condition = match copy.since {
+        Some(since) => degraded(format!("the copy on {board} is behind")).since(since),
+        // A new copy is expected to be empty at first.
+        None => degraded(format!("{board} is getting its copy"))
+            .since(copy.placed)
+            .with_severity(Severity::Hint),
+    };
+    Some(condition.advise(format!(
+        "docker volume inspect {} shows how far it is",
+        volume.spec.name
+    )))
+}
+
+fn of_report(inputs: &Inputs<'_>, volume: &ReplicatedVolume, node: &NodeId) -> Option<Condition> {
+    let report = report(inputs, volume, node).filter(|_| !inputs.is_gone(node))?;
+    if let Some(error) = &report.error {
+        let message = format!("on {}: {error}", inputs.board_name(node));
+        return Some(Condition::new(ConditionKind::VolumeError, message));
+    }
+    report.full.then(|| {
+        let advice = format!(
+            "remove files, or make it larger: docker volume create --driver replicated --opt size=SIZE {}",
+            volume.spec.name
+        );
+        Condition::new(ConditionKind::VolumeFull, "it is full").advise(advice)
+    })
+}

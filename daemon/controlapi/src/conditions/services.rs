@@ -1,0 +1,150 @@
+//! Conditions of services. A task that is merely starting is no condition: there has to be an error.
+
+use super::Inputs;
+use model::{
+    Condition, ConditionKind, NodeId, Service, Severity, Subject, SubjectKind, Task, TaskState, TaskStatus,
+    Timestamp, UpdateState,
+};
+use std::collections::BTreeMap;
+
+/// Failures in a row from which on a task that has only just started counts as being in a crash loop.
+const CRASH_LOOP: u32 = 2;
+/// The time after which a running task has left a crash loop, in seconds.
+const STABLE_AFTER: i64 = 60;
+
+/// A task and its newest status.
+type Seen<'a> = (&'a Task, &'a TaskStatus);
+
+/// The state of one replica: of a slot, or of a global service on one board.
+enum Replica<'a> {
+    /// It runs, or has done its job.
+    Healthy,
+    /// It is starting, stopping or gone, without an error.
+    Changing,
+    /// It fails or can't be placed.
+    Failing { error: &'a str, since: Timestamp },
+}
+
+pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
+    let services = inputs
+        .view
+        .services()
+        .filter(|service| service.standalone.is_none());
+    let of_service = |service: &Service| {
+        let subject = Subject::new(SubjectKind::Service, &service.spec.name, service.id.as_str());
+        let found = [failing_tasks(inputs, service), paused_update(service)];
+        found
+            .into_iter()
+            .flatten()
+            .map(move |one| one.about(subject.clone()))
+    };
+    services.flat_map(|service| of_service(service)).collect()
+}
+
+fn failing_tasks(inputs: &Inputs<'_>, service: &Service) -> Option<Condition> {
+    let replicas = replicas(inputs, service);
+    let healthy = replicas
+        .iter()
+        .filter(|one| matches!(one, Replica::Healthy))
+        .count();
+    if service
+        .spec
+        .replicas()
+        .is_some_and(|wanted| healthy as u64 >= wanted)
+    {
+        return None;
+    }
+    let failing = replicas.iter().filter_map(|replica| match replica {
+        Replica::Failing { error, since } => Some((*since, *error)),
+        _ => None,
+    });
+    let (since, error) = failing.min()?;
+    let wanted = service.spec.replicas().unwrap_or(replicas.len() as u64);
+    let (severity, state) = match healthy {
+        _ if service.spec.is_job() => (Severity::Warning, "its last run is not done".to_owned()),
+        0 => (Severity::Critical, "it does not run".to_owned()),
+        _ => (Severity::Warning, format!("{healthy} of {wanted} tasks run")),
+    };
+    let name = &service.spec.name;
+    let condition = Condition::new(ConditionKind::TasksFailing, format!("{state}: {error}"));
+    let advice = format!("see docker service ps --no-trunc {name}, and docker service logs {name}");
+    Some(condition.with_severity(severity).since(since).advise(advice))
+}
+
+/// The replicas of a service; of a job, those of its last run.
+fn replicas<'a>(inputs: &Inputs<'a>, service: &Service) -> Vec<Replica<'a>> {
+    let run = service.job_status.as_ref().map(|job| job.job_iteration);
+    let mut places: BTreeMap<(Option<u64>, Option<&NodeId>), Vec<Seen<'a>>> = BTreeMap::new();
+    for task in inputs.view.tasks_of_service(&service.id) {
+        if task.job_iteration != run || task.desired_state == TaskState::Remove {
+            continue;
+        }
+        let reported = inputs.reports.tasks.get(&task.id);
+        let status = reported.filter(|status| status.state >= task.status.state);
+        let board = task.node_id.as_ref().filter(|_| service.spec.is_global());
+        let place = places.entry((task.slot, board)).or_default();
+        place.push((task, status.unwrap_or(&task.status)));
+    }
+    // A global service has left a board on which none of its tasks is wanted.
+    let is_left = |tasks: &[Seen<'_>]| {
+        service.spec.is_global() && !service.spec.is_job() && !tasks.iter().any(|(task, _)| task.is_wanted())
+    };
+    let places = places.into_values().filter(|tasks| !is_left(tasks));
+    places.map(|tasks| replica(inputs, tasks)).collect()
+}
+
+fn replica<'a>(inputs: &Inputs<'_>, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
+    let is_healthy = |(task, status): &Seen<'_>| match status.state {
+        TaskState::Complete => task.is_job(),
+        TaskState::Running => {
+            let is_stable =
+                task.origin.failures < CRASH_LOOP || inputs.seconds_since(status.timestamp) >= STABLE_AFTER;
+            task.is_wanted() && is_stable
+        }
+        _ => false,
+    };
+    if tasks.iter().any(is_healthy) {
+        return Replica::Healthy;
+    }
+    tasks.sort_by_key(|(task, _)| std::cmp::Reverse(task.meta.created_at));
+    let Some(&(newest, status)) = tasks.first() else {
+        return Replica::Changing;
+    };
+    let has_failed = |status: &TaskStatus| matches!(status.state, TaskState::Failed | TaskState::Rejected);
+    let before = tasks[1..].iter().take(newest.origin.failures as usize);
+    let failed: Vec<&TaskStatus> = before
+        .map(|(_, status)| *status)
+        .filter(|one| has_failed(one))
+        .collect();
+    // During a backoff the newest task's error only says when the next try is.
+    let backs_off = newest.origin.not_before.is_some_and(|until| until > inputs.now);
+    let is_current = has_failed(status) || (newest.is_wanted() && !status.state.is_final() && !backs_off);
+    let own = Some(status).filter(|_| is_current).into_iter();
+    let mut errors = own
+        .chain(failed.iter().copied())
+        .filter_map(|status| status.err.as_deref());
+    match errors.find(|error| !error.is_empty()) {
+        Some(error) => Replica::Failing {
+            error,
+            since: failed.last().copied().unwrap_or(status).timestamp,
+        },
+        None => Replica::Changing,
+    }
+}
+
+fn paused_update(service: &Service) -> Option<Condition> {
+    let (status, name) = (service.update_status.as_ref()?, &service.spec.name);
+    let advice = match status.state {
+        UpdateState::Paused => {
+            format!("correct the service by another update, or run docker service rollback {name}")
+        }
+        UpdateState::RollbackPaused => "correct the service by another update".to_owned(),
+        _ => return None,
+    };
+    let message = match status.message.as_str() {
+        "" => "its update is paused",
+        message => message,
+    };
+    let condition = Condition::new(ConditionKind::UpdatePaused, message);
+    Some(condition.since(status.started_at).advise(advice))
+}

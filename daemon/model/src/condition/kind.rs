@@ -1,0 +1,155 @@
+//! The kinds of conditions. `daemon/CONDITIONS.md` explains them to users.
+
+use super::Severity;
+use crate::Ailment;
+use serde::{Deserialize, Serialize};
+
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $kind:ident = $name:literal, $severity:ident;)*) => {
+        /// The kind of a condition. Of one subject's conditions of equal severity, the earlier kind is listed first.
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        pub enum ConditionKind {
+            $($(#[$doc])* #[serde(rename = $name)] $kind,)*
+            /// A kind that only newer releases know, or a problem that an earlier release reports as a sentence.
+            #[default]
+            #[serde(rename = "other", other)]
+            Other,
+        }
+
+        impl ConditionKind {
+            /// All kinds.
+            pub const ALL: &[Self] = &[$(Self::$kind,)* Self::Other];
+
+            /// As it is written in JSON, metrics and `docker node ls`.
+            pub fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)*
+                    Self::Other => "other",
+                }
+            }
+
+            /// The usual severity.
+            pub fn severity(self) -> Severity {
+                match self {
+                    $(Self::$kind => Severity::$severity,)*
+                    Self::Other => Severity::Warning,
+                }
+            }
+        }
+    };
+}
+
+kinds! {
+    /// The board has missed its heartbeats.
+    BoardDown = "board-down", Critical;
+    /// The leader can't reach the manager's store, though the board has a session.
+    ManagerUnreachable = "manager-unreachable", Warning;
+    /// The manager's keys are sealed.
+    Locked = "locked", Warning;
+    /// The member can't take up its tasks or its role.
+    NotReady = "not-ready", Warning;
+    /// The board is on its way into a cluster.
+    Joining = "joining", Hint;
+    /// The card and the board's membership disagree.
+    OtherCluster = "other-cluster", Warning;
+    /// The board lacks the address at which it is to listen.
+    AddressLost = "address-lost", Warning;
+    /// The board has no session with a manager.
+    NoSession = "no-session", Warning;
+    /// The manager knows no leader.
+    NoLeader = "no-leader", Warning;
+    /// The data partition is read-only.
+    ReadOnly = "read-only", Warning;
+    /// Reading or writing the data partition fails.
+    Failing = "failing", Warning;
+    /// The data partition is full.
+    Full = "full", Warning;
+    /// containerd does not answer.
+    Containerd = "containerd", Warning;
+    /// The board's clock is far from the other boards'.
+    Clock = "clock", Warning;
+    /// The power supply is too weak.
+    UnderVoltage = "under-voltage", Warning;
+    /// The board is too hot.
+    Hot = "hot", Warning;
+    /// The card shows wear.
+    CardWorn = "card-worn", Warning;
+    /// The board's settings have a mistake.
+    Settings = "settings", Warning;
+    /// The last system update failed, or the card does not say which system starts.
+    SystemUpdate = "system-update", Warning;
+    /// A file of the state folder was damaged.
+    StateDamaged = "state-damaged", Warning;
+    /// The join key can't be taken off the card.
+    JoinKeyOnCard = "join-key-on-card", Warning;
+    /// Boards with another join key want to join.
+    JoinKeyMismatch = "join-key-mismatch", Warning;
+    /// Two clusters have the same name and join key.
+    TwoClusters = "two-clusters", Warning;
+    /// The LAN has the addresses of a network of the cluster.
+    SubnetConflict = "subnet-conflict", Warning;
+    /// The board has containers that the store does not list.
+    UnlistedContainers = "unlisted-containers", Warning;
+    /// The board waits for a manager to say whether a volume is replicated.
+    VolumeUndecided = "volume-undecided", Warning;
+    /// The board keeps files of a replicated volume that no manager knows.
+    KeptCopy = "kept-copy", Warning;
+    /// The board keeps an earlier membership.
+    SetAside = "set-aside", Hint;
+    /// The service waits for a board that has its data.
+    WaitsForData = "waits-for-data", Critical;
+    /// Tasks of the service fail or can't be placed.
+    TasksFailing = "tasks-failing", Warning;
+    /// An update or rollback of the service has stopped.
+    UpdatePaused = "update-paused", Warning;
+    /// No board that is up has a complete copy of the replicated volume.
+    VolumeUnavailable = "volume-unavailable", Critical;
+    /// A board can't keep or open its copy of the replicated volume.
+    VolumeError = "volume-error", Warning;
+    /// The replicated volume has fewer complete copies than it is to have.
+    VolumeDegraded = "volume-degraded", Warning;
+    /// The replicated volume is full.
+    VolumeFull = "volume-full", Warning;
+    /// The volume can't go to another board.
+    MoveBlocked = "move-blocked", Warning;
+    /// Other boards have volumes of the same name, with other files.
+    VolumeTwins = "volume-twins", Warning;
+    /// A board has files that the volume had before it went on elsewhere.
+    VolumeSuperseded = "volume-superseded", Warning;
+    /// The last backup failed.
+    BackupFailed = "backup-failed", Warning;
+    /// A scheduled backup is overdue.
+    BackupOverdue = "backup-overdue", Warning;
+    /// The repository of backups is damaged.
+    BackupDamaged = "backup-damaged", Warning;
+    /// Volumes have files and no backup.
+    NoBackup = "no-backup", Hint;
+    /// The list lacks the rest of the cluster.
+    Incomplete = "incomplete", Warning;
+}
+
+/// The kinds that keep new tasks from a board, and their names in `plan` and in heartbeats.
+const AILMENTS: [(ConditionKind, Ailment); 7] = [
+    (ConditionKind::ReadOnly, Ailment::ReadOnly),
+    (ConditionKind::Failing, Ailment::Failing),
+    (ConditionKind::Full, Ailment::Full),
+    (ConditionKind::Containerd, Ailment::Containerd),
+    (ConditionKind::Clock, Ailment::Clock),
+    (ConditionKind::UnderVoltage, Ailment::UnderVoltage),
+    (ConditionKind::Hot, Ailment::Hot),
+];
+
+impl ConditionKind {
+    /// The ailment for which a board with such a condition gets no new tasks.
+    pub fn ailment(self) -> Option<Ailment> {
+        let found = AILMENTS.iter().find(|(kind, _)| *kind == self);
+        found.map(|(_, ailment)| *ailment)
+    }
+}
+
+impl From<Ailment> for ConditionKind {
+    fn from(ailment: Ailment) -> Self {
+        let found = AILMENTS.iter().find(|(_, known)| *known == ailment);
+        found.map_or(Self::Other, |(kind, _)| *kind)
+    }
+}
