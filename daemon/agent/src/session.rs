@@ -65,6 +65,7 @@ pub(crate) async fn session(
         session_state,
         out,
         description,
+        inventory: None,
         have: 0,
         leaves_some: false,
         reported: BTreeMap::new(),
@@ -129,6 +130,8 @@ struct Session<'a> {
     session_state: &'a watch::Sender<SessionState>,
     out: mpsc::Sender<FromNode>,
     description: NodeDescription,
+    /// The last one that the leader has from us.
+    inventory: Option<model::VolumeInventory>,
     have: u64,
     /// True if the leader has sent tasks that are left alone, as this node can't read them: then it does not know all that it is to have.
     leaves_some: bool,

@@ -3,7 +3,7 @@
 
 use crate::engine_client::pass;
 use crate::state::ApiState;
-use crate::{Error, backups, hardware, updates, volume_moves};
+use crate::{Error, backups, hardware, operations, updates};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -20,14 +20,13 @@ pub(crate) fn routes() -> Router<ApiState> {
         .route("/bramble/nodes/{id}/backup", post(answer))
         .route("/bramble/nodes/{id}/repository/{*file}", any(answer))
         .route("/bramble/nodes/{id}/moves", post(answer))
-        .route("/bramble/nodes/{id}/moves/{volume}", post(answer))
 }
 
 fn of_this_board() -> Router<ApiState> {
     hardware::routes()
         .merge(updates::routes())
         .merge(backups::routes())
-        .merge(volume_moves::routes())
+        .merge(operations::routes())
 }
 
 /// Has the node's board answer by the route of the same name below `/bramble/board`.

@@ -8,8 +8,8 @@ use crate::membership::{ensure_store, in_swarm};
 use crate::roles::{Client, HEADER};
 use crate::state::ApiState;
 use crate::{
-    Error, backups, container, creations, events, fallback, images, info, on_node, plugins, portainer_agent,
-    registry, system, usage, version, volumes,
+    Error, backups, container, creations, events, fallback, images, info, on_node, operations, plugins,
+    portainer_agent, registry, system, usage, version, volumes,
 };
 use axum::Router;
 use axum::extract::{Request, State};
@@ -49,6 +49,7 @@ pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router
         .merge(networks)
         .merge(container::routes(&state))
         .merge(volumes::routes(&state))
+        .merge(operations::routes_of_leader(&state))
         .merge(board())
         .fallback(fallback::no_such_page);
     let routes = routes

@@ -157,6 +157,10 @@ impl Cluster for Backend {
         self.known_replicated_volumes().await
     }
 
+    async fn local_volumes(&self) -> Vec<model::LocalVolume> {
+        self.known_local_volumes().await
+    }
+
     async fn usual_volume_driver(&self) -> VolumeDriver {
         self.driver_of_new_volumes()
     }

@@ -1,6 +1,6 @@
 //! The Engine API's [`api::Backend`] on a board: passes requests on to the node's manager, the runtime and other boards.
 //!
-//! Work that needs several of these has its steps here: backups, moves of volumes, and [`upkeep`]. Its decisions are functions of the crates
+//! Work that needs several of these has its steps here: backups, operations, and [`upkeep`]. Its decisions are functions of the crates
 //! below. This crate must not know routes or arguments.
 
 mod backups;
@@ -18,6 +18,7 @@ mod leader;
 mod lines;
 mod local;
 mod needed_images;
+mod operations;
 mod peers;
 mod registry;
 mod replicated_volumes;
@@ -25,7 +26,6 @@ mod services;
 mod swarm;
 mod updates;
 pub mod upkeep;
-mod volume_moves;
 mod volumes;
 mod worker;
 
@@ -88,6 +88,8 @@ pub struct Backend {
     api_socket: std::path::PathBuf,
     /// The part of the data partition, in percent, from which on unused images go by themselves; 0: they don't.
     image_cleanup: u8,
+    /// Steps of operations that this board performs.
+    steps: operations::Steps,
     /// Images that users removed lately.
     removed_images: api::RemovedImages,
     /// The time until which the LED blinks for somebody who looks for this board.
@@ -116,6 +118,7 @@ impl Backend {
             },
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
+            steps: operations::Steps::default(),
             removed_images: api::RemovedImages::open(&config.node.state_dir),
             blinking: watch::Sender::default(),
         });
@@ -242,7 +245,7 @@ impl api::Backend for Backend {
         self
     }
 
-    fn volume_moves(&self) -> &dyn api::backend::volume_moves::VolumeMoves {
+    fn operations(&self) -> &dyn api::backend::operations::Operations {
         self
     }
 

@@ -21,11 +21,6 @@ impl Lines {
         sent.map_err(|_| "whoever asked is gone".to_owned())
     }
 
-    /// Sends a line that may as well be left out: a reader who is slow gets the next one.
-    pub fn try_send(&self, value: &Value) {
-        let _ = self.0.try_send(Ok(line(value)));
-    }
-
     /// Waits until nobody reads any more.
     pub async fn closed(&self) {
         self.0.closed().await;

@@ -33,6 +33,8 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
     tasks.spawn_optional("images of replicated volumes", of_copies);
     let released = held_volumes::release(backend.clone(), shutdown.clone());
     tasks.spawn_optional("volumes that wait for managers", released);
+    let steps = crate::operations::runner::follow(backend.clone(), shutdown.clone());
+    tasks.spawn_optional("operations", steps);
     let moved = moved_volumes::follow(backend.clone(), shutdown.clone());
     tasks.spawn_optional("moved volumes", moved);
     let removed = api::follow_removed_images(backend.clone(), shutdown.clone());

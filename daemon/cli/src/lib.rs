@@ -8,6 +8,7 @@ mod change;
 mod console;
 mod context;
 mod host;
+mod operation;
 mod question;
 mod swarm;
 mod terminal;
@@ -51,12 +52,22 @@ pub enum Command {
     /// Save volumes and the cluster itself to a disk or a server, by hand or every night.
     #[command(after_help = backup::EXAMPLES)]
     Backup(backup::Backup),
-    /// Move volumes to another board, or keep their files on two.
+    /// Move volumes to another board, keep their files on two, or choose which copy counts.
     #[command(after_help = volume::EXAMPLES)]
     Volume {
         /// The subcommand.
         #[command(subcommand)]
         command: volume::Command,
+        /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
+    /// List, follow and cancel moves of volumes, backups and restores.
+    #[command(after_help = operation::EXAMPLES)]
+    Operation {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: operation::Command,
         /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
@@ -89,6 +100,10 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Volume { command, api } => {
             let api_client = ApiClient::find(api)?;
             runtime.block_on(Box::pin(volume::run(command, &api_client)))
+        }
+        Command::Operation { command, api } => {
+            let api_client = ApiClient::find(api)?;
+            runtime.block_on(Box::pin(operation::run(command, &api_client)))
         }
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),

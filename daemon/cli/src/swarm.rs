@@ -3,7 +3,7 @@
 use crate::api_client::ApiClient;
 use crate::change::change;
 use clap::{ArgGroup, Subcommand, ValueEnum};
-use model::{ClusterSpec, TRUSTED_WORKERS, TrustedWorkers, VOLUME_DRIVER, VolumeDriver};
+use model::{ClusterSpec, TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -11,6 +11,7 @@ Examples:
   bramble swarm update --trusted-workers join-key   also on workers with the join key (the default)
   bramble swarm update --trusted-workers all        also on workers that joined with a token
   bramble swarm update --volume-driver replicated   new volumes have their files on two boards
+  bramble swarm update --volume-affinity false      tasks start on any board, also without their data, as in Swarm
 
 Whoever may use the docker command on a trusted worker has all rights in the cluster.";
 
@@ -20,7 +21,7 @@ pub enum Swarm {
     /// Change settings of the cluster.
     #[command(
         after_help = EXAMPLES,
-        group = ArgGroup::new("settings").required(true).multiple(true).args(["trusted_workers", "volume_driver"]),
+        group = ArgGroup::new("settings").required(true).multiple(true).args(["trusted_workers", "volume_driver", "volume_affinity"]),
     )]
     Update {
         /// Workers on which docker commands work for the whole cluster, as on managers.
@@ -29,6 +30,9 @@ pub enum Swarm {
         /// Driver of new volumes for which none is named.
         #[arg(long, value_enum, value_name = "DRIVER")]
         volume_driver: Option<Driver>,
+        /// Whether tasks stay with their local volumes, for services without the label bramble.volume_affinity.
+        #[arg(long, value_name = "BOOL")]
+        volume_affinity: Option<bool>,
     },
 }
 
@@ -75,6 +79,7 @@ pub(crate) async fn run(command: Swarm, api_client: &ApiClient) -> anyhow::Resul
     let Swarm::Update {
         trusted_workers,
         volume_driver,
+        volume_affinity,
     } = command;
     let set = |spec: &mut ClusterSpec| {
         let labels = spec.labels.get_or_insert_default();
@@ -85,6 +90,9 @@ pub(crate) async fn run(command: Swarm, api_client: &ApiClient) -> anyhow::Resul
         if let Some(driver) = volume_driver {
             let wanted = VolumeDriver::from(driver).as_str().to_owned();
             labels.insert(VOLUME_DRIVER.to_owned(), wanted);
+        }
+        if let Some(affinity) = volume_affinity {
+            labels.insert(VOLUME_AFFINITY.to_owned(), affinity.to_string());
         }
     };
     change(api_client, "/swarm", set).await?;

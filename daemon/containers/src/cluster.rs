@@ -62,6 +62,8 @@ pub trait Cluster: Send + Sync + 'static {
     fn is_me(&self, node: &Node) -> bool;
     /// All replicated volumes, as the leader knows them, or this manager while there is no leader.
     async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState>;
+    /// Which boards have which local volumes and folders, as far as that is known here.
+    async fn local_volumes(&self) -> Vec<model::LocalVolume>;
     /// The driver of volumes for which none is named.
     async fn usual_volume_driver(&self) -> VolumeDriver;
     /// All services.

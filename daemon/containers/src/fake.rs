@@ -112,6 +112,9 @@ impl Cluster for Fake {
     async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState> {
         self.replicated.lock().unwrap().clone()
     }
+    async fn local_volumes(&self) -> Vec<model::LocalVolume> {
+        Vec::new()
+    }
     async fn usual_volume_driver(&self) -> VolumeDriver {
         VolumeDriver::Local
     }

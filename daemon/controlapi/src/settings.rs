@@ -3,7 +3,7 @@
 use super::Refusal;
 use model::{
     CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, Orchestration, RaftSettings,
-    TRUSTED_WORKERS, TrustedWorkers, VOLUME_DRIVER, VolumeDriver,
+    TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver,
 };
 use std::time::Duration;
 
@@ -106,6 +106,13 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Refusal> {
         return Err(Refusal::invalid(format!(
             "label {VOLUME_DRIVER}={text}: must be {}",
             VolumeDriver::ALLOWED
+        )));
+    }
+    if let Some(text) = labels.and_then(|labels| labels.get(VOLUME_AFFINITY))
+        && text.parse::<bool>().is_err()
+    {
+        return Err(Refusal::invalid(format!(
+            "label {VOLUME_AFFINITY}={text}: must be true or false"
         )));
     }
     check_heartbeat(spec.dispatcher.heartbeat_period.unwrap_or_default())

@@ -94,27 +94,11 @@ impl Sizes {
         }
         self.index = view.index();
         let before = std::mem::take(&mut self.objects);
-        let mut note = |key: Key, version: u64, measure: &dyn Fn() -> usize| {
-            let known = before.get(&key).filter(|(at, _)| *at == version);
+        view.for_each_named(|key, version, measure| {
+            let known = before.get(&key).filter(|(at, _)| *at == version.index);
             let size = known.map_or_else(measure, |(_, size)| *size);
-            self.objects.insert(key, (version, size));
-        };
-        for one in view.services() {
-            note(Key::Service(one.id.clone()), one.meta.version.index, &|| {
-                size(one)
-            });
-        }
-        for one in view.networks() {
-            note(Key::Network(one.id.clone()), one.meta.version.index, &|| {
-                size(one)
-            });
-        }
-        for one in view.secrets() {
-            note(Key::Secret(one.id.clone()), one.meta.version.index, &|| size(one));
-        }
-        for one in view.configs() {
-            note(Key::Config(one.id.clone()), one.meta.version.index, &|| size(one));
-        }
+            self.objects.insert(key, (version.index, size));
+        });
     }
 }
 

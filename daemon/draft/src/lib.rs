@@ -15,10 +15,10 @@ mod slot_key;
 pub mod time;
 mod writers;
 
-pub use draft::{Draft, HostState, MAX_NEW_TASKS, takes_tasks};
+pub use draft::{Draft, HostState, MAX_NEW_TASKS, takes_tasks, with_unstored};
 pub use parts::{Limits, Part, parts};
 pub use reason::{Cause, Reason};
-pub use reports::{NodeReport, NodeVolumes, Reports, UNREACHABLE_LIMIT};
+pub use reports::{NodeReport, NodeVolumes, Reports, StepReport, UNREACHABLE_LIMIT};
 pub use slot_key::SlotKey;
 pub use writers::Planner;
 
@@ -30,6 +30,8 @@ use state::Transaction;
 pub struct Plan {
     /// To be committed, in [`parts`]; empty if all is as it should be.
     pub changes: Transaction,
+    /// To be applied to [`Reports::unstored`].
+    pub unstored: Transaction,
     /// The time to plan again though nothing has happened; never, if absent.
     pub wake_at: Option<Timestamp>,
     /// The reasons, in order: one for each decision.

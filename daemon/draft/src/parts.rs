@@ -8,6 +8,8 @@
 //! 3. A place's tasks are changed together: the successor knows how often the one before it failed, and for how long it is to wait.
 //! 4. Tasks that are forgotten, last: their successors are there by then.
 //!
+//! In a plan that changes an operation, all changes but those of tasks go together: the operation's commit is atomic.
+//!
 //! A task that no transaction can hold is kept without its spec, as rejected: `docker service ps` tells why, and it is tried again as any
 //! other that fails.
 
@@ -79,7 +81,7 @@ impl Iterator for Parts {
             let most = self.limits.most.saturating_sub(FRAME);
             let unit: Vec<Change> = unit.into_iter().map(|change| bounded(change, most)).collect();
             if let Some(change) = unit.iter().find(|change| size(change) >= most) {
-                return Some(Part::TooLarge(key(change), size(change)));
+                return Some(Part::TooLarge(change.key(), size(change)));
             }
             // Better one after the other than never.
             unit.into_iter()
@@ -87,13 +89,6 @@ impl Iterator for Parts {
                 .for_each(|change| self.units.push_front(vec![change]));
         }
         (!part.is_empty()).then_some(Part::Changes(part))
-    }
-}
-
-fn key(change: &Change) -> Key {
-    match change {
-        Change::Create(object) | Change::Update(object) => object.key(),
-        Change::Remove(key, _) => key.clone(),
     }
 }
 
@@ -163,8 +158,11 @@ impl Group {
 fn units(changes: Transaction) -> VecDeque<Vec<Change>> {
     let (mut units, mut last) = (VecDeque::new(), Vec::new());
     let mut groups: BTreeMap<ServiceId, Group> = BTreeMap::new();
+    let is_operation = |change: &Change| matches!(change.key(), Key::Operation(_));
+    let (has_operation, mut together) = (changes.changes.iter().any(is_operation), Vec::new());
     for change in changes.changes {
         match &change {
+            _ if has_operation && !matches!(change.key(), Key::Task(_)) => together.push(change),
             Change::Create(Object::Task(task)) | Change::Update(Object::Task(task)) => {
                 let group = groups.entry(task.service_id.clone()).or_default();
                 let slot_key = group.places.entry(SlotKey::of(task)).or_default();
@@ -182,6 +180,7 @@ fn units(changes: Transaction) -> VecDeque<Vec<Change>> {
             _ => units.push_back(vec![change]),
         }
     }
+    units.extend(Some(together).filter(|together| !together.is_empty()));
     let mut groups: Vec<Group> = groups.into_values().collect();
     groups.sort_by_cached_key(Group::weight);
     for group in groups {

@@ -26,7 +26,7 @@ pub enum Cause {
     NoRoom,
     /// Its board can't open one of its volumes, and another one can.
     VolumeUnavailable,
-    /// A person moves its volume to another board, which has everything.
+    /// Its volume is on another board now, or is being moved to one that has everything.
     VolumeMoves,
 }
 
@@ -101,6 +101,8 @@ pub enum Reason {
     },
     /// A replicated volume has another copy or another writer.
     Volume { volume: String, message: String },
+    /// An operation has come to another phase or state.
+    Operation { title: String, message: String },
     /// A task's board has been gone for too long.
     Orphaned { task: String, node: String },
     /// A task is forgotten.
@@ -229,6 +231,7 @@ impl fmt::Display for Reason {
                 )
             }
             Self::Volume { volume, message } => write!(out, "volume {volume}: {message}"),
+            Self::Operation { title, message } => write!(out, "{title}: {message}"),
             Self::Orphaned { task, node } => write!(out, "{task} is orphaned: {node} is gone"),
             Self::Reaped { task, id } => write!(out, "{task} {id} is removed from the store"),
             Self::Promoted { node, managers } => {

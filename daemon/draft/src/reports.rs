@@ -1,9 +1,13 @@
 //! Reports of nodes to the leader, which the store does not hold.
 
 use jiff::SignedDuration;
-use model::{Availability, NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit, VolumeId, VolumeReport};
+use model::{
+    Availability, NodeId, NodeState, OperationId, StepEvent, TaskId, TaskStatus, Timestamp, Unfit, VolumeId,
+    VolumeInventory, VolumeReport,
+};
 use state::View;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The time for which a manager has to be out of its leader's reach, though its board is there, before another takes its place. While it installs a
 /// snapshot it does not answer, which takes minutes where the store is large: the next one would need as long.
@@ -28,6 +32,21 @@ pub struct Reports {
     pub tasks: BTreeMap<TaskId, TaskStatus>,
     /// Reports of nodes on their copies of replicated volumes.
     pub volumes: BTreeMap<NodeId, NodeVolumes>,
+    /// The nodes' local volumes. A node sends its inventory before each final status of a task, so the inventory shows what that task wrote.
+    pub inventories: BTreeMap<NodeId, Arc<VolumeInventory>>,
+    /// The newest report on a step of each operation.
+    pub steps: BTreeMap<OperationId, StepReport>,
+    /// Objects of kinds that the store can't take yet, because a manager of an earlier release could not read them.
+    pub unstored: View,
+}
+
+/// A report on a step of an operation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StepReport {
+    /// The step's number.
+    pub number: u32,
+    /// Its progress, or its outcome.
+    pub event: StepEvent,
 }
 
 impl Reports {

@@ -5,7 +5,8 @@
 //! | allocator | networks; the endpoints of services; the addresses of tasks and nodes |
 //! | orchestrator | tasks and what they are to be; all else of services |
 //! | scheduler | nodes for tasks, and their status until they have one |
-//! | volumes | replicated volumes: their copies, and which board writes |
+//! | volumes | replicated volumes: their copies, and which board writes; local volumes |
+//! | operations | operations, and what their commits change: the boards of volumes, constraints that name these boards, standalone containers |
 //! | lost nodes | the status of tasks whose node can't tell it any more |
 //! | task reaper | removes tasks |
 //! | quorum | the wanted roles of nodes |
@@ -24,8 +25,10 @@ pub enum Planner {
     Orchestrator,
     /// Nodes for tasks.
     Scheduler,
-    /// Replicated volumes.
+    /// Replicated and local volumes.
     Volumes,
+    /// Operations. A plan in which this planner changes something ends before the orchestrator's turn.
+    Operations,
     /// Tasks whose node can't tell their status any more.
     LostNodes,
     /// Tasks that are forgotten.
@@ -70,7 +73,7 @@ impl Planner {
             ..old.clone()
         };
         self.wrote(Self::Allocator, old.endpoint != new.endpoint)
-            && self.wrote(Self::Orchestrator, addressed != *new)
+            && (self == Self::Operations || self.wrote(Self::Orchestrator, addressed != *new))
     }
 
     /// True unless fields of another planner have changed.

@@ -3,7 +3,9 @@
 use crate::{Error, File};
 use async_trait::async_trait;
 use futures::stream::BoxStream;
-use model::{ContainerStatus, FileKey, LogLine, LogOptions, NodeDescription, PortStatus, Task, TaskId};
+use model::{
+    ContainerStatus, FileKey, LogLine, LogOptions, NodeDescription, PortStatus, Task, TaskId, VolumeInventory,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -19,6 +21,11 @@ pub trait Executor: Send + Sync + 'static {
     /// Ends when this board may describe itself otherwise, if it knows that by itself; it is asked now and then in any case.
     async fn description_changed(&self) {
         std::future::pending().await
+    }
+
+    /// What the board's local volumes hold.
+    async fn inventory(&self) -> VolumeInventory {
+        VolumeInventory::default()
     }
 
     /// Asks whether containers can be had now. The agent does not start before.

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 pub struct ClusterView {
     /// The store.
     pub view: View,
-    manager: Manager,
+    pub(crate) manager: Manager,
 }
 
 impl ClusterView {

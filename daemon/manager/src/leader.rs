@@ -99,6 +99,11 @@ async fn plan_and_commit(manager: &ManagerContext) {
                 let planned_from = *reports.borrow_and_update();
                 let managers = status.borrow_and_update().members.clone();
                 let plan = make_plan(manager, &view, &managers);
+                if !plan.unstored.is_empty()
+                    && let Err(conflict) = manager.reported.apply_unstored(&plan.unstored)
+                {
+                    tracing::debug!(%conflict, "a plan is outdated, planning again");
+                }
                 let next = match plan.changes.is_empty() {
                     true => proposer.rest(plan.wake_at, manager.clock.now()),
                     false => {

@@ -21,6 +21,7 @@ mod leader;
 mod manager;
 mod manager_context;
 mod membership;
+mod operations;
 mod propose;
 mod reachability;
 mod reported_state;

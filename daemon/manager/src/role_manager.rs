@@ -117,10 +117,10 @@ fn due(
             .find(|member| Some(member.id) == node.membership.raft_id)
     };
     let of_role = |role| view.nodes().filter(move |node| node.spec.role == role);
-    let has_volumes = view.volumes().next().is_some();
+    let format = view.format();
     let may_take = |step: &Step, node: &Node| match step {
-        // One that joined as a manager may be of a release that can't read them: it waits until it is updated.
-        Step::AddLearner(_) => !has_volumes || node.description.reads_volumes,
+        // One that joined as a manager may be of a release that can't read the store: it waits until it is updated.
+        Step::AddLearner(_) => format.is_read_by(node),
         Step::AddVoter(id) => keeps_quorum(members, *id),
         _ => true,
     };

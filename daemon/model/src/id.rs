@@ -107,6 +107,10 @@ id!(
     VolumeId
 );
 id!(
+    /// An operation.
+    OperationId
+);
+id!(
     /// The cluster; the organization of every certificate in it.
     ClusterId
 );

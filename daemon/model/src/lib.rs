@@ -19,6 +19,8 @@
 //! | `Node::status`, `Node::description`, `Node::lan_since` | the leader, from the node's session |
 //! | `Node::membership`, `Cluster::keys` | the leader's `role_manager` |
 //! | `ReplicatedVolume::copies`, `::writer`, `::epoch` … | the leader's plan; that a copy is outdated: also the leader, for the writer |
+//! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
+//! | `Operation::status` | the leader's plan |
 //!
 //! This crate must not know clocks, sockets or logs.
 #![deny(missing_docs)]
@@ -53,6 +55,7 @@ mod last_message;
 pub mod local;
 mod local_exec;
 mod local_image;
+mod local_volume;
 pub mod log;
 mod log_driver;
 pub mod meta;
@@ -61,6 +64,7 @@ pub mod network;
 pub mod network_map;
 pub mod node;
 pub mod null;
+mod operation;
 mod path;
 mod platform;
 mod push;
@@ -110,6 +114,7 @@ pub use last_message::LastMessage;
 pub use local::*;
 pub use local_exec::*;
 pub use local_image::*;
+pub use local_volume::*;
 pub use log::{LogLine, LogOptions, LogSelector};
 pub use log_driver::LogDriver;
 pub use meta::*;
@@ -117,6 +122,7 @@ pub use mount::*;
 pub use network::*;
 pub use node::*;
 pub use null::null_is_default;
+pub use operation::*;
 pub use path::path_parts;
 pub use push::*;
 pub use ratio::{Ratio, failure_ratio};

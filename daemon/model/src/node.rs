@@ -7,6 +7,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
+/// The newest format of the store that this release reads (`state::Format`).
+pub const STORE_FORMAT: u8 = 4;
+/// The node label of a board that `bramble update` has drained: its availability before. Local volumes stay on such a board.
+pub const UPDATING: &str = "bramble.updating";
+/// The most names in [`NodeDescription::volumes`].
+pub const MAX_DESCRIBED_VOLUMES: usize = 256;
+
 /// A board in the cluster.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,6 +147,12 @@ pub struct NodeDescription {
     /// it would go back to.
     #[serde(rename = "BrambleReadsVolumes", skip_serializing_if = "std::ops::Not::not")]
     pub reads_volumes: bool,
+    /// The newest format of the store that it reads, also after a rollback of its system; absent of earlier releases.
+    #[serde(rename = "BrambleStoreFormat")]
+    pub store_format: Option<u8>,
+    /// True if it reports its local volumes and performs steps of operations.
+    #[serde(rename = "BrambleOperations", skip_serializing_if = "std::ops::Not::not")]
+    pub runs_operations: bool,
     /// The reason why it can't hold copies of replicated volumes, and what to do; none if it can.
     #[serde(rename = "BrambleNoReplication")]
     pub no_replication: Option<String>,

@@ -7,6 +7,8 @@
 //! crate must not know async, clocks, sockets or logs.
 //!
 //! ```text
+//! local volumes  which boards have the data of which programs
+//! operations     the next step of each; moves for volumes whose service has to leave its board
 //! allocator      ports for services that publish some; subnets, VXLAN numbers and addresses in networks
 //! lost nodes     tasks whose board will never report again are orphaned
 //! orchestrator   as many tasks as the service wants, none without a service:
@@ -26,8 +28,10 @@
 
 mod constraint_enforcer;
 mod dependencies;
+mod local_volumes;
 mod lost_nodes;
 mod new_task;
+mod operations;
 mod orchestrator;
 mod quorum;
 mod scheduler;
@@ -37,7 +41,12 @@ mod volumes;
 
 pub use allocator::renumber::with_free_subnet;
 pub use dependencies::dependency_cycle;
-pub use draft::{Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, Reason, Reports, parts};
+pub use draft::{
+    Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, Reason, Reports, StepReport, parts,
+    with_unstored,
+};
+pub use local_volumes::{DataWait, data_waits};
+pub use operations::check_operation;
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use scheduler::move_obstacle;
@@ -56,8 +65,18 @@ const MAX_ROUNDS: usize = 24;
 /// `rng` is only for the identifiers of new tasks and for the strategy `random`. The same arguments always give the same plan.
 pub fn plan(view: &View, reports: &Reports, now: Timestamp, rng: &mut impl Rng) -> Plan {
     let mut draft = Draft::new(view, reports, now, rng);
+    draft.turn_of(Planner::Volumes);
+    local_volumes::apply(&mut draft);
+    let observed = draft.edits();
+    draft.turn_of(Planner::Operations);
+    operations::apply(&mut draft);
+    // No task may follow an operation's commit before the store has it: a user may cancel the operation in this moment.
+    if draft.edits() != observed {
+        return draft.finish();
+    }
+    let wake_at = draft.wake_at();
     for _ in 0..MAX_ROUNDS {
-        let before = draft.begin_round();
+        let before = draft.begin_round(wake_at);
         draft.turn_of(Planner::Allocator);
         allocator::ports::apply(&mut draft);
         allocator::networks::apply(&mut draft);

@@ -41,6 +41,23 @@ pub(crate) fn template(draft: &Draft<'_>, service: &Service) -> TaskSpec {
     spec
 }
 
+/// A task as the service would have it, to ask where it could run. It is not added to the plan.
+pub(crate) fn sample(draft: &Draft<'_>, service: &Service) -> Task {
+    Task {
+        spec: template(draft, service),
+        service_id: service.id.clone(),
+        slot: Some(1),
+        origin: TaskOrigin {
+            service_name: service.spec.name.clone(),
+            service_labels: service.spec.labels.clone(),
+            ports: service.endpoint.ports.clone().unwrap_or_default(),
+            registry_auth: service.registry_auth.is_some(),
+            ..TaskOrigin::default()
+        },
+        ..Task::default()
+    }
+}
+
 /// The state that a service's tasks are to reach.
 pub(crate) fn goal(task: &Task) -> TaskState {
     if task.is_job() {

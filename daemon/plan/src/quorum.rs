@@ -38,11 +38,11 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         return;
     }
     let good = managers.iter().filter(|node| !is_lost(draft, node)).count();
-    let has_volumes = draft.volumes().next().is_some();
+    let format = draft.store_format();
     let mut candidates: Vec<&Arc<Node>> = boards
         .iter()
         .filter(|node| is_candidate(node) && useless_since(draft, &node.id).is_none())
-        .filter(|node| !has_volumes || node.description.reads_volumes)
+        .filter(|node| format.is_read_by(node))
         .collect();
     candidates.sort_by_key(|node| (manager_rank(draft, node), node.id.clone()));
     let mut promoted = wanted.saturating_sub(good).min(candidates.len());

@@ -7,6 +7,7 @@
 mod ending_leader;
 mod fairness;
 mod networks;
+mod operations;
 mod quorum;
 mod restarts;
 mod scenarios;

@@ -1,7 +1,7 @@
 //! Scenarios of a cluster, a few lines each: `scenarios/*.story`. Behind a line with `show` or `why` stands what the
 //! cluster looks like, or what was decided since; `BLESS=1 cargo test -p bramble-plan scenarios::` writes it anew.
 
-use crate::simulated::{self, SimulatedCluster, spec, volumes};
+use crate::simulated::{self, SimulatedCluster, disks, spec, volumes};
 use bramble_plan::Reason;
 use model::*;
 use state::Transaction;
@@ -103,6 +103,21 @@ fn play(scenario: &str) -> String {
                     writeln!(out, "  {line}").unwrap();
                 }
             }
+            ["show", "data"] => disks::show(&simulated)
+                .iter()
+                .for_each(|line| writeln!(out, "  {line}").unwrap()),
+            ["show", "store"] => writeln!(out, "  format {:?}", simulated.view.format()).unwrap(),
+            ["show", "operations"] => operations(&simulated, &mut out),
+            ["start" | "use" | "empty", ..] => {
+                if let Err(refusal) = request(&mut simulated, &words) {
+                    writeln!(
+                        out,
+                        "  refused: {}",
+                        nameless(&refusal.replace(')', " )")).replace(" )", ")")
+                    )
+                    .unwrap();
+                }
+            }
             ["show", name] => show(&simulated, name, &mut out),
             _ => act(&mut simulated, &words),
         }
@@ -163,6 +178,11 @@ fn act(simulated: &mut SimulatedCluster, words: &[&str]) {
             simulated.devices.rooms.insert(id, room.parse().unwrap());
         }
         ["card", board, "older"] => volumes::older_card(simulated, &simulated::node_id(number(board))),
+        ["card", board, "new"] => {
+            let id = simulated::node_id(number(board));
+            simulated.disks.rows.retain(|(node, _), _| *node != id);
+            *simulated.disks.cards.entry(id).or_default() += 1;
+        }
         ["card", board, how] => {
             let (id, failing) = (simulated::node_id(number(board)), &mut simulated.devices.failing);
             match *how {
@@ -179,7 +199,9 @@ fn act(simulated: &mut SimulatedCluster, words: &[&str]) {
             });
         }
         ["release", board, which] => simulated.edit_node(number(board), |node| {
-            node.description.renumbers = *which == "new";
+            let description = &mut node.description;
+            (description.renumbers, description.runs_operations) = (*which != "old", *which == "new");
+            description.store_format = (*which == "new").then_some(STORE_FORMAT);
         }),
         ["wireguard", board, has] => {
             let key = (*has == "yes").then_some(WireguardKey([7; 32]));
@@ -188,7 +210,92 @@ fn act(simulated: &mut SimulatedCluster, words: &[&str]) {
         ["leaderless", time] => simulated.now += time.parse::<jiff::SignedDuration>().unwrap(),
         ["leader"] => simulated.new_leader(),
         ["pass", time] => simulated.pass(time.parse().unwrap()),
-        other => panic!("{other:?} is not known"),
+        _ => act_on_data(simulated, words),
+    }
+}
+
+fn act_on_data(simulated: &mut SimulatedCluster, words: &[&str]) {
+    let node = |word: &str| simulated::node_id(word.parse().expect("a board's number"));
+    match *words {
+        ["files", name, board] => {
+            simulated.disks.rows.insert((node(board), name.to_owned()), 1);
+            simulated.edit_node(board.parse().unwrap(), |node| {
+                node.description
+                    .volumes
+                    .get_or_insert_default()
+                    .push(name.to_owned());
+            });
+        }
+        ["discard", name, board] => drop(simulated.disks.rows.remove(&(node(board), name.to_owned()))),
+        ["full", board] => drop(simulated.disks.full.insert(node(board))),
+        ["roomy", board] => drop(simulated.disks.full.remove(&node(board))),
+        ["stall", phase] => simulated.disks.stalled = serde_json::from_value(phase.into()).unwrap(),
+        ["manager", board] => {
+            simulated.edit_node(board.parse().unwrap(), |node| node.spec.role = NodeRole::Manager)
+        }
+        ["kill", name] => {
+            for task in simulated.tasks(&name.into()) {
+                simulated.fail(&task.id);
+            }
+        }
+        ["setting", label] => {
+            let (key, value) = label.split_once('=').unwrap();
+            let mut cluster = (**simulated.view.cluster().unwrap()).clone();
+            cluster.spec.labels = Some([(key.to_owned(), value.to_owned())].into());
+            simulated.commit(Transaction::new().update(cluster));
+        }
+        _ => panic!("{words:?} is not known"),
+    }
+}
+
+/// A user's request about volumes, which may be refused.
+fn request(simulated: &mut SimulatedCluster, words: &[&str]) -> Result<(), String> {
+    use controlapi::local_volumes::{start_empty, use_copy};
+    let node = |word: &str| simulated::node_id(word.parse().expect("a board's number"));
+    let names = |word: &str| word.split(',').map(str::to_owned).collect();
+    let spec = match *words {
+        ["use", name, board] => {
+            return disks::request(simulated, |one| {
+                use_copy(&one.view, &one.reports, name, &node(board), one.now)
+            });
+        }
+        ["empty", name] => {
+            return disks::request(simulated, |one| {
+                start_empty(&one.view, &one.reports, name, one.now)
+            });
+        }
+        ["start", "move", volumes, from, to] => OperationSpec::Move(Move {
+            volumes: names(volumes),
+            from: node(from),
+            to: node(to),
+            same_folders: false,
+        }),
+        ["start", "move-replicated", volumes, to] => OperationSpec::MoveReplicated(MoveReplicated {
+            volumes: names(volumes),
+            to: node(to),
+            same_folders: false,
+        }),
+        ["start", "replicate", volume, board] => OperationSpec::Replicate(Replicate {
+            volume: volume.to_owned(),
+            node: node(board),
+            size: None,
+        }),
+        _ => panic!("{words:?} is not known"),
+    };
+    disks::start(simulated, &spec)
+}
+
+fn operations(simulated: &SimulatedCluster, out: &mut String) {
+    let mut all: Vec<_> = simulated.view.operations().collect();
+    all.sort_by_key(|operation| operation.meta.created_at);
+    for operation in all {
+        let Operation { title, status, .. } = &**operation;
+        let more = status
+            .error
+            .iter()
+            .chain(&status.notes)
+            .map(|text| format!(" ({text})"));
+        writeln!(out, "  {title}: {}{}", status.state, more.collect::<String>()).unwrap();
     }
 }
 
@@ -304,7 +411,9 @@ fn nameless(text: &str) -> String {
     let is_id =
         |word: &str| word.len() == 25 && word.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
     let words = text.split(' ').map(|word| {
-        let bare = word.trim_end_matches([':', ',', ';']);
+        let bare = word
+            .trim_end_matches([':', ',', ';'])
+            .trim_start_matches("replicating-");
         if is_id(bare) {
             word.replace(bare, "ID")
         } else {

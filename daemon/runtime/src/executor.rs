@@ -182,6 +182,13 @@ impl Executor for Runtime {
         run_blocking(move || facts::describe(&config, &volumes)).await
     }
 
+    async fn inventory(&self) -> model::VolumeInventory {
+        let volumes = self.engine.volumes.clone();
+        run_blocking(move || volumes.inventory())
+            .await
+            .unwrap_or_default()
+    }
+
     async fn description_changed(&self) {
         self.engine.volumes.changed().await;
     }

@@ -6,15 +6,19 @@
 #![deny(missing_docs)]
 
 mod apply;
+mod format;
+mod kinds;
 mod size;
 mod stream;
 mod transaction;
 mod view;
 
 pub use apply::Conflict;
+pub use format::Format;
+pub use kinds::{Key, Kind, Object, Table};
 pub use size::{MAX_TRANSACTION, size, size_up_to};
 pub use stream::{read_view, write_view};
-pub use transaction::{Change, Key, Object, Transaction};
+pub use transaction::{Change, Transaction};
 pub use view::View;
 
 #[cfg(test)]

@@ -4,9 +4,9 @@
 //! tests, and they don't need it.
 
 use crate::View;
-use crate::view::Tables;
+use crate::kinds::Tables;
 use imbl::OrdMap;
-use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
+use serde::de::{DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Result;
 use std::fmt;
@@ -55,43 +55,18 @@ impl<'de> Visitor<'de> for AllTables<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut from: A) -> std::result::Result<Tables, A::Error> {
-        let (before, mut read) = (self.0, Tables::default());
-        // Names all fields, so that none is forgotten below.
-        let Tables {
-            index,
-            cluster,
-            nodes,
-            services,
-            tasks,
-            networks,
-            secrets,
-            configs,
-            volumes,
-        } = &mut read;
+        let mut read = Tables::default();
         while let Some(name) = from.next_key::<String>()? {
-            match name.as_str() {
-                "index" => *index = from.next_value()?,
-                "cluster" => *cluster = from.next_value()?,
-                "nodes" => *nodes = from.next_value_seed(Table(&before.nodes))?,
-                "services" => *services = from.next_value_seed(Table(&before.services))?,
-                "tasks" => *tasks = from.next_value_seed(Table(&before.tasks))?,
-                "networks" => *networks = from.next_value_seed(Table(&before.networks))?,
-                "secrets" => *secrets = from.next_value_seed(Table(&before.secrets))?,
-                "configs" => *configs = from.next_value_seed(Table(&before.configs))?,
-                "volumes" => *volumes = from.next_value_seed(Table(&before.volumes))?,
-                _ => {
-                    from.next_value::<IgnoredAny>()?;
-                }
-            }
+            read.read_field(&name, &mut from, self.0)?;
         }
         Ok(read)
     }
 }
 
 /// Reads a table; it has the same one of the view before.
-struct Table<'a, K, V>(&'a OrdMap<K, Arc<V>>);
+pub(crate) struct TableSeed<'a, K, V>(pub &'a OrdMap<K, Arc<V>>);
 
-impl<'de, K, V> DeserializeSeed<'de> for Table<'_, K, V>
+impl<'de, K, V> DeserializeSeed<'de> for TableSeed<'_, K, V>
 where
     K: Clone + Ord + Deserialize<'de>,
     V: PartialEq + Deserialize<'de>,
@@ -103,7 +78,7 @@ where
     }
 }
 
-impl<'de, K, V> Visitor<'de> for Table<'_, K, V>
+impl<'de, K, V> Visitor<'de> for TableSeed<'_, K, V>
 where
     K: Clone + Ord + Deserialize<'de>,
     V: PartialEq + Deserialize<'de>,

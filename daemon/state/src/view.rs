@@ -1,10 +1,8 @@
 //! One moment of the store.
 
+use crate::kinds::Tables;
 use imbl::{OrdMap, OrdSet};
-use model::{
-    Cluster, ClusterKeys, Config, ConfigId, Network, NetworkId, Node, NodeId, ReplicatedVolume, Secret,
-    SecretId, Service, ServiceId, Task, TaskId, VolumeId,
-};
+use model::{Cluster, ClusterKeys, NodeId, ServiceId, Task, TaskId};
 use serde::Serialize;
 use std::sync::Arc;
 
@@ -15,35 +13,6 @@ pub struct View {
     pub(crate) tables: Tables,
     pub(crate) tasks_of_service: OrdMap<ServiceId, OrdSet<TaskId>>,
     pub(crate) tasks_of_node: OrdMap<NodeId, OrdSet<TaskId>>,
-}
-
-/// The tables themselves; a snapshot is exactly this.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub(crate) struct Tables {
-    pub index: u64,
-    pub cluster: Option<Arc<Cluster>>,
-    pub nodes: OrdMap<NodeId, Arc<Node>>,
-    pub services: OrdMap<ServiceId, Arc<Service>>,
-    pub tasks: OrdMap<TaskId, Arc<Task>>,
-    pub networks: OrdMap<NetworkId, Arc<Network>>,
-    pub secrets: OrdMap<SecretId, Arc<Secret>>,
-    pub configs: OrdMap<ConfigId, Arc<Config>>,
-    #[serde(skip_serializing_if = "OrdMap::is_empty")]
-    pub volumes: OrdMap<VolumeId, Arc<ReplicatedVolume>>,
-}
-
-macro_rules! table {
-    ($one:ident, $all:ident, $id:ty, $object:ty, $doc_one:literal, $doc_all:literal) => {
-        #[doc = $doc_one]
-        pub fn $one(&self, id: &$id) -> Option<&Arc<$object>> {
-            self.tables.$all.get(id)
-        }
-
-        #[doc = $doc_all]
-        pub fn $all(&self) -> impl Iterator<Item = &Arc<$object>> {
-            self.tables.$all.values()
-        }
-    };
 }
 
 impl View {
@@ -62,49 +31,6 @@ impl View {
         self.cluster()?.keys.as_ref()
     }
 
-    table!(node, nodes, NodeId, Node, "A node.", "All nodes, by id.");
-    table!(
-        service,
-        services,
-        ServiceId,
-        Service,
-        "A service.",
-        "All services, by id."
-    );
-    table!(task, tasks, TaskId, Task, "A task.", "All tasks, by id.");
-    table!(
-        network,
-        networks,
-        NetworkId,
-        Network,
-        "A network.",
-        "All networks, by id."
-    );
-    table!(
-        secret,
-        secrets,
-        SecretId,
-        Secret,
-        "A secret.",
-        "All secrets, by id."
-    );
-    table!(
-        config,
-        configs,
-        ConfigId,
-        Config,
-        "A config.",
-        "All configs, by id."
-    );
-    table!(
-        volume,
-        volumes,
-        VolumeId,
-        ReplicatedVolume,
-        "A replicated volume.",
-        "All replicated volumes, by id."
-    );
-
     /// All tasks of a service, by id.
     pub fn tasks_of_service(&self, id: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
         self.tasks_in(self.tasks_of_service.get(id))
@@ -119,19 +45,6 @@ impl View {
         ids.into_iter()
             .flatten()
             .filter_map(|id| self.tables.tasks.get(id))
-    }
-
-    /// The number of objects.
-    pub fn len(&self) -> usize {
-        let tables = &self.tables;
-        usize::from(tables.cluster.is_some())
-            + tables.nodes.len()
-            + tables.services.len()
-            + tables.tasks.len()
-            + tables.networks.len()
-            + tables.secrets.len()
-            + tables.configs.len()
-            + tables.volumes.len()
     }
 
     /// True before founding.
@@ -174,7 +87,10 @@ impl View {
         }
     }
 
-    pub(crate) fn unlink(&mut self, task: &Task) {
+    pub(crate) fn unlink(&mut self, id: &TaskId) {
+        let Some(task) = self.tables.tasks.get(id) else {
+            return;
+        };
         forget(&mut self.tasks_of_service, &task.service_id, &task.id);
         if let Some(node) = &task.node_id {
             forget(&mut self.tasks_of_node, node, &task.id);

@@ -23,7 +23,7 @@ const FIRST: u32 = 1;
 /// The store's folder, and its format whose snapshots are in files of their own.
 const STORE: (&str, u32) = ("raft", 2);
 /// Files and folders of the state folder, and the newest format that this release reads.
-const KNOWN: [(&str, u32); 16] = [
+const KNOWN: [(&str, u32); 18] = [
     ("board.json", 1),
     ("node.json", 1),
     ("join-key.json", 1),
@@ -35,6 +35,8 @@ const KNOWN: [(&str, u32); 16] = [
     ("agent", 1),
     ("containers", 1),
     ("volumes", 1),
+    ("disk-id.json", 1),
+    ("transfers", 1),
     ("replicated", 1),
     ("joining", 1),
     ("containerd.json", 1),

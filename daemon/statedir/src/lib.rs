@@ -8,6 +8,7 @@
 //! | `raft/` | a manager's store | the crate `store` |
 //! | `agent/` | the node's tasks | the crate `agent` |
 //! | `replicated/` | copies of replicated volumes, and their names | the crate `replication` |
+//! | `disk-id.json`, `transfers/` | the id by which managers tell this card from a new one; journals of moves of volumes | the crate `volumes` |
 //! | `containerd.json` | whether the board uses the machine's containerd or its own | the crate `containerd` |
 //! | `removed-images.json` | images that users removed lately | the crate `api` |
 //! | `joining/` | a membership that is to take the place of another | [`replacement`] |

@@ -5,15 +5,12 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use state::Format;
 
 /// JSON: all that is written but for the records of snapshots.
-pub(crate) const JSON: u8 = 1;
+pub(crate) const JSON: u8 = Format::First as u8;
 /// JSON too, in the place of a snapshot: it names the file that has it. Releases before it refuse the store, with an explanation.
 pub(crate) const SNAPSHOT_RECORD: u8 = 2;
-/// JSON too, of entries and snapshots with replicated volumes. Releases before it refuse them, with an explanation: they would lose
-/// the volumes.
-pub(crate) const VOLUMES: u8 = 3;
-
 /// Encodes a value.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
     encode_as(JSON, value)
@@ -39,11 +36,9 @@ pub(crate) enum Unreadable {
 
 /// Decodes a value.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
-    let version = if bytes.first() == Some(&VOLUMES) {
-        VOLUMES
-    } else {
-        JSON
-    };
+    // Entries with later kinds of objects are JSON too. Releases before their format refuse them, with an explanation.
+    let format = bytes.first().copied().and_then(Format::from_byte);
+    let version = format.unwrap_or_default() as u8;
     decode_as(version, bytes)
 }
 

@@ -20,10 +20,7 @@ impl Removed {
     pub fn note_all(&self, transaction: &Transaction) {
         for change in &transaction.changes {
             if let Change::Remove(key, _) = change
-                && matches!(
-                    key,
-                    Key::Service(_) | Key::Network(_) | Key::Secret(_) | Key::Config(_)
-                )
+                && key.is_named()
             {
                 self.note(key.clone());
             }
@@ -32,14 +29,11 @@ impl Removed {
 
     /// Notes what one view has and a later one lacks.
     pub fn note_difference(&self, before: &View, after: &View) {
-        let services = before.services().map(|one| Key::Service(one.id.clone()));
-        let networks = before.networks().map(|one| Key::Network(one.id.clone()));
-        let secrets = before.secrets().map(|one| Key::Secret(one.id.clone()));
-        let configs = before.configs().map(|one| Key::Config(one.id.clone()));
-        let all = services.chain(networks).chain(secrets).chain(configs);
-        for key in all.filter(|key| after.version(key).is_none()) {
-            self.note(key);
-        }
+        before.for_each_named(|key, _, _| {
+            if after.version(&key).is_none() {
+                self.note(key);
+            }
+        });
     }
 
     pub fn note(&self, key: Key) {

@@ -23,16 +23,15 @@ pub(crate) use receive::Receiver;
 pub(crate) use schedule::{limit_log, take_when_due};
 pub(crate) use send::send;
 
-use crate::codec::{JSON, Unreadable, VOLUMES};
+use crate::codec::Unreadable;
 use crate::failure::Result;
-use state::View;
+use state::{Format, View};
 use std::io::{Read, Write as _};
 
 /// Writes a view to a new file. Blocks.
 pub(crate) fn write(files: &Files, view: &View) -> Result<Draft> {
     let mut writer = files.create()?;
-    let has_volumes = view.volumes().next().is_some();
-    writer.write_all(&[if has_volumes { VOLUMES } else { JSON }])?;
+    writer.write_all(&[view.format() as u8])?;
     state::write_view(view, &mut writer).map_err(std::io::Error::from)?;
     Ok(writer.finish()?)
 }
@@ -41,7 +40,7 @@ pub(crate) fn write(files: &Files, view: &View) -> Result<Draft> {
 pub(crate) fn read(mut reader: impl Read, before: &View) -> Result<View> {
     let mut version = [0];
     reader.read_exact(&mut version)?;
-    if ![JSON, VOLUMES].contains(&version[0]) {
+    if Format::from_byte(version[0]).is_none() {
         return Err(Unreadable::Newer(version[0]).into());
     }
     Ok(state::read_view(&mut reader, before).map_err(std::io::Error::from)?)

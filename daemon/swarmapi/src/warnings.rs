@@ -1,6 +1,6 @@
 //! Warnings to the user of a new service: settings without effect, and when a job first runs. Pure.
 
-use model::{ServiceSpec, Timestamp};
+use model::{ServiceSpec, Task, Timestamp};
 use syntax::{LabelOptions, Schedule};
 
 /// Properties that a placement can be spread over; others are ignored, as in Swarm.
@@ -36,7 +36,29 @@ pub(crate) fn of(spec: &ServiceSpec, now: Timestamp) -> Vec<String> {
         containers::log_warnings(name, driver.options.as_ref())
     });
     let all = spread.chain(options).chain(log);
-    all.chain(first_run(spec, now)).collect()
+    all.chain(separate_volumes(spec))
+        .chain(first_run(spec, now))
+        .collect()
+}
+
+/// Tasks on different boards share no files, though they name one volume.
+fn separate_volumes(spec: &ServiceSpec) -> Option<String> {
+    let is_spread = spec.is_global() || spec.replicas().is_some_and(|replicas| replicas > 1);
+    let task = Task {
+        spec: spec.task_template.clone(),
+        ..Task::default()
+    };
+    let mounts = syntax::data_mounts(&task)
+        .filter(|mount| mount.is_writable && !mount.is_folder() && !mount.is_of_slot);
+    let names: Vec<String> = mounts.map(|mount| mount.name).collect();
+    let is_intended = LabelOptions::checked(&spec.labels).volume_affinity == Some(false);
+    (is_spread && !is_intended && !names.is_empty()).then(|| {
+        format!(
+            "tasks on different boards share no files: each board has its own local volume {}. If that is intended, the label \
+             bramble.volume_affinity=false says so",
+            names.join(", ")
+        )
+    })
 }
 
 /// The docker command waits for a job's first run, which may be far away.

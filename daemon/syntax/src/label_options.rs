@@ -43,8 +43,9 @@ pub struct LabelOptions {
     pub strategy: Strategy,
     /// `bramble.rebalance`: tasks move to boards that came back or are new.
     pub rebalance: bool,
-    /// `bramble.volume_affinity`: a slot comes back to where it was.
-    pub volume_affinity: bool,
+    /// `bramble.volume_affinity`: `false` lets tasks start without their local volumes, `true` also brings a slot without volumes back to
+    /// its board. Absent: the cluster's setting.
+    pub volume_affinity: Option<bool>,
     /// `bramble.start_limit`: how long a task of an update may take until it runs.
     pub start_limit: Option<SignedDuration>,
     /// `bramble.schedule`: when a job runs, to be read by [`Schedule::parse`]: labels are looked at often, and that takes a
@@ -128,12 +129,9 @@ impl LabelOptions {
                 "only services with the strategy spread can be rebalanced",
             );
         }
-        if spec.is_global() && (options.strategy != Strategy::Spread || options.volume_affinity) {
-            let name = if options.volume_affinity {
-                "volume_affinity"
-            } else {
-                "strategy"
-            };
+        let returns = options.volume_affinity == Some(true);
+        if spec.is_global() && (options.strategy != Strategy::Spread || returns) {
+            let name = if returns { "volume_affinity" } else { "strategy" };
             return refuse(
                 name,
                 "a global service is on each board: there is nothing to choose",
@@ -168,7 +166,7 @@ impl LabelOptions {
             "depends_on" => self.depends_on = needs(value)?,
             "strategy" => self.strategy = strategy(value)?,
             "rebalance" => self.rebalance = truth()?,
-            "volume_affinity" => self.volume_affinity = truth()?,
+            "volume_affinity" => self.volume_affinity = Some(truth()?),
             "start_limit" => self.start_limit = Some(limit(value)?),
             "schedule" => self.schedule = Some(value.to_owned()),
             "page" => self.page = Some(value.parse()?),

@@ -5,6 +5,7 @@
 //! | `constraint` | `node.labels.ssd==true` | [`Constraint`] |
 //! | `schedule` | `0 3 * * *` | [`Schedule`] |
 //! | `label_options` | the label `bramble.devices=/dev/ttyUSB0` | [`LabelOptions`] |
+//! | `data_mounts` | a mount of `db-{{.Task.Slot}}` | [`DataMount`] |
 //! | `size` | `64m` | [bytes] |
 //! | `replicated_volume` | `size=4g copies=2` | [`model::ReplicatedVolumeSpec`] |
 //! | `filters` | `{"name":{"web":true}}` | [`Filters`] |
@@ -19,6 +20,7 @@
 #![deny(missing_docs)]
 
 mod constraint;
+mod data_mounts;
 mod dirty;
 mod filters;
 mod image_change;
@@ -31,6 +33,7 @@ pub mod template;
 mod timestamp;
 
 pub use constraint::{Constraint, ConstraintError};
+pub use data_mounts::{DataMount, data_mounts, folder};
 pub use dirty::{is_dirty, touches_tasks};
 pub use filters::{Filters, Names};
 pub use image_change::ImageChanges;

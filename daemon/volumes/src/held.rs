@@ -1,8 +1,8 @@
 //! Names of volumes that no container begins to use for now.
 
-use super::{VolumeError, Volumes, device, folder_names};
-use model::ContainerSpec;
-use std::collections::BTreeSet;
+use super::{Journal, Side, VolumeError, Volumes, device, folder_names};
+use model::{ContainerSpec, OperationId};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 /// Digits of the name of a volume that was made without one.
@@ -11,9 +11,9 @@ const ANONYMOUS_LENGTH: usize = 64;
 /// Names that are held.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct HeldNames {
-    /// Volumes that are going to another board, or into a replicated volume.
-    pub leaving: BTreeSet<String>,
-    /// Those of them that may have become replicated ones when the power went. The managers may have given their names to those already.
+    /// Transfers of volumes to or from another board, or into a replicated volume.
+    pub journals: BTreeMap<OperationId, Journal>,
+    /// Volumes that an earlier release was making replicated ones when the power went. The managers may have given their names to those already.
     pub undecided: BTreeSet<String>,
     /// The local volumes of this board, while it has lost the list of its replicated ones: any other name may be one of those.
     pub local: Option<BTreeSet<String>>,
@@ -38,8 +38,24 @@ impl HeldNames {
                  its files"
             ));
         }
-        let leaves = self.leaving.contains(name);
-        leaves.then(|| format!("waiting for volume {name}, which is being moved"))
+        self.side(name)
+            .map(|_| format!("waiting for volume {name}, which is being moved"))
+    }
+
+    /// This board's side in the transfer of a volume; none if the volume is in none.
+    pub fn side(&self, name: &str) -> Option<&Side> {
+        let mut journals = self.journals.values();
+        let journal = journals.find(|journal| journal.volumes.iter().any(|other| other == name))?;
+        Some(&journal.side)
+    }
+
+    /// The volumes that are leaving this board.
+    pub fn set_aside(&self) -> impl Iterator<Item = &String> {
+        let leaving = self
+            .journals
+            .values()
+            .filter(|journal| matches!(journal.side, Side::Leaving { .. }));
+        leaving.flat_map(|journal| &journal.volumes)
     }
 }
 

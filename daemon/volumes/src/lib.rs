@@ -3,7 +3,7 @@
 //! ```text
 //!  STATE/volumes/NAME/_data          the files
 //!                     volume.json    creation time, labels, options, and whether it was filled
-//!                     arrival.json   the move by which it came, until that is over
+//!  STATE/transfers/OPERATION         the journal of a move that is not settled
 //!  STATE/containers/ID/volumes.json  the volumes that a container uses
 //! ```
 //! The file system of a replicated volume is mounted at `STATE/volumes/NAME` and has the same in it, but the volume is the cluster's.
@@ -17,17 +17,18 @@
 //! ```text
 //!  Volumes ── create, remove (what users ask for)
 //!          ├─ uses (which containers use which volumes)
-//!          ├─ restore, arrived, moved (volumes that come, and that go), move_decisions
+//!          ├─ restore, transfers, moved (volumes that come, and that go), move_decisions
+//!          ├─ inventory (what the leader knows of them)
 //!          ├─ held (names that containers wait for)
 //!          └─ mount (for a container: device, fill)
 //! ```
 
 mod anonymous;
-mod arrived;
 mod create;
 mod device;
 mod fill;
 mod held;
+mod inventory;
 mod metadata;
 mod mount;
 pub mod move_decisions;
@@ -35,12 +36,12 @@ mod moved;
 mod remove;
 mod replicated;
 mod restore;
+mod transfers;
 mod uses;
 
 pub use anonymous::anonymous_id;
-pub use arrived::Arrival;
 pub use create::NewVolume;
-pub use moved::{Destination, Leaving};
+pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use};
 
 use disk::threads::ThreadPool;
@@ -57,8 +58,6 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 const MOUNTS: usize = 8;
 /// Volumes that are filled at the same time.
 const FILLS: usize = 4;
-/// Most names that a board sends to managers.
-const MAX_NAMES: usize = 256;
 
 /// Reasons why a volume can't be had, made or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -110,6 +109,8 @@ pub struct Volumes {
 struct Shared {
     volumes: PathBuf,
     containers: PathBuf,
+    /// The id of the state folder.
+    disk: String,
     events: Arc<EventLog>,
     /// Held while volumes are made or removed, or containers begin or cease to use them.
     lock: Mutex<()>,
@@ -148,17 +149,19 @@ impl Volumes {
             }
         }
         remove::remove_unfinished(&volumes);
-        let undecided = moved::recover(&volumes, &replicated.borrow());
+        let journals = transfers::read(state);
+        let undecided = moved::recover(&volumes, &replicated.borrow(), &journals);
         let is_partial = replicated.borrow().is_partial;
         let local = is_partial.then(|| held::surely_local(&volumes));
         Self {
             shared: Arc::new(Shared {
                 volumes,
                 containers,
+                disk: inventory::disk_id(state),
                 events,
                 lock: Mutex::default(),
                 held: watch::Sender::new(HeldNames {
-                    leaving: undecided.clone(),
+                    journals,
                     undecided,
                     local,
                 }),
@@ -219,7 +222,10 @@ impl Volumes {
     pub fn names(&self) -> Vec<String> {
         let named = self.without_status().into_iter();
         let named = named.filter(|volume| !volume.is_anonymous());
-        named.map(|volume| volume.name).take(MAX_NAMES).collect()
+        named
+            .map(|volume| volume.name)
+            .take(model::MAX_DESCRIBED_VOLUMES)
+            .collect()
     }
 
     fn find(&self, name: &str) -> Option<Volume> {

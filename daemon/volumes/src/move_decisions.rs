@@ -15,17 +15,6 @@ const COPIES_AT_REST: usize = 5;
 /// A part of the data partition that stays free: a twentieth.
 const RESERVE: u64 = 20;
 
-/// The way in which a move ends for the board that had the volumes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MoveEnd {
-    /// The volumes are elsewhere for good.
-    Finished,
-    /// All is to be as before.
-    Reverted,
-    /// Whoever moves them, or the other board, is gone.
-    Lost,
-}
-
 /// True if the files are copied once more before programs stop: `copies` were made so far, the last one of so many bytes.
 pub fn copy_again_in_use(copies: usize, bytes: u64) -> bool {
     copies < COPIES_IN_USE && bytes >= FEW_BYTES
@@ -78,23 +67,6 @@ pub fn check_name(volumes: &[Volume], name: &str, board: &str) -> Result<(), Vol
         ))),
         _ => Ok(()),
     }
-}
-
-/// True if the other board has the volumes from now on. `confirmed`: it has all files. `uses`: for each container that was stopped for the
-/// move, whether it is still to run on this board.
-pub fn is_elsewhere(end: MoveEnd, confirmed: bool, uses: &[bool]) -> bool {
-    match end {
-        MoveEnd::Finished => true,
-        MoveEnd::Reverted => false,
-        // Without an order, containers that are still to run here need their files. Where there are none, both boards keep them.
-        MoveEnd::Lost => confirmed && !uses.is_empty() && !uses.contains(&true),
-    }
-}
-
-/// True if a replicated volume has taken the place of a local one. `confirmed`: it has all files. `is_renamed`: it has the local one's name, also if
-/// the answer to the renaming was lost.
-pub fn is_replaced(end: MoveEnd, confirmed: bool, is_renamed: bool) -> bool {
-    end == MoveEnd::Finished || confirmed && is_renamed
 }
 
 #[cfg(test)]
@@ -153,29 +125,5 @@ mod tests {
         assert_eq!(check_name(&volumes(false, true), "other", "pi-2"), Ok(()));
         assert!(check_name(&volumes(false, false), "db", "pi-2").is_err());
         assert!(check_name(&volumes(true, true), "db", "pi-2").is_err());
-    }
-
-    #[test]
-    fn containers_that_are_to_run_keep_their_files_when_nobody_says_how_a_move_ended() {
-        assert!(is_elsewhere(MoveEnd::Finished, true, &[true]));
-        assert!(!is_elsewhere(MoveEnd::Reverted, true, &[false]));
-        assert!(is_elsewhere(MoveEnd::Lost, true, &[false, false]));
-        assert!(!is_elsewhere(MoveEnd::Lost, true, &[false, true]));
-        assert!(!is_elsewhere(MoveEnd::Lost, true, &[]), "both boards keep them");
-        assert!(
-            !is_elsewhere(MoveEnd::Lost, false, &[false]),
-            "the other board may lack files"
-        );
-    }
-
-    #[test]
-    fn a_replicated_volume_counts_once_it_has_the_name_of_the_old_one() {
-        assert!(is_replaced(MoveEnd::Finished, true, false));
-        for end in [MoveEnd::Lost, MoveEnd::Reverted] {
-            assert!(is_replaced(end, true, true));
-            // Also if the containers have ended meanwhile.
-            assert!(!is_replaced(end, true, false));
-            assert!(!is_replaced(end, false, true), "it may lack files");
-        }
     }
 }

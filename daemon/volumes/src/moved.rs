@@ -1,20 +1,24 @@
 //! Volumes that go to another board, or into a replicated volume. Their old files stay for a day, unless their room is needed.
 //!
 //! ```text
-//!  leave ── put aside: the name is free ── confirm: the files are elsewhere ──→ discarded after a day
-//!                    └─ put back: all is as before; also after a power cut, if nothing was confirmed
+//!  put aside: the name is free ── confirm: the files are elsewhere ──→ discarded after a day
+//!        └─ put back: all is as before
 //! ```
+//! An operation's journal says who decides (`transfers`). Files without a journal or a confirmation, as an earlier release leaves them in a power cut,
+//! are put back at the next start.
+//!
 //! Nothing is put back once a replicated volume has the name. If the files were put aside for that volume, it has them. If they were to go to another
 //! board, somebody has made the replicated volume while the name was free: then they stay where they are, until a person removes them.
 //! After a power cut, only managers can tell: a volume that was to become a replicated one waits for them.
 
 use super::remove::{UNFINISHED, discard, failed};
-use super::{VolumeError, Volumes, anonymous_id, fill};
+use super::{Journal, VolumeError, Volumes, anonymous_id};
 use disk::aside;
 use disk::mounts::is_in_container;
 use disk::threads::run_blocking;
 use exec::VolumeMounts;
-use std::collections::BTreeSet;
+use model::OperationId;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, ErrorKind, Result};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -33,68 +37,20 @@ const DISK_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The place to which the files of a volume go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Destination {
+pub(crate) enum Destination {
     /// A volume of the same name on another board.
     Board,
     /// A replicated volume, which gets the name.
     Replicated,
 }
 
-/// Volumes that are about to go. No container begins to use them before this is dropped.
-pub struct Leaving {
+/// Volumes that are about to go. The caller keeps containers from using them.
+pub(crate) struct Leaving {
     volumes: Volumes,
     names: Vec<String>,
 }
 
 impl Volumes {
-    /// Keeps containers from beginning to use some volumes.
-    ///
-    /// # Errors
-    /// [`VolumeError`] if one is not there, has its files on a server, or is leaving already.
-    pub fn leave(&self, names: &[String]) -> std::result::Result<Leaving, VolumeError> {
-        for name in names {
-            let volume = self
-                .find(name)
-                .ok_or_else(|| VolumeError::NotFound(name.clone()))?;
-            if volume.options.is_some() {
-                return Err(VolumeError::Invalid(format!(
-                    "volume {name} has its files elsewhere: create it on the other board with the same options"
-                )));
-            }
-        }
-        let mut taken = None;
-        self.shared.held.send_if_modified(|held| {
-            taken = names.iter().find(|name| held.leaving.contains(*name));
-            if taken.is_none() {
-                held.leaving.extend(names.iter().cloned());
-            }
-            taken.is_none()
-        });
-        if let Some(name) = taken {
-            return Err(VolumeError::Invalid(format!(
-                "volume {name} is being moved already"
-            )));
-        }
-        Ok(Leaving {
-            volumes: self.clone(),
-            names: names.to_vec(),
-        })
-    }
-
-    /// The room that a volume's files take, in bytes; none of those on a server.
-    ///
-    /// # Errors
-    /// [`VolumeError::NotFound`], or [`VolumeError::Failed`] while it is being moved.
-    pub fn room_of(&self, name: &str) -> std::result::Result<u64, VolumeError> {
-        // Its name may be gone for the moment only.
-        self.check_not_held(name)?;
-        match self.find(name) {
-            None => Err(VolumeError::NotFound(name.to_owned())),
-            Some(volume) if volume.options.is_some() => Ok(0),
-            Some(_) => Ok(fill::room(&self.data(name))),
-        }
-    }
-
     /// Ends all waits for a manager's word, now that this board knows its replicated volumes. Volumes that were to become replicated ones are put
     /// back, unless those have their names. `ask` tells the names of all replicated volumes, which may be on other boards only; none if no manager
     /// answers, and then it is asked again.
@@ -113,17 +69,14 @@ impl Volumes {
                 None => tokio::time::sleep(RETRY_INTERVAL).await,
             }
         };
-        // Its names are held until it is dropped: a container could get an empty volume.
-        let leaving = Arc::new(Leaving {
-            volumes: self.clone(),
-            names: names.into_iter().collect(),
-        });
+        let leaving = Arc::new(Leaving::of(self, names.into_iter().collect()));
         let elsewhere = Arc::new(elsewhere);
         loop {
             let (leaving, elsewhere) = (leaving.clone(), elsewhere.clone());
             match run_blocking(move || leaving.put_back_beside(&elsewhere)).await {
                 Ok(Err(error)) => tracing::warn!(%error, "putting a volume back failed, retrying"),
-                _ => return,
+                // Not before: a container could get an empty volume.
+                _ => return self.shared.held.send_modify(|held| held.undecided.clear()),
             }
             tokio::time::sleep(DISK_RETRY_INTERVAL).await;
         }
@@ -158,6 +111,11 @@ impl Volumes {
 }
 
 impl Leaving {
+    pub fn of(volumes: &Volumes, names: Vec<String>) -> Self {
+        let volumes = volumes.clone();
+        Self { volumes, names }
+    }
+
     /// The folder of a volume that was put aside.
     pub(crate) fn place(&self, name: &str) -> PathBuf {
         moved(&self.volumes.shared.volumes).join(name)
@@ -198,9 +156,8 @@ impl Leaving {
     /// # Errors
     /// [`VolumeError::Failed`]
     pub fn confirm(&self) -> std::result::Result<(), VolumeError> {
-        self.names
-            .iter()
-            .try_for_each(|name| failed(name, confirm(&self.place(name))))
+        let mut aside = self.names.iter().filter(|name| self.place(name).exists());
+        aside.try_for_each(|name| failed(name, confirm(&self.place(name))))
     }
 
     /// Gives back the names that were taken, unless a replicated volume has them by now.
@@ -226,17 +183,6 @@ impl Leaving {
         }
         self.volumes.shared.changed.notify_one();
         outcome
-    }
-}
-
-impl Drop for Leaving {
-    fn drop(&mut self) {
-        self.volumes.shared.held.send_modify(|held| {
-            for name in &self.names {
-                held.leaving.remove(name);
-                held.undecided.remove(name);
-            }
-        });
     }
 }
 
@@ -297,11 +243,22 @@ fn put_back(folder: &Path, place: &Path, is_replicated: bool) -> Result<bool> {
 
 /// Puts volumes back whose files nobody has confirmed to be elsewhere when the power went. Returns the names of those for which it is too early:
 /// see [`Volumes::release_held`].
-pub(crate) fn recover(volumes: &Path, replicated: &VolumeMounts) -> BTreeSet<String> {
+pub(crate) fn recover(
+    volumes: &Path,
+    replicated: &VolumeMounts,
+    journals: &BTreeMap<OperationId, Journal>,
+) -> BTreeSet<String> {
     let (moved, mut undecided) = (moved(volumes), BTreeSet::new());
     let unconfirmed = folders(&moved).filter(|folder| !folder.join(NOTE).exists());
     for folder in unconfirmed {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        if journals
+            .values()
+            .flat_map(|journal| &journal.volumes)
+            .any(|held| *held == name)
+        {
+            continue;
+        }
         let place = volumes.join(&*name);
         let is_replicated = replicated.get(&name).is_some();
         if !is_replicated && (replicated.is_partial || folder.join(REPLICATED).exists()) {

@@ -1,7 +1,6 @@
 use super::*;
 use crate::NewVolume;
 use exec::VolumeMount;
-use model::{ContainerSpec, Mount};
 use std::cell::Cell;
 use std::future::ready;
 use tokio::sync::watch;
@@ -18,60 +17,11 @@ fn db(state: &Path) -> Volumes {
 }
 
 #[test]
-fn a_volume_that_is_leaving_is_not_made_anew() {
-    let state = tempfile::tempdir().unwrap();
-    let volumes = db(state.path());
-    let names = ["db".to_owned()];
-    let leaving = volumes.leave(&names).unwrap();
-    assert!(volumes.leave(&names).is_err());
-    assert!(volumes.leave(&["none".to_owned()]).is_err());
-    leaving.put_aside(Destination::Board).unwrap();
-    assert_eq!(volumes.list(), []);
-    let new = || NewVolume {
-        name: "db".to_owned(),
-        ..NewVolume::default()
-    };
-    let refused = volumes.create(new()).unwrap_err().to_string();
-    assert_eq!(refused, "waiting for volume db, which is being moved");
-    leaving.put_back().unwrap();
-    drop(leaving);
-    volumes.create(new()).unwrap();
-    assert!(volumes.data("db").join("file").exists());
-}
-
-#[tokio::test]
-async fn a_new_task_waits_until_its_volume_is_not_being_moved_any_more() {
-    let state = tempfile::tempdir().unwrap();
-    let volumes = db(state.path());
-    let mount = Mount {
-        source: Some("db".to_owned()),
-        ..Mount::default()
-    };
-    let container = ContainerSpec {
-        mounts: Some(vec![mount]),
-        ..ContainerSpec::default()
-    };
-    let leaving = volumes.leave(&["db".to_owned()]).unwrap();
-    let waiting = volumes.wait_while_held(&container);
-    tokio::pin!(waiting);
-    tokio::select! {
-        biased;
-        () = &mut waiting => panic!("it did not wait"),
-        () = std::future::ready(()) => {}
-    }
-    let reason = "waiting for volume db, which is being moved";
-    assert_eq!(volumes.progress(&container).as_deref(), Some(reason));
-    drop(leaving);
-    waiting.await;
-    assert_eq!(volumes.progress(&container), None);
-}
-
-#[test]
 fn old_files_stay_for_a_while_once_they_are_elsewhere() {
     let state = tempfile::tempdir().unwrap();
     let (volumes, names) = (db(state.path()), ["db".to_owned()]);
     let kept = state.path().join("moved-volumes/db/_data/file");
-    let leaving = volumes.leave(&names).unwrap();
+    let leaving = Leaving::of(&volumes, names.to_vec());
     leaving.put_aside(Destination::Board).unwrap();
     volumes.discard_moved(Duration::ZERO).unwrap();
     assert!(kept.exists());
@@ -79,7 +29,7 @@ fn old_files_stay_for_a_while_once_they_are_elsewhere() {
     let volumes = Volumes::open(state.path(), Default::default());
     assert_eq!(volumes.list().len(), 1);
 
-    let leaving = volumes.leave(&names).unwrap();
+    let leaving = Leaving::of(&volumes, names.to_vec());
     leaving.put_aside(Destination::Board).unwrap();
     leaving.confirm().unwrap();
     let volumes = Volumes::open(state.path(), Default::default());
@@ -101,9 +51,8 @@ async fn after_a_power_cut_old_files_wait_for_a_manager_s_word_however_long_that
     // The replicated volume has the name here, on other boards only, or not at all.
     for (here, elsewhere) in [(true, db_alone()), (false, db_alone()), (false, BTreeSet::new())] {
         let state = tempfile::tempdir().unwrap();
-        let leaving = db(state.path()).leave(&["db".to_owned()]).unwrap();
+        let leaving = Leaving::of(&db(state.path()), vec!["db".to_owned()]);
         leaving.put_aside(Destination::Replicated).unwrap();
-        drop(leaving);
         let (mounts, replicated) = watch::channel(VolumeMounts::default());
         let volumes = Volumes::open_beside(state.path(), Default::default(), replicated);
         tokio::time::sleep(Duration::from_secs(24 * 3600)).await;
@@ -128,9 +77,8 @@ async fn after_a_power_cut_old_files_wait_for_a_manager_s_word_however_long_that
 #[tokio::test(start_paused = true)]
 async fn the_name_of_a_volume_is_held_until_its_files_are_back() {
     let state = tempfile::tempdir().unwrap();
-    let leaving = db(state.path()).leave(&["db".to_owned()]).unwrap();
+    let leaving = Leaving::of(&db(state.path()), vec!["db".to_owned()]);
     leaving.put_aside(Destination::Replicated).unwrap();
-    drop(leaving);
     let volumes = Volumes::open(state.path(), Default::default());
     let folder = volumes.folder("");
     std::fs::remove_dir_all(&folder).unwrap();
@@ -176,9 +124,8 @@ async fn while_the_list_of_replicated_volumes_is_lost_no_other_volume_takes_thei
 #[tokio::test]
 async fn while_the_list_of_replicated_volumes_is_lost_no_files_are_put_back() {
     let state = tempfile::tempdir().unwrap();
-    let leaving = db(state.path()).leave(&["db".to_owned()]).unwrap();
+    let leaving = Leaving::of(&db(state.path()), vec!["db".to_owned()]);
     leaving.put_aside(Destination::Board).unwrap();
-    drop(leaving);
     let volumes = without_list(state.path());
     assert_eq!(volumes.list(), []);
     assert!(volumes.check_not_held("db").is_err());
@@ -190,13 +137,12 @@ async fn while_the_list_of_replicated_volumes_is_lost_no_files_are_put_back() {
 fn files_that_a_person_took_back_are_not_elsewhere() {
     let (state, names) = (tempfile::tempdir().unwrap(), ["db".to_owned()]);
     let volumes = db(state.path());
-    let leaving = volumes.leave(&names).unwrap();
+    let leaving = Leaving::of(&volumes, names.to_vec());
     leaving.put_aside(Destination::Board).unwrap();
     leaving.confirm().unwrap();
-    drop(leaving);
     std::fs::rename(state.path().join("moved-volumes/db"), volumes.folder("db")).unwrap();
     // The power goes in the middle of the next move.
-    let leaving = volumes.leave(&names).unwrap();
+    let leaving = Leaving::of(&volumes, names.to_vec());
     leaving.put_aside(Destination::Board).unwrap();
     let volumes = Volumes::open(state.path(), Default::default());
     assert!(volumes.data("db").join("file").exists());
@@ -211,7 +157,7 @@ fn old_files_do_not_come_back_after_the_replicated_volume_that_got_them() {
     let put_aside = |to| {
         mounts.send_replace(VolumeMounts::default());
         drop(db(state.path()));
-        let leaving = open().leave(&names).unwrap();
+        let leaving = Leaving::of(&open(), names.to_vec());
         leaving.put_aside(to).unwrap();
         let waiting = VolumeMount::Waiting("it is being opened".to_owned());
         mounts.send_replace(VolumeMounts::from_iter([("db".to_owned(), waiting)]));

@@ -20,6 +20,7 @@ impl Volumes {
             None => return Err(VolumeError::NotFound(name.to_owned())),
             Some(_) => {}
         }
+        self.check_not_held(name)?;
         let users = self.users(name)?;
         if !users.is_empty() {
             return Err(VolumeError::InUse {
@@ -45,7 +46,7 @@ impl Volumes {
                 continue;
             }
             // Those who use it may still be on their way to this board.
-            let arrives = self.arrival(&volume.name).is_some();
+            let arrives = self.check_not_held(&volume.name).is_err();
             if arrives || !wanted(&volume) || !self.users(&volume.name)?.is_empty() {
                 continue;
             }

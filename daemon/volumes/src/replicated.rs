@@ -45,6 +45,19 @@ impl Volumes {
         })
     }
 
+    /// Waits until the file system of a replicated volume is mounted on this board.
+    ///
+    /// # Errors
+    /// [`Error::Temporary`] with the reason, if that takes too long.
+    pub async fn wait_until_mounted(&self, name: &str) -> Result<(), Error> {
+        let used = Use {
+            name: name.to_owned(),
+            is_replicated: true,
+            ..Use::default()
+        };
+        self.wait_for_replicated(&used).await
+    }
+
     /// Waits until the file system is mounted, if it is a replicated volume's.
     pub(crate) async fn wait_for_replicated(&self, used: &Use) -> Result<(), Error> {
         let mut mounts = self.replicated.clone();

@@ -107,7 +107,12 @@ impl Volumes {
         files::write_json(&folder.join(metadata::FILE), &metadata).map_err(broken)?;
         let _lock = self.lock();
         // The name of one that is being moved is free for a moment, and may be needed again.
-        self.check_not_held(name)?;
+        if !matches!(
+            self.shared.held.borrow().side(name),
+            Some(super::Side::Arriving { .. })
+        ) {
+            self.check_not_held(name)?;
+        }
         match self.find(name) {
             Some(_) if !replace => {
                 return Err(invalid("there is a volume of this name".to_owned()));

@@ -132,8 +132,8 @@ fn files_that_a_container_has_got_meanwhile_are_neither_replaced_nor_moved() {
         volumes.finish_restore(&folder, name, true).is_ok()
     };
     let is_moved = || {
-        let leaving = volumes.leave(&[name.to_owned()]).unwrap();
-        leaving.put_aside(Destination::Board).is_ok()
+        let leaving = moved::Leaving::of(&volumes, vec![name.to_owned()]);
+        leaving.put_aside(moved::Destination::Board).is_ok()
     };
     assert!(!is_replaced() && !is_moved() && part.exists());
     drop(mounted);

@@ -5,6 +5,8 @@ use bramble_e2e::{
     TIMEOUT, bramble, contains, docker, insist, manager_and_worker, running, until, words, words_with,
 };
 use lab::{Board, CommandOutput, Lab, patience};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use std::path::PathBuf;
 use std::process::Child;
 use std::time::Duration;
@@ -152,12 +154,13 @@ fn nothing_is_left(lab: &Lab, board: &Board) -> Result<()> {
     })
 }
 
-/// Somebody presses Ctrl-C, or a board loses its power, while the container is being stopped: it goes on where it was.
+/// Somebody presses Ctrl-C, or a board loses its power, while the container is being stopped: it goes on where it was. A killed command changes nothing.
 fn an_interrupted_move_is_undone(lab: &Lab, manager: &Board, worker: &Board) -> Result<()> {
+    lab::ask::notice_soon(manager)?;
     slow(lab, manager)?;
     let mut moving = begin(lab, manager, manager, worker)?;
-    moving.kill()?;
-    moving.wait()?;
+    kill(Pid::from_raw(moving.id().try_into()?), Signal::SIGINT)?;
+    ensure!(!moving.wait()?.success(), "it was cancelled");
     runs_again(lab, manager)?;
     nothing_is_left(lab, worker)?;
 
@@ -177,6 +180,18 @@ fn an_interrupted_move_is_undone(lab: &Lab, manager: &Board, worker: &Board) -> 
     nothing_is_left(lab, manager)?;
     worker.start()?;
     runs_again(lab, worker)?;
+    docker(manager, "swarm update --dispatcher-heartbeat 5s")?;
+    lab.ready()?;
+
+    // The managers go on without the command.
+    let mut moving = begin(lab, manager, worker, manager)?;
+    moving.kill()?;
+    moving.wait()?;
+    runs_again(lab, manager)?;
+    let ids = bramble(manager, &words("operation ls -q")).ok()?;
+    let last = ids.lines().last().context("no operation is listed")?;
+    contains(&bramble(worker, &["operation", "follow", last]).ok()?, "done")?;
+    volume(manager, &format!("move slow {}", worker.name())).ok()?;
     until(lab, manager, "rm -f slow", |said| said == "slow").map(drop)
 }
 

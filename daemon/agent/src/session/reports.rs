@@ -9,6 +9,8 @@ use wire::proto::{self, FromNode, from_node};
 
 /// Statuses are gathered for so long: a burst is one message.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
+/// For a card to list its volumes.
+const INVENTORY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Statuses are sent in pieces of about so many bytes.
 const CHUNK_SIZE: usize = 256 << 10;
 
@@ -46,7 +48,22 @@ impl Session<'_> {
         }
     }
 
+    /// Sends the inventory of local volumes, if it has changed.
+    async fn report_inventory(&mut self) -> Result<(), ()> {
+        let inventory =
+            tokio::time::timeout(INVENTORY_TIMEOUT, self.worker.state.engine.executor.inventory());
+        // An incomplete one, by which the leader forgets no volume.
+        let inventory = inventory.await.unwrap_or_default();
+        if *self.inventory.get_or_insert_default() == inventory {
+            return Ok(());
+        }
+        let encoded = wire::encode(&inventory);
+        self.inventory = Some(inventory);
+        self.send(from_node::Message::Inventory(encoded)).await
+    }
+
     pub(super) async fn describe(&mut self) -> Result<(), ()> {
+        self.report_inventory().await?;
         match self.me.describe(&self.worker.state.engine).await {
             Ok(description) if description != self.description => {
                 self.description = description;
@@ -66,6 +83,7 @@ impl Session<'_> {
         let news = now
             .iter()
             .filter(|(id, status)| self.reported.get(*id) != Some(*status));
+        let has_ended = news.clone().any(|(_, status)| status.state.is_final());
         let statuses: Vec<_> = news
             .map(|(id, status)| proto::Status {
                 task: id.to_string(),
@@ -73,6 +91,10 @@ impl Session<'_> {
             })
             .collect();
         self.reported = now;
+        // The leader lets a service leave a volume that is empty once its task has ended, so the inventory must not be older than that end.
+        if has_ended || self.inventory.is_none() {
+            self.report_inventory().await?;
+        }
         // The leader takes none of what it doesn't list: it gets them once it does.
         let unlisted = self.worker.unlisted();
         self.reported.retain(|id, _| !unlisted.borrow().contains_key(id));

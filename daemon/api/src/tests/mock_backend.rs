@@ -3,8 +3,8 @@
 mod backups;
 mod board;
 mod cluster;
+mod operations;
 mod peers;
-mod volume_moves;
 
 pub(crate) use cluster::standalone;
 
@@ -68,7 +68,7 @@ impl Backend for MockBackend {
     fn volumes(&self) -> &dyn crate::backend::volumes::Volumes {
         self
     }
-    fn volume_moves(&self) -> &dyn crate::backend::volume_moves::VolumeMoves {
+    fn operations(&self) -> &dyn crate::backend::operations::Operations {
         self
     }
     fn updates(&self) -> &dyn crate::backend::updates::Updates {

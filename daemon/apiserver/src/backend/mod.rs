@@ -4,10 +4,10 @@ pub mod backups;
 mod distribution;
 mod facts;
 pub mod hardware;
+pub mod operations;
 mod peers;
 mod requests;
 pub mod updates;
-pub mod volume_moves;
 pub mod volumes;
 
 pub use containers::Stream;
@@ -26,10 +26,10 @@ use model::{
     LogOptions, LogSelector, NetworkId, Node, NodeId, NodeSpec, Secret, SecretSpec, ServiceId, ServiceSpec,
     Timestamp, Version,
 };
+use operations::Operations;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use updates::Updates;
-use volume_moves::VolumeMoves;
 use volumes::Volumes;
 
 /// Credentials for a registry: `X-Registry-Auth` as the docker command sends it.
@@ -101,8 +101,8 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     /// This board's volumes.
     fn volumes(&self) -> &dyn Volumes;
 
-    /// Volumes that go to another board, or come from one.
-    fn volume_moves(&self) -> &dyn VolumeMoves;
+    /// Operations, and this board's steps in them.
+    fn operations(&self) -> &dyn Operations;
 
     /// Checks that this board may be asked about a swarm: a board outside of one has a store for its containers only.
     ///

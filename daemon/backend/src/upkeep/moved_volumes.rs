@@ -1,4 +1,4 @@
-//! Old files of volumes that were moved go after a day, or when the data partition gets full. So do copies of moves that were undone.
+//! Old files of volumes that were moved go after a day, or when the data partition gets full. Moves that no leader settles are settled here.
 
 use crate::Backend;
 use board::Space;
@@ -16,7 +16,7 @@ pub async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
     loop {
         let settled = async {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            backend.settle_moves().await;
+            backend.settle_orphans().await;
         };
         if shutdown.run_until_cancelled(settled).await.is_none() {
             return;

@@ -4,12 +4,10 @@ use super::step::{Cluster, ClusterNode};
 use crate::api_client::ApiClient;
 use crate::change::change;
 use http::Method;
-use model::{Availability, Node, NodeSpec, NodeState, Reachability, Service, Task};
+use model::{Availability, Node, NodeSpec, NodeState, Reachability, Service, Task, UPDATING};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// The node label of a board that is being updated: its availability before.
-const MARK: &str = "bramble.updating";
 /// Labels of its engine (see `slots::facts`, which writes them).
 const VERSION: &str = "bramble.system";
 const TRIAL: &str = "bramble.trial";
@@ -74,7 +72,7 @@ fn board(node: &Node) -> ClusterNode {
         trial: labels.get(TRIAL).is_some_and(|trial| trial == "true"),
         impossible: labels.get(IMPOSSIBLE).cloned(),
         failed: labels.get(FAILED).cloned(),
-        mark: node.spec.labels.get(MARK).map(|before| parse(before)),
+        mark: node.spec.labels.get(UPDATING).map(|before| parse(before)),
         tasks: 0,
     }
 }
@@ -91,7 +89,7 @@ pub(crate) async fn begin(api_client: &ApiClient, id: &str) -> anyhow::Result<()
     change(api_client, &format!("/nodes/{id}"), |spec: &mut NodeSpec| {
         let before = serde_json::to_value(spec.availability).unwrap_or_default();
         let before = before.as_str().unwrap_or("active").to_owned();
-        spec.labels.entry(MARK.to_owned()).or_insert(before);
+        spec.labels.entry(UPDATING.to_owned()).or_insert(before);
         spec.availability = Availability::Drain;
     })
     .await
@@ -103,7 +101,7 @@ pub(crate) async fn begin(api_client: &ApiClient, id: &str) -> anyhow::Result<()
 /// In the API's words.
 pub(crate) async fn restore(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
     change(api_client, &format!("/nodes/{id}"), |spec: &mut NodeSpec| {
-        let before = spec.labels.remove(MARK);
+        let before = spec.labels.remove(UPDATING);
         if let (Some(before), Availability::Drain) = (before, spec.availability) {
             spec.availability = parse(&before);
         }
@@ -119,7 +117,7 @@ mod tests {
     fn a_node_says_what_an_update_must_know() {
         let node = serde_json::json!({
             "ID": "n1", "Version": { "Index": 3 },
-            "Spec": { "Role": "manager", "Availability": "drain", "Labels": { MARK: "pause" } },
+            "Spec": { "Role": "manager", "Availability": "drain", "Labels": { UPDATING: "pause" } },
             "Description": { "Hostname": "kitchen",
                 "Engine": { "Labels": { VERSION: "1", TRIAL: "true", FAILED: "no" } } },
             "Status": { "State": "ready" },

@@ -1,6 +1,5 @@
 //! New replicated volumes that get their files before anything else uses them. A container of the same name keeps each of them open. It never runs.
 
-use super::containers::remove;
 use crate::api_client::{ApiClient, Refused, status};
 use anyhow::Context as _;
 use http::Method;
@@ -72,6 +71,12 @@ pub(crate) async fn when_closed(
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
+}
+
+/// Removes a container, running or not.
+pub(crate) async fn remove(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
+    let path = format!("/containers/{id}?force=1");
+    api_client.ask(Method::DELETE, &path, None).await.map(drop)
 }
 
 /// Removes a volume, and the container of the same name that keeps it open, if they are there.

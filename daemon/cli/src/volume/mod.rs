@@ -1,23 +1,17 @@
 //! `bramble volume`: the files of a volume go to another board, and the containers that use it follow them.
 
 mod accept_outdated;
-mod containers;
-mod followers;
+mod choose;
 mod kept_open;
 mod moving;
-mod replicate;
-mod replicated;
-mod services;
-mod transfer;
 
-pub(crate) use containers::remove;
-pub(crate) use kept_open::{discard, keep_open, when_closed};
+pub(crate) use kept_open::{discard, keep_open, remove, when_closed};
 
 use crate::api_client::ApiClient;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use http::Method;
-use model::{Node, NodeState, REPLICATED, Volume};
+use model::{Node, REPLICATED, Volume};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -29,8 +23,8 @@ Examples:
 
 Services, containers of docker run and those of compose projects go with their volume. They run while its
 files are copied, and stop for as long as it takes to copy what they have changed meanwhile. If anything
-fails, or you press Ctrl-C, all is as it was. The old files stay on their board for a day, in
-/var/lib/bramble/moved-volumes.
+fails, or you press Ctrl-C, all is as it was. The managers carry the move out, also if this command is
+killed (bramble operation ls). The old files stay on their board for a day, in /var/lib/bramble/moved-volumes.
 
 A replicated volume is moved by the managers: the board gets a copy, then the services that use the volume go
 there. If the volume has two copies, the other one stays on the board that ran the services before. With
@@ -48,6 +42,12 @@ pub enum Command {
     /// Keep the files of a volume on two boards from now on.
     #[command(after_help = EXAMPLES)]
     Replicate(Replicate),
+    /// Let services start without a volume whose board is lost.
+    #[command(after_help = choose::EXAMPLES, display_order = 8)]
+    StartEmpty(choose::StartEmpty),
+    /// Choose the board whose files are the volume, or the folder.
+    #[command(after_help = choose::EXAMPLES, display_order = 7)]
+    Use(choose::Use),
 }
 
 /// `bramble volume move`
@@ -87,23 +87,15 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
     match command {
         Command::AcceptOutdated(asked) => accept_outdated::run(api_client, &asked).await,
         Command::Move(asked) => moving::run(api_client, &asked).await,
-        Command::Replicate(asked) => replicate::run(api_client, &asked).await,
+        Command::Replicate(asked) => moving::replicate(api_client, &asked).await,
+        Command::StartEmpty(asked) => choose::start_empty(api_client, &asked).await,
+        Command::Use(asked) => choose::use_copy(api_client, &asked).await,
     }
 }
 
 /// The board of this name or id.
 fn board<'a>(nodes: &'a [Node], name: &str) -> anyhow::Result<&'a Node> {
     Node::named(nodes, name).with_context(|| format!("the cluster has no board {name}: see docker node ls"))
-}
-
-fn check_answers(node: &Node) -> anyhow::Result<()> {
-    if node.status.state == NodeState::Down {
-        bail!(
-            "{} does not answer: try again when it is on",
-            node.description.hostname
-        );
-    }
-    Ok(())
 }
 
 /// Finds volumes that a person means: their names on their board, and its name.

@@ -1,178 +1,94 @@
-//! `bramble volume move`: the new board takes the volumes, and then the containers follow.
+//! `bramble volume move` and `bramble volume replicate`: each finds the volumes that the user means, and starts an operation.
 
-use super::containers::Standalone;
-use super::followers::Followers;
-use super::services::{Service, stack_file_advice, try_on};
-use super::transfer::{Transfer, standstill};
-use super::{Move, board, check_answers, find, replicated};
+use super::{Move, Replicate, board, find, show};
 use crate::api_client::ApiClient;
-use crate::terminal::{show_progress, size};
+use crate::operation::carry_out;
+use crate::terminal::size;
 use anyhow::bail;
 use http::Method;
-use model::Node;
-use serde_json::Value;
-use std::time::Duration;
-use tokio::time::Instant;
-
-/// For services to run on the new board.
-const TIMEOUT: Duration = Duration::from_secs(120);
-/// Between two looks at that.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+use model::{MoveReplicated, Node, OperationSpec, REPLICATED};
 
 pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<()> {
     let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
     let to = board(&nodes, &asked.board)?;
-    if asked.from.is_none() && replicated::are_replicated(api_client, &asked.volumes).await? {
-        return replicated::run(api_client, &asked.volumes, to, asked.same_folders).await;
+    if asked.from.is_none() && are_replicated(api_client, &asked.volumes).await? {
+        return move_replicated(api_client, asked, to).await;
     }
     let named = asked.from.as_ref().map(|from| board(&nodes, from)).transpose()?;
     let named = named.map(|from| from.description.hostname.as_str());
-    let (volumes, from) = find(api_client, &asked.volumes, named).await?;
-    let from = board(&nodes, &from)?;
-    let (all, old, new) = (
-        volumes.join(", "),
-        &from.description.hostname,
-        &to.description.hostname,
-    );
+    let (volumes, old) = find(api_client, &asked.volumes, named).await?;
+    let from = board(&nodes, &old)?;
+    let (all, new) = (volumes.join(", "), &to.description.hostname);
     if from.id == to.id {
         println!("{all}: on {new} already");
         return Ok(());
     }
-    check_answers(from)?;
-    check_answers(to)?;
-    // The new board has to know this, too.
-    Followers::find(api_client, to, &[]).await?;
-    let mut followers = Followers::find(api_client, from, &volumes).await?;
-    // One of several volumes of a name may not be the one that a service without tasks would have.
-    if asked.from.is_none() {
-        followers.add_idle(api_client, from, &volumes).await?;
-    }
-    followers
-        .check(api_client, (from, to), &volumes, asked.same_folders)
-        .await?;
-    let mut moving = Moving {
-        api_client,
-        from,
-        to,
-        services: Service::find(api_client, followers.services(), from).await?,
-        containers: Standalone::find(api_client, &followers.containers, to).await?,
-    };
-    moving.prepare(&followers).await?;
-
-    println!("{all}: {} from {old} to {new}", size(followers.bytes));
-    let transfer = Transfer {
-        volumes: &volumes,
-        followers: &followers,
-        into: "",
-        from,
-        to,
-    };
-    let stopped = transfer
-        .run(api_client, async || moving.follow(&transfer).await)
-        .await?;
-    if let Some(advice) = stack_file_advice(&moving.services, to) {
-        println!("{advice}");
-    }
-    moving.wait().await?;
-    println!("{all}: on {new}{}", standstill(stopped));
-    println!("The old files stay on {old} for a day, in /var/lib/bramble/moved-volumes.");
+    let spec = OperationSpec::Move(model::Move {
+        volumes,
+        from: from.id.clone(),
+        to: to.id.clone(),
+        same_folders: asked.same_folders,
+    });
+    let done = carry_out(api_client, &spec).await?;
+    println!("{all}: on {new}, {}", size(done.status.bytes));
+    print_old_files(&old);
     Ok(())
 }
 
-/// Volumes that go to another board, and who follows them.
-struct Moving<'a> {
-    api_client: &'a ApiClient,
-    from: &'a Node,
-    to: &'a Node,
-    services: Vec<Service>,
-    containers: Vec<Standalone>,
+async fn move_replicated(api_client: &ApiClient, asked: &Move, to: &Node) -> anyhow::Result<()> {
+    let mut volumes = asked.volumes.clone();
+    volumes.sort();
+    volumes.dedup();
+    let spec = OperationSpec::MoveReplicated(MoveReplicated {
+        volumes: volumes.clone(),
+        to: to.id.clone(),
+        same_folders: asked.same_folders,
+    });
+    carry_out(api_client, &spec).await?;
+    let board = &to.description.hostname;
+    for name in &volumes {
+        let copies = show(api_client, name).await?.status.unwrap_or_default().copies;
+        match copies.iter().find(|copy| copy.board != *board) {
+            Some(other) => println!("{name}: on {board}; the other copy is on {}", other.board),
+            None => println!("{name}: on {board}"),
+        }
+    }
+    Ok(())
 }
 
-impl Moving<'_> {
-    /// Sees that the new board can run the containers, and has their images: while they stand still is no time to pull them.
-    async fn prepare(&self, followers: &Followers) -> anyhow::Result<()> {
-        for service in &self.services {
-            let of_service = followers.containers.iter().find(|one| one.service == service.id);
-            let image = of_service.map_or("", |container| &container.image);
-            let needs = (&*service.constraints(self.from, self.to), &Value::Null);
-            show_progress(&format!("{}: preparing {image}", self.to.description.hostname));
-            try_on(
-                self.api_client,
-                &format!("service {}", service.name),
-                image,
-                needs,
-                self.to,
-            )
-            .await?;
+/// True if these are replicated volumes.
+///
+/// # Errors
+/// If only some of them are.
+async fn are_replicated(api_client: &ApiClient, names: &[String]) -> anyhow::Result<bool> {
+    let (mut replicated, mut others) = (Vec::new(), Vec::new());
+    for name in names {
+        match show(api_client, name).await?.driver == REPLICATED {
+            true => replicated.push(name),
+            false => others.push(name),
         }
-        for container in &self.containers {
-            let (image, constraints, devices) = container.needs();
-            show_progress(&format!("{}: preparing {image}", self.to.description.hostname));
-            let name = format!("container {}", container.name);
-            try_on(self.api_client, &name, image, (&constraints, devices), self.to).await?;
-        }
-        show_progress("");
-        Ok(())
     }
+    if let (Some(one), Some(other)) = (replicated.first(), others.first()) {
+        bail!("{one} is a replicated volume, and {other} is not: move them one after the other");
+    }
+    Ok(!replicated.is_empty())
+}
 
-    /// Has services and containers use the volumes on the new board. If one can't, all are as before.
-    async fn follow(&mut self, transfer: &Transfer<'_>) -> anyhow::Result<()> {
-        let followed = self.try_to_follow(transfer).await;
-        if followed.is_err() {
-            for container in &mut self.containers {
-                container.discard(self.api_client).await?;
-            }
-            return followed;
-        }
-        for container in &self.containers {
-            let replaced = container.replace(self.api_client).await;
-            // The others have their files on the new board all the same.
-            if let Err(error) = replaced {
-                eprintln!("container {}: {error:#}", container.name);
-            }
-        }
-        Ok(())
-    }
+pub(super) async fn replicate(api_client: &ApiClient, asked: &Replicate) -> anyhow::Result<()> {
+    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let (mut volumes, hostname) = find(api_client, std::slice::from_ref(&asked.volume), None).await?;
+    let name = volumes.pop().unwrap_or_default();
+    let spec = OperationSpec::Replicate(model::Replicate {
+        volume: name.clone(),
+        node: board(&nodes, &hostname)?.id.clone(),
+        size: asked.size.clone(),
+    });
+    carry_out(api_client, &spec).await?;
+    println!("{name}: replicated. The second board gets its copy now: docker volume inspect {name}");
+    print_old_files(&hostname);
+    Ok(())
+}
 
-    async fn try_to_follow(&mut self, transfer: &Transfer<'_>) -> anyhow::Result<()> {
-        for container in &mut self.containers {
-            container.make(self.api_client).await?;
-        }
-        transfer.check_held(self.api_client).await?;
-        for (at, service) in self.services.iter().enumerate() {
-            if let Err(error) = service.follow(self.api_client, self.from, self.to).await {
-                for service in &self.services[..=at] {
-                    service.stay(self.api_client).await?;
-                }
-                return Err(error.context(format!("service {}", service.name)));
-            }
-        }
-        Ok(())
-    }
-
-    /// Waits until the services run on the new board.
-    async fn wait(&self) -> anyhow::Result<()> {
-        let until = Instant::now() + TIMEOUT;
-        for service in &self.services {
-            let (name, board) = (&service.name, &self.to.description.hostname);
-            if !service.is_wanted() {
-                println!("service {name} has no tasks, and may only run on {board} from now on");
-                continue;
-            }
-            show_progress(&format!("{board}: starting service {name}"));
-            while !service.runs_on(self.api_client, self.to).await? {
-                if Instant::now() > until {
-                    bail!(
-                        "service {name} does not run yet, though its volume is on {board}: see docker service ps {name}"
-                    );
-                }
-                tokio::time::sleep(CHECK_INTERVAL).await;
-            }
-            show_progress("");
-            println!(
-                "service {name} runs on {board}, and may only run there (docker service inspect {name})"
-            );
-        }
-        Ok(())
-    }
+fn print_old_files(board: &str) {
+    println!("The old files stay on {board} for a day, in /var/lib/bramble/moved-volumes.");
 }

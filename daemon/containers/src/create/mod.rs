@@ -4,6 +4,7 @@
 //! cluster is decided after that, and may bind the container to a board.
 
 mod check;
+mod folders;
 mod host_config;
 mod image;
 mod join_network;
@@ -109,11 +110,15 @@ impl Containers {
         shared.mount(new.spec.task_template.container_spec.get_or_insert_default());
 
         let asked = create.asked.as_ref().map(|asked| asked.node.as_str());
-        let other = self.join_network(&mut new, asked).await?;
-        let other = shared.board(other, asked.filter(|_| new.binds))?;
-        let home = self.board_of_volumes(&mut new, asked, other.as_deref()).await?;
+        let of_folders = self.board_of_folders(&mut new, asked).await?;
+        let of_folders = of_folders.as_deref();
+        let other = self.join_network(&mut new, of_folders).await?;
+        let other = shared.board(other, of_folders)?;
+        let home = self
+            .board_of_volumes(&mut new, of_folders, other.as_deref())
+            .await?;
         let of_volumes = home.as_ref().map(|home| home.node.as_str());
-        let node = other.as_deref().or(of_volumes).or(asked.filter(|_| new.binds));
+        let node = other.as_deref().or(of_volumes).or(of_folders);
         if let Some(asked) = asked.filter(|_| new.uses_board_network && node.is_none()) {
             // Unless that can't be, or the user has named another board.
             new.constrain(format!("node.id==~{asked}"));

@@ -29,7 +29,7 @@ impl VolumesBoard {
 }
 
 impl Containers {
-    /// Finds the board of the volumes that a container names; none if no board has one of them. `asked` is the board that was asked, and
+    /// Finds the board of the volumes that a container names; none if no board has one of them. `asked` is the board of its folders, and
     /// `only` the one on which the container has to run.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
 //! Chooses the board of a container with volumes: the one that has them. Pure.
 
-use super::{ClusterVolume, find};
+use super::{ClusterVolume, Standing, find};
 use crate::Error;
 use model::{Labels, Node};
 
@@ -34,7 +34,9 @@ pub(crate) fn home<'a>(
         let there = all.iter().find(|one| one.volume.name == **name && meant(one));
         there.or_else(|| find(all, name))
     };
-    let named = names.iter().filter_map(chosen);
+    // A user has decided to go on without the copy on a lost board.
+    let is_current = |one: &&ClusterVolume| one.standing != Standing::Superseded || !one.away;
+    let named = names.iter().filter_map(chosen).filter(is_current);
     let (replicated, found): (Vec<_>, Vec<_>) = named.partition(|one| one.replicated.is_some());
     let opens = |node: &Node| replicated.iter().all(|one| one.opens_on(node));
     let there = |one: &&&ClusterVolume| one.node.as_ref().is_some_and(opens);
@@ -86,7 +88,7 @@ pub(crate) fn home<'a>(
 fn away(one: &ClusterVolume) -> Error {
     Error::Unavailable(format!(
         "volume {name} is on {board}, which does not answer: with a new one elsewhere its files would be missing. Try again \
-         when {board} is back; if it never will be, remove it from the cluster (docker node rm --force {board})",
+         when {board} is back; if it never will be, go on with a backup (bramble restore --volume {name} --board BOARD) or without the files (bramble volume start-empty {name})",
         name = one.volume.name,
         board = one.board(),
     ))
@@ -96,7 +98,7 @@ fn away(one: &ClusterVolume) -> Error {
 fn warning(one: &ClusterVolume) -> Option<String> {
     let other = one.also_on.first()?;
     Some(format!(
-        "{} boards have a volume {name}: the one on {} is used, which has files or is the oldest. The others are as they were \
+        "{} boards have a volume {name}: the one on {} is used. The others are as they were \
          (docker volume inspect {other}/{name})",
         one.also_on.len() + 1,
         one.board(),

@@ -2,7 +2,7 @@
 //! are the cluster's.
 //!
 //! Several boards may have a volume of one name: services make one on each board where they run, and older releases made them by
-//! mistake. Then a name means the one that matters most, then the oldest, and the others are called `BOARD/NAME`.
+//! mistake. Then a name means the copy that the store has chosen, else the one that matters most, and the others are called `BOARD/NAME`.
 
 mod create;
 mod home;
@@ -14,7 +14,7 @@ pub use replicated_state::ReplicatedVolumeState;
 
 use crate::{Containers, Error};
 use futures::future::join_all;
-use model::{Labels, Node, NodeState, Timestamp, Volume, VolumeStatus};
+use model::{Labels, LocalVolume, Node, NodeState, Timestamp, Volume, VolumeStatus};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,10 +50,38 @@ pub struct ClusterVolume {
     pub away: bool,
     /// Boards that have another volume of this name, which comes after this one.
     pub also_on: Vec<String>,
+    /// The store's word on this copy of a local volume.
+    pub standing: Standing,
     /// The store's part of a replicated volume.
     pub replicated: Option<Arc<ReplicatedVolumeState>>,
     /// The boards where a replicated volume can be opened.
     pub homes: Vec<Node>,
+}
+
+/// The standing of a copy among the volumes of its name, the best first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Standing {
+    /// It is the volume.
+    Chosen,
+    /// A twin, or a volume that no program has used yet.
+    #[default]
+    Undecided,
+    /// The cluster went on without it.
+    Superseded,
+}
+
+impl Standing {
+    fn of(one: &ClusterVolume, known: &[LocalVolume]) -> Self {
+        let volume = known.iter().find(|volume| volume.name == one.volume.name);
+        let Some((volume, node)) = volume.zip(one.node.as_ref()) else {
+            return Self::Undecided;
+        };
+        match volume.copy_on(&node.id) {
+            Some(copy) if copy.is_superseded => Self::Superseded,
+            Some(copy) if volume.chosen_copy() == Some(copy) => Self::Chosen,
+            _ => Self::Undecided,
+        }
+    }
 }
 
 impl ClusterVolume {
@@ -78,11 +106,12 @@ impl ClusterVolume {
         self.volume.status.as_ref().is_none_or(|status| status.in_use)
     }
 
-    /// Sorts volumes of one name: a replicated one comes first, then one that is used or has files, then one of which that is not known,
-    /// then a fresh one; of these the oldest.
-    fn rank(&self) -> (bool, bool, bool, Timestamp, &str) {
+    /// Sorts volumes of one name: a replicated one comes first, then by their standing. Of equals, one that is used or has files comes first, then
+    /// one of which that is not known, then a fresh one; of these the oldest.
+    fn rank(&self) -> (bool, Standing, bool, bool, Timestamp, &str) {
         (
             self.replicated.is_none(),
+            self.standing,
             self.is_fresh(),
             self.away,
             self.volume.created_at,
@@ -126,6 +155,10 @@ impl Containers {
         let others = members.iter().filter(|node| !self.cluster.is_me(node));
         for of_board in join_all(others.map(|node| self.volumes_of_other(node))).await {
             found.extend(of_board);
+        }
+        let known = self.cluster.local_volumes().await;
+        for one in &mut found {
+            one.standing = Standing::of(one, &known);
         }
         found.extend(self.replicated_volumes().await);
         Ok(named(found))

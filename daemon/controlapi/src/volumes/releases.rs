@@ -1,17 +1,12 @@
-//! Managers of releases that can't read the table of replicated volumes: with them there are none.
+//! Managers of releases that can't read all kinds of objects.
 
 use crate::Refusal;
-use model::{Node, NodeRole};
-use state::View;
+use model::Node;
+use state::{Format, View};
 
 /// Refuses a first volume while a manager could not read it.
 pub(super) fn all_read(view: &View) -> Result<(), Refusal> {
-    let is_manager = |node: &Node| {
-        let roles = [node.spec.role, node.membership.role];
-        roles.contains(&NodeRole::Manager) || node.membership.raft_id.is_some()
-    };
-    let mut managers = view.nodes().filter(|node| is_manager(node));
-    match managers.find(|node| !node.description.reads_volumes) {
+    match view.manager_before(Format::ReplicatedVolumes) {
         None => Ok(()),
         Some(node) => Err(Refusal::precondition(format!(
             "board {} is a manager and runs an older release, or has a new one on trial: replicated volumes need this release on all \
@@ -21,14 +16,14 @@ pub(super) fn all_read(view: &View) -> Result<(), Refusal> {
     }
 }
 
-/// Refuses to make a node a manager that could not read the volumes that there are.
+/// Refuses to make a node a manager that could not read the store.
 pub(crate) fn can_read(view: &View, node: &Node) -> Result<(), Refusal> {
-    if node.description.reads_volumes || view.volumes().next().is_none() {
+    if view.format().is_read_by(node) {
         return Ok(());
     }
     Err(Refusal::precondition(format!(
-        "board {} runs an older release, or has a new one on trial: it can't be a manager while there are replicated volumes. \
-         Update it first (bramble update)",
+        "board {} runs an older release, or has a new one on trial: it can't be a manager, as it could not read the cluster's \
+         volumes. Update it first (bramble update)",
         name(node)
     )))
 }

@@ -115,6 +115,18 @@ impl Draft<'_> {
         }
     }
 
+    /// Replaces a standalone container by one of the same name, which gets a task of its own. Returns the new id.
+    pub fn recreate_container(&mut self, mut service: Service) -> ServiceId {
+        debug_assert_eq!(self.planner, Planner::Operations);
+        let old = std::mem::replace(&mut service.id, ServiceId::generate(&mut *self.rng));
+        let id = service.id.clone();
+        service.meta = model::Meta::new(self.now);
+        self.services.remove(&old);
+        self.services.insert(id.clone(), Arc::new(service));
+        self.edits += 1;
+        id
+    }
+
     /// Wants another role of a node.
     pub fn set_role(&mut self, id: &NodeId, role: NodeRole) {
         let Some(node) = self.nodes.get_mut(id).filter(|node| node.spec.role != role) else {
@@ -137,7 +149,7 @@ impl Draft<'_> {
 
     /// Changes a replicated volume.
     pub fn set_volume(&mut self, volume: ReplicatedVolume) {
-        debug_assert_eq!(self.planner, Planner::Volumes);
+        debug_assert!(matches!(self.planner, Planner::Volumes | Planner::Operations));
         self.volumes.insert(volume.id.clone(), Arc::new(volume));
         self.edits += 1;
     }

@@ -24,6 +24,16 @@ impl Draft<'_> {
         {
             changes.remove((**old).clone());
         }
+        // After the removals, which free their names.
+        for new in self
+            .services
+            .values()
+            .filter(|new| self.view.service(&new.id).is_none())
+        {
+            changes.create((**new).clone());
+        }
+        let mut unstored = Transaction::new();
+        self.finish_later_kinds(&mut changes, &mut unstored);
         self.finish_networks(&mut changes);
         self.finish_nodes(&mut changes);
         self.finish_volumes(&mut changes);
@@ -44,6 +54,7 @@ impl Draft<'_> {
         }
         Plan {
             changes,
+            unstored,
             wake_at: self.wake_at,
             because: self.because,
         }

@@ -5,8 +5,10 @@
 
 mod edits;
 mod finish;
+mod later_kinds;
 
 pub use edits::MAX_NEW_TASKS;
+pub use later_kinds::with_unstored;
 
 use crate::reports::newer;
 use crate::time::{SKEW, after, wait};
@@ -14,11 +16,11 @@ use crate::writers::Planner;
 use crate::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
-    Ailment, Availability, Cluster, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Service,
-    ServiceId, Task, TaskId, TaskState, Timestamp, VolumeId,
+    Ailment, Availability, Cluster, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation,
+    ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState, Timestamp, VolumeId,
 };
 use rand::Rng;
-use state::View;
+use state::{Table, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use syntax::LabelOptions;
@@ -37,6 +39,8 @@ pub struct Draft<'a> {
     label_options: BTreeMap<ServiceId, Arc<LabelOptions>>,
     networks: BTreeMap<NetworkId, Arc<Network>>,
     volumes: BTreeMap<VolumeId, Arc<ReplicatedVolume>>,
+    local_volumes: Table<LocalVolume>,
+    operations: Table<Operation>,
     tasks: BTreeMap<TaskId, Arc<Task>>,
     by_service: BTreeMap<ServiceId, BTreeSet<TaskId>>,
     /// Made in this plan, by service.
@@ -93,6 +97,8 @@ impl<'a> Draft<'a> {
                 .volumes()
                 .map(|volume| (volume.id.clone(), volume.clone()))
                 .collect(),
+            local_volumes: with_unstored::<LocalVolume>(view, &reports.unstored),
+            operations: with_unstored::<Operation>(view, &reports.unstored),
             tasks: BTreeMap::new(),
             by_service: BTreeMap::new(),
             new_tasks: BTreeMap::new(),
@@ -113,9 +119,14 @@ impl<'a> Draft<'a> {
         draft
     }
 
-    /// Starts a round. Only times to wake up from the last round count. Returns how much has been changed so far.
-    pub fn begin_round(&mut self) -> u64 {
-        self.wake_at = None;
+    /// The earliest time to wake up that was asked for so far.
+    pub fn wake_at(&self) -> Option<Timestamp> {
+        self.wake_at
+    }
+
+    /// Starts a round. Only times to wake up from the last round count, and `wake_at` from before the first. Returns how much has been changed so far.
+    pub fn begin_round(&mut self, wake_at: Option<Timestamp>) -> u64 {
+        self.wake_at = wake_at;
         self.edits
     }
 
@@ -196,6 +207,11 @@ impl<'a> Draft<'a> {
         self.services.get(id)
     }
 
+    /// The service or standalone container of this name.
+    pub fn service_named(&self, name: &str) -> Option<&Arc<Service>> {
+        self.services.values().find(|service| service.spec.name == name)
+    }
+
     /// A service's options, from its labels that begin with `bramble.`.
     pub fn label_options(&self, service: &ServiceId) -> Arc<LabelOptions> {
         self.label_options.get(service).cloned().unwrap_or_default()
@@ -214,6 +230,11 @@ impl<'a> Draft<'a> {
     /// Replicated volumes.
     pub fn volumes(&self) -> impl Iterator<Item = &Arc<ReplicatedVolume>> {
         self.volumes.values()
+    }
+
+    /// The replicated volume of this name.
+    pub fn volume_named(&self, name: &str) -> Option<&Arc<ReplicatedVolume>> {
+        self.volumes().find(|volume| volume.spec.name == name)
     }
 
     /// All tasks.

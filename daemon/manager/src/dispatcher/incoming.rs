@@ -68,6 +68,12 @@ pub(super) async fn run(
             Some(from_node::Message::VolumeReports(reports)) => {
                 inner.reported.take_volumes(node, volumes::parse(reports));
             }
+            Some(from_node::Message::Inventory(inventory)) => {
+                // One that can't be read is none: the last one would not show what has changed.
+                inner
+                    .reported
+                    .take_inventory(node, serde_json::from_slice(&inventory).ok());
+            }
             Some(from_node::Message::Hello(_)) | None => {}
         }
         inner

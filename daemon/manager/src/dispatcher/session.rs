@@ -108,6 +108,7 @@ async fn serve(
     let handle = inner.sessions.register(&node, before.card_history, out.clone());
     // The one that this one takes the place of.
     inner.logs.session_ended(&node);
+    inner.reported.take_inventory(&node, None);
     inner
         .reported
         .note_heartbeat(&node, heartbeat.0, heartbeat.1.as_ref());

@@ -6,6 +6,7 @@
 mod clocks;
 mod conditions;
 mod deadlines;
+mod operations;
 mod volumes;
 
 use jiff::SignedDuration;
@@ -287,6 +288,11 @@ impl ReportedState {
         reports.tasks.retain(|id, _| view.task(id).is_some());
         reports.nodes.retain(|id, _| view.node(id).is_some());
         reports.volumes.retain(|id, _| view.node(id).is_some());
+        reports.inventories.retain(|id, _| view.node(id).is_some());
+        let unstored = &reports.unstored;
+        reports
+            .steps
+            .retain(|id, _| view.operation(id).or_else(|| unstored.operation(id)).is_some());
         reports
             .unreachable_managers
             .retain(|id, _| view.node(id).is_some());

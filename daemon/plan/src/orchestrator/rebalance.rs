@@ -7,6 +7,7 @@
 //! stops; with stop-first the old one stops just then, so that the slot is empty for no longer than a stop and a start
 //! take. A successor that does not come so far is given up, and the old task stays.
 
+use crate::local_volumes::Binding;
 use crate::new_task::{StartConditions, create};
 use crate::orchestrator::update::settings::start_limit;
 use crate::scheduler::Rebalancer;
@@ -53,11 +54,13 @@ fn update_order(service: &Service) -> UpdateOrder {
     config.and_then(|config| config.order).unwrap_or_default()
 }
 
-/// True if its tasks are where a replicated volume is open.
+/// True if its tasks are where a replicated volume is open, or where their local data is.
 fn is_bound(draft: &Draft<'_>, service: &Service) -> bool {
     let template = &service.spec.task_template;
     let mut volumes = draft.volumes();
+    let mut wanted = draft.tasks_of(&service.id).filter(|task| task.is_wanted());
     volumes.any(|volume| template.mounts_volume(&volume.spec.name))
+        || wanted.any(|task| !Binding::of(draft, task).is_free())
 }
 
 /// True if the task is to take the place of one that is still wanted.

@@ -34,7 +34,10 @@ impl Rebalancer {
         self.node_set.list[here].take_out(task);
         let ranking = Ranking::over(&self.node_set, task, label_options);
         let list = &self.node_set.list;
-        let home = task.node_id.as_ref().filter(|_| label_options.volume_affinity);
+        let home = task
+            .node_id
+            .as_ref()
+            .filter(|_| label_options.volume_affinity == Some(true));
         let fit = |at: usize| ranking.fit(at, &list[at], &requirements, home);
         let best = (0..list.len())
             .filter(|&at| at != here && open.contains(&list[at].node.id) && !ranking.is_failing(&list[at]))

@@ -4,12 +4,17 @@ use super::node_info::NodeInfo;
 use super::requirements::Requirements;
 use super::volumes::{MountedVolume, Unavailable};
 use crate::constraint_enforcer;
+use crate::local_volumes::Anchor;
 use model::Ailment;
 use std::collections::BTreeMap;
 
 /// The reason why a node won't do; the first of these that holds is the one that counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rejection {
+    /// The task's data is on another board.
+    DataElsewhere,
+    /// It has a superseded copy of a local volume: the one at this place among the forbidden ones.
+    Superseded(usize),
     /// Down, paused or drained.
     NotReady,
     /// Not well.
@@ -41,9 +46,18 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
     let platform = &node_info.node.description.platform;
     let runs = requirements.platforms.is_empty()
         || requirements.platforms.iter().any(|wanted| wanted.fits(platform));
-    if !node_info.takes_tasks {
+    let (binding, id) = (&requirements.binding, &node_info.node.id);
+    // A board that is hot or short of power still runs tasks, and no other board has this task's data.
+    let is_tolerated = |ailment: &Ailment| {
+        !binding.required.is_empty() && matches!(ailment, Ailment::Hot | Ailment::UnderVoltage)
+    };
+    if binding.required.iter().any(|anchor| anchor.node != *id) {
+        Some(Rejection::DataElsewhere)
+    } else if let Some(at) = binding.forbidden.iter().position(|anchor| anchor.node == *id) {
+        Some(Rejection::Superseded(at))
+    } else if !node_info.takes_tasks {
         Some(Rejection::NotReady)
-    } else if let Some(ailment) = node_info.ailment {
+    } else if let Some(ailment) = node_info.ailment.filter(|ailment| !is_tolerated(ailment)) {
         Some(Rejection::Unfit(ailment))
     } else if !meets {
         Some(Rejection::Constraints)
@@ -95,9 +109,8 @@ fn has_resources(node_info: &NodeInfo, requirements: &Requirements) -> bool {
         && node_info.generic_resources.has(&requirements.generic_resources)
 }
 
-/// `no suitable node (insufficient resources on 2 nodes; unsupported platform on 1 node)`, most boards first. `volumes`: those of the
-/// requirements.
-pub(crate) fn explain(rejections: &[Rejection], volumes: &[MountedVolume]) -> String {
+/// `no suitable node (insufficient resources on 2 nodes; unsupported platform on 1 node)`, most boards first.
+pub(crate) fn explain(rejections: &[Rejection], requirements: &Requirements) -> String {
     let mut counts: BTreeMap<Rejection, usize> = BTreeMap::new();
     for rejection in rejections {
         *counts.entry(*rejection).or_default() += 1;
@@ -106,7 +119,7 @@ pub(crate) fn explain(rejections: &[Rejection], volumes: &[MountedVolume]) -> St
     counts.sort_by_key(|(rejection, count)| (std::cmp::Reverse(*count), *rejection));
     let parts: Vec<_> = counts
         .into_iter()
-        .map(|(rejection, count)| words(rejection, count, volumes))
+        .map(|(rejection, count)| words(rejection, count, requirements))
         .collect();
     if parts.is_empty() {
         "no suitable node".to_owned()
@@ -116,7 +129,8 @@ pub(crate) fn explain(rejections: &[Rejection], volumes: &[MountedVolume]) -> St
 }
 
 /// The reason in words; `count` boards have it.
-pub(crate) fn words(rejection: Rejection, count: usize, volumes: &[MountedVolume]) -> String {
+pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requirements) -> String {
+    let (volumes, binding) = (&requirements.volumes, &requirements.binding);
     let volume = |at: usize| {
         volumes
             .get(at)
@@ -128,6 +142,22 @@ pub(crate) fn words(rejection: Rejection, count: usize, volumes: &[MountedVolume
         format!("{count} nodes")
     };
     match rejection {
+        Rejection::DataElsewhere => {
+            let anchor = binding.required.first();
+            anchor
+                .map(|anchor| format!("{} is on {}", anchor.volume.title(), anchor.board))
+                .unwrap_or_default()
+        }
+        Rejection::Superseded(at) => {
+            let anchor = binding.forbidden.get(at);
+            let words = anchor.map(|Anchor { volume, board, .. }| {
+                format!(
+                    "{board} has superseded files of volume {0}: docker volume rm {board}/{0} removes them",
+                    volume.name
+                )
+            });
+            words.unwrap_or_default()
+        }
         Rejection::NotReady => format!("{nodes} not available for new tasks"),
         Rejection::Unfit(ailment) => format!("{} on {nodes}", condition(ailment)),
         Rejection::Resources => format!("insufficient resources on {nodes}"),
@@ -173,7 +203,10 @@ mod tests {
             Rejection::Unfit(Ailment::UnderVoltage),
         ];
         let text = "no suitable node (power supply is too weak on 1 node; board is hot on 1 node)";
-        assert_eq!(explain(&rejections, &[]), text);
+        assert_eq!(
+            explain(&rejections, &Requirements::of(&model::Task::default())),
+            text
+        );
     }
 
     #[test]
@@ -184,15 +217,24 @@ mod tests {
             Rejection::Constraints,
         ];
         let text = "no suitable node (scheduling constraints not satisfied on 2 nodes; insufficient resources on 1 node)";
-        assert_eq!(explain(&rejections, &[]), text);
         assert_eq!(
-            explain(&[Rejection::NotReady], &[]),
+            explain(&rejections, &Requirements::of(&model::Task::default())),
+            text
+        );
+        assert_eq!(
+            explain(&[Rejection::NotReady], &Requirements::of(&model::Task::default())),
             "no suitable node (1 node not available for new tasks)"
         );
         assert_eq!(
-            explain(&[Rejection::MaxReplicas], &[]),
+            explain(
+                &[Rejection::MaxReplicas],
+                &Requirements::of(&model::Task::default())
+            ),
             "no suitable node (max replicas per node limit exceed)"
         );
-        assert_eq!(explain(&[], &[]), "no suitable node");
+        assert_eq!(
+            explain(&[], &Requirements::of(&model::Task::default())),
+            "no suitable node"
+        );
     }
 }

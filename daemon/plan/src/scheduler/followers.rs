@@ -5,6 +5,7 @@
 use super::filter::{permanent_rejection, rejection, words};
 use super::node_info::NodeSet;
 use super::requirements::Requirements;
+use crate::local_volumes::Binding;
 use crate::orchestrator::restart::policy;
 use crate::volumes::{is_placed, report, users};
 use crate::{Reports, constraint_enforcer, dependencies, slots};
@@ -24,7 +25,9 @@ pub(crate) fn followers(draft: &Draft<'_>) -> BTreeSet<TaskId> {
         .filter_map(|volume| Some((volume, volume.move_to.as_ref()?)));
     let ready = moving.find_map(|(volume, target)| {
         let tasks = bound_together(draft, volume, target).ok()?;
-        (!tasks.is_empty() && check(draft, &tasks, target).is_ok()).then_some(tasks)
+        let finds_data = |task: &Arc<Task>| Binding::of(draft, task).allows(target);
+        (!tasks.is_empty() && tasks.values().all(finds_data) && check(draft, &tasks, target).is_ok())
+            .then_some(tasks)
     });
     ready.unwrap_or_default().into_keys().collect()
 }
@@ -109,12 +112,6 @@ fn bound_together(
 /// # Errors
 /// The reason why one of them can't.
 fn check(draft: &Draft<'_>, tasks: &Tasks, target: &NodeId) -> Result<(), String> {
-    let board = draft.node_name(target);
-    let mut node_set = NodeSet::collect(draft);
-    let at = node_set
-        .position(target)
-        .ok_or_else(|| format!("{board} is not in the cluster"))?;
-    let node_info = &mut node_set.list[at];
     for task in tasks.values() {
         let name = slots::name(draft, task);
         if task.is_standalone() {
@@ -138,10 +135,29 @@ fn check(draft: &Draft<'_>, tasks: &Tasks, target: &NodeId) -> Result<(), String
         if let Some(waits_for) = waits_for {
             return Err(format!("{name}: {waits_for}"));
         }
-        let requirements = Requirements::of(&constraint_enforcer::with_current_placement(draft, task));
+    }
+    let tasks = tasks
+        .values()
+        .map(|task| constraint_enforcer::with_current_placement(draft, task));
+    check_fit(draft, &tasks.collect::<Vec<_>>(), target)
+}
+
+/// Checks that a board passes the scheduler's filters for all these tasks together. Their volumes are not looked at.
+///
+/// # Errors
+/// The reason why one of them can't run there.
+pub(crate) fn check_fit(draft: &Draft<'_>, tasks: &[Task], target: &NodeId) -> Result<(), String> {
+    let board = draft.node_name(target);
+    let mut node_set = NodeSet::collect(draft);
+    let at = node_set
+        .position(target)
+        .ok_or_else(|| format!("{board} is not in the cluster"))?;
+    let node_info = &mut node_set.list[at];
+    for task in tasks {
+        let requirements = Requirements::of(task);
         let permanent = permanent_rejection(node_info, &requirements);
         if let Some(rejection) = rejection(node_info, &requirements, permanent) {
-            let why = words(rejection, 1, &[]);
+            let (name, why) = (slots::name(draft, task), words(rejection, 1, &requirements));
             return Err(format!("{name} can't run on {board}: {why}"));
         }
         node_info.generic_resources.take(&requirements.generic_resources);

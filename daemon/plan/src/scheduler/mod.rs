@@ -14,14 +14,14 @@ mod requirements;
 mod volumes;
 
 pub(crate) use better_node::Rebalancer;
-pub(crate) use followers::followers;
 pub use followers::move_obstacle;
+pub(crate) use followers::{check_fit, followers};
 
 use crate::slots;
-use crate::{Reason, constraint_enforcer, dependencies};
+use crate::{Reason, constraint_enforcer, dependencies, local_volumes};
 use allocator::addresses;
-use draft::Draft;
 use draft::time::held_until;
+use draft::{Draft, Planner};
 use filter::{Rejection, rejection};
 use model::{NodeId, ServiceId, Task, TaskState, TaskStatus, Version};
 use node_info::NodeSet;
@@ -74,7 +74,15 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             continue;
         }
         tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
-        if is_free {
+        if is_free
+            && tasks
+                .iter()
+                .any(|task| !local_volumes::mounts(draft, task).is_empty())
+        {
+            for task in tasks {
+                place_by_data(draft, &mut node_set, task, &label_options);
+            }
+        } else if is_free {
             place_anywhere(draft, &mut node_set, &tasks, &label_options);
         } else {
             tasks
@@ -99,6 +107,19 @@ fn backs_off(draft: &Draft<'_>, task: &Task) -> Option<String> {
     })
 }
 
+/// Places a task with local volumes or folders by itself: each slot has its own data.
+fn place_by_data(
+    draft: &mut Draft<'_>,
+    node_set: &mut NodeSet,
+    task: Arc<Task>,
+    label_options: &LabelOptions,
+) {
+    match local_volumes::wait(draft, &task, &local_volumes::Binding::of(draft, &task)) {
+        Some(wait) => refuse(draft, &task, wait.to_string()),
+        None => place_anywhere(draft, node_set, &[task], label_options),
+    }
+}
+
 /// Places tasks of one spec.
 fn place_anywhere(
     draft: &mut Draft<'_>,
@@ -121,7 +142,8 @@ fn place_anywhere(
             let mut rejections = Vec::new();
             let target = volumes::target(&requirements.volumes);
             let home = volumes::home(&requirements.volumes)
-                .or_else(|| label_options.volume_affinity.then(|| home(draft, task)).flatten());
+                .or_else(|| requirements.binding.preferred.clone())
+                .or_else(|| (label_options.volume_affinity == Some(true)).then(|| home(draft, task))?);
             let best = (0..node_set.list.len())
                 .filter(
                     |&at| match rejection(&node_set.list[at], &requirements, permanent[at]) {
@@ -152,7 +174,7 @@ fn place_anywhere(
                 volumes::open(draft, &mut requirements.volumes, &node_set.list[at].node.id);
                 continue;
             }
-            refused = Some(filter::explain(&rejections, &requirements.volumes));
+            refused = Some(filter::explain(&rejections, &requirements));
         }
         refuse(draft, task, refused.clone().unwrap_or_default());
     }
@@ -184,7 +206,7 @@ fn place_at_home(draft: &mut Draft<'_>, node_set: &mut NodeSet, task: &Task) {
             &requirements,
             "scheduler confirmed task can run on preassigned node",
         ),
-        Some(rejection) => refuse(draft, task, filter::explain(&[rejection], &requirements.volumes)),
+        Some(rejection) => refuse(draft, task, filter::explain(&[rejection], &requirements)),
     }
 }
 
@@ -211,10 +233,13 @@ fn assign(
     });
     node_info.add(task, requirements);
     let node = draft.node_name(&id);
-    let name = draft
-        .task(&task.id)
-        .map(|task| slots::name(draft, task))
-        .unwrap_or_default();
+    let Some(task) = draft.task(&task.id).cloned() else {
+        return;
+    };
+    draft.turn_of(Planner::Volumes);
+    local_volumes::claim(draft, &task);
+    draft.turn_of(Planner::Scheduler);
+    let name = slots::name(draft, &task);
     draft.add_reason(Reason::Placed {
         task: name,
         id: task.id.clone(),

@@ -2,6 +2,7 @@
 
 use super::volumes::{self, MountedVolume};
 use crate::constraint_enforcer;
+use crate::local_volumes::Binding;
 use draft::Draft;
 use model::{DiscreteResource, Platform, PortProtocol, PublishMode, Task};
 use syntax::{Constraint, LabelOptions};
@@ -25,6 +26,8 @@ pub(crate) struct Requirements {
     pub(crate) max_replicas: u64,
     /// Replicated volumes; only of tasks that are to be placed.
     pub(crate) volumes: Vec<MountedVolume>,
+    /// Local volumes and folders; only of a task that is to be placed, and of that one alone.
+    pub(crate) binding: Binding,
 }
 
 /// A platform that the image has, in Go's words; what is empty fits all.
@@ -72,6 +75,7 @@ impl Requirements {
                 .and_then(|placement| placement.max_replicas)
                 .unwrap_or(0),
             volumes: Vec::new(),
+            binding: Binding::default(),
         }
     }
 
@@ -79,6 +83,7 @@ impl Requirements {
     pub(crate) fn to_place(draft: &Draft<'_>, task: &Task) -> Self {
         Self {
             volumes: volumes::mounted(draft, task),
+            binding: Binding::of(draft, task),
             ..Self::of(task)
         }
     }

@@ -129,7 +129,7 @@ fn is_gone(draft: &Draft<'_>, node: &NodeId) -> bool {
 }
 
 /// Puts a changed volume into the draft, and says what is new.
-fn put(draft: &mut Draft<'_>, old: &ReplicatedVolume, mut new: ReplicatedVolume) {
+pub(crate) fn put(draft: &mut Draft<'_>, old: &ReplicatedVolume, mut new: ReplicatedVolume) {
     if new == *old {
         return;
     }

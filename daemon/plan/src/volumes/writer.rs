@@ -1,6 +1,7 @@
 //! The one board that writes a volume: where the tasks are that use it.
 
 use super::{is_gone, is_placed, put, report, users};
+use crate::operations;
 use draft::Draft;
 use model::{NodeId, ReplicatedVolume, Task};
 use std::sync::Arc;
@@ -32,7 +33,7 @@ fn apply_reports(draft: &Draft<'_>, volume: &mut ReplicatedVolume) {
 }
 
 fn decide(draft: &Draft<'_>, volume: &mut ReplicatedVolume, users: &[Arc<Task>]) {
-    let wanted = wanted(draft, volume, users);
+    let wanted = wanted(draft, volume, users).or_else(|| operations::opens(draft, volume));
     let (Some(before), holds) = (
         volume.writer.clone().or_else(|| volume.closing.clone()),
         volume.writer.is_some(),

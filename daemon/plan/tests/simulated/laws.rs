@@ -181,11 +181,14 @@ fn one_owner(simulated: &SimulatedCluster) {
 pub fn placed(simulated: &SimulatedCluster, next: &View, task: &str, board: &str) {
     let id = NodeId::from(board.replace("board-", "n").as_str());
     let report = &simulated.reports.nodes[&id];
-    assert_eq!(
-        report.unfit, None,
-        "{task} is placed on {board} at {}",
-        simulated.now
-    );
+    // A task with local data has no other board.
+    if simulated.view.local_volumes().next().is_none() {
+        assert_eq!(
+            report.unfit, None,
+            "{task} is placed on {board} at {}",
+            simulated.now
+        );
+    }
     let node = simulated.view.node(&id).expect("the board");
     assert_eq!(
         node.spec.availability,
@@ -256,7 +259,7 @@ pub fn unrest(simulated: &SimulatedCluster, service: &Service) -> Option<String>
         return Some("a task is of another spec".to_owned());
     }
     let options = LabelOptions::checked(&service.spec.labels);
-    if options.rebalance && !options.volume_affinity && placement.constraints.is_none() {
+    if options.rebalance && options.volume_affinity != Some(true) && placement.constraints.is_none() {
         let copies = |node: &NodeId| {
             running
                 .iter()

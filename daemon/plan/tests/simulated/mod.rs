@@ -7,6 +7,7 @@
 pub mod assigned;
 pub mod cases;
 pub mod devices;
+pub mod disks;
 pub mod laws;
 pub mod spec;
 pub mod volumes;
@@ -43,6 +44,10 @@ pub struct SimulatedCluster {
     pub last_part: Option<u64>,
     /// Copies of replicated volumes.
     pub devices: devices::Devices,
+    /// Local volumes.
+    pub disks: disks::Disks,
+    /// The number of commits at which plans stop.
+    last_commit: Option<u64>,
     /// The highest number of a board so far.
     joined: usize,
     wake_at: Option<Timestamp>,
@@ -72,6 +77,8 @@ impl SimulatedCluster {
             short_lived: false,
             last_part: None,
             devices: devices::Devices::default(),
+            disks: disks::Disks::default(),
+            last_commit: None,
             joined: 0,
             wake_at: None,
         };
@@ -87,6 +94,7 @@ impl SimulatedCluster {
         node.description.hostname = format!("board-{number}");
         node.description.renumbers = true;
         node.description.reads_volumes = true;
+        (node.description.store_format, node.description.runs_operations) = (Some(STORE_FORMAT), true);
         node.description.engine.plugins = Some(vec![PluginDescription {
             kind: "Volume".to_owned(),
             name: REPLICATED.to_owned(),
@@ -144,6 +152,7 @@ impl SimulatedCluster {
             since: self.now,
             ..NodeReport::default()
         };
+        self.reports.inventories.remove(&id);
         self.reports.nodes.insert(id, report);
     }
 
@@ -180,6 +189,11 @@ impl SimulatedCluster {
             .expect("a transaction fits the view it was made from");
     }
 
+    pub fn keep_unstored(&mut self, transaction: &Transaction) {
+        let unstored = &mut self.reports.unstored;
+        *unstored = unstored.apply(unstored.index() + 1, transaction).unwrap();
+    }
+
     pub fn service(&self, name: &str) -> Option<Service> {
         let found = self.view.services().find(|service| service.spec.name == name);
         found.map(|service| (**service).clone())
@@ -211,6 +225,9 @@ impl SimulatedCluster {
     pub fn new_leader(&mut self) {
         self.reports.tasks.clear();
         self.reports.volumes.clear();
+        self.reports.inventories.clear();
+        self.reports.steps.clear();
+        self.reports.unstored = View::default();
         self.reports.drained.clear();
         self.reports.steady_since = self.now;
         for report in self.reports.nodes.values_mut() {
@@ -221,6 +238,9 @@ impl SimulatedCluster {
     /// Plans until nothing is left to do.
     pub fn settle(&mut self) {
         for _ in 0..if self.short_lived { 300 } else { 30 } {
+            if self.last_commit.is_some_and(|last| self.commits >= last) {
+                return;
+            }
             self.reports.note_drained(&self.view, self.now);
             let planned = plan(&self.view, &self.reports, self.now, &mut self.rng);
             let next = self.view.apply(self.view.index() + 1, &planned.changes);
@@ -236,7 +256,8 @@ impl SimulatedCluster {
                 self.reasons.push((self.now, reason));
             }
             self.wake_at = planned.wake_at;
-            if planned.changes.is_empty() {
+            self.keep_unstored(&planned.unstored);
+            if planned.changes.is_empty() && planned.unstored.is_empty() {
                 return;
             }
             self.carry_out(planned.changes);
@@ -274,6 +295,16 @@ impl SimulatedCluster {
                 *left == 0
             }
         }
+    }
+
+    /// Lets time pass until so many more transactions are committed, or for `longest`.
+    pub fn pass_commits(&mut self, commits: u64, longest: SignedDuration) {
+        let (last, end) = (self.commits + commits, self.now + longest);
+        self.last_commit = Some(last);
+        while self.commits < last && self.now < end {
+            self.pass(SECOND);
+        }
+        self.last_commit = None;
     }
 
     /// Lets time pass, and looks at the laws after each step.
@@ -320,6 +351,9 @@ impl SimulatedCluster {
             if has_volumes && prepares && !volumes::are_open(self, task) {
                 continue;
             }
+            if prepares && disks::is_held(self, task) {
+                continue;
+            }
             let due = advance(&mut status, task, self.now);
             if let Some(due) = due {
                 next = Some(next.map_or(due, |next| next.min(due)));
@@ -329,7 +363,11 @@ impl SimulatedCluster {
             }
             self.real.insert(task.id.clone(), status);
         }
-        next
+        if disks::step(self) {
+            Some(self.now + SECOND)
+        } else {
+            next
+        }
     }
 
     /// A running task ends badly.

@@ -48,9 +48,10 @@ pub fn write(spec: &mut ServiceSpec, words: &[&str]) {
                 };
                 template.networks.get_or_insert_default().push(wish);
             }
-            "mount" => {
+            "mount" | "ro" => {
                 let mount = Mount {
-                    kind: Some("volume".to_owned()),
+                    kind: Some(if value.starts_with('/') { "bind" } else { "volume" }.to_owned()),
+                    read_only: (key == "ro").then_some(true),
                     source: Some(value.to_owned()),
                     ..Mount::default()
                 };

@@ -49,10 +49,12 @@ pub fn move_to(simulated: &mut SimulatedCluster, name: &str, node: NodeId) {
 /// True if all volumes of a task are open on its board.
 pub fn are_open(simulated: &SimulatedCluster, task: &Task) -> bool {
     let node = task.node_id.clone().unwrap_or_default();
-    let open = |name: &str| simulated.devices.copies.get(&(name.into(), node.clone()));
-    let is_replicated = |name: &&str| simulated.view.volume(&VolumeId::from(*name)).is_some();
-    let mut volumes = task.spec.volumes().filter(is_replicated);
-    volumes.all(|name| open(name).is_some_and(|device| device.open))
+    let open = |id: &VolumeId| simulated.devices.copies.get(&(id.clone(), node.clone()));
+    let mut volumes = simulated
+        .view
+        .volumes()
+        .filter(|volume| task.spec.mounts_volume(&volume.spec.name));
+    volumes.all(|volume| open(&volume.id).is_some_and(|device| device.open))
 }
 
 /// A board starts anew: it opens nothing before it hears from a manager.

@@ -1,7 +1,7 @@
 //! Log entries on disk, by index.
 
 use super::{Disk, FACTS, LOG};
-use crate::codec::{self, JSON, VOLUMES};
+use crate::codec::{self, JSON};
 use crate::failure::{Failure, Result, failed};
 use crate::seal;
 use crate::types::{Entry, LogId, Vote};
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 /// The version byte of an entry on disk.
 fn version(entry: &Entry) -> u8 {
     match &entry.payload {
-        EntryPayload::Normal(request) if request.transaction().has_volumes() => VOLUMES,
+        EntryPayload::Normal(request) => request.transaction().format() as u8,
         _ => JSON,
     }
 }

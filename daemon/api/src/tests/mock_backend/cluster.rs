@@ -162,6 +162,9 @@ impl containers::Cluster for MockBackend {
     async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState> {
         Vec::new()
     }
+    async fn local_volumes(&self) -> Vec<model::LocalVolume> {
+        Vec::new()
+    }
     async fn usual_volume_driver(&self) -> VolumeDriver {
         VolumeDriver::Local
     }

@@ -8,9 +8,10 @@ pub(crate) mod policy;
 pub(crate) mod start;
 
 use crate::new_task::{StartConditions, create};
+use crate::operations::automatic;
 use crate::orchestrator::rebalance;
 use crate::slots::{self, SlotKey, slots};
-use crate::{Cause, Reason, constraint_enforcer, scheduler, volumes};
+use crate::{Cause, Reason, constraint_enforcer, local_volumes, scheduler, volumes};
 use draft::time::{after, held_until};
 use draft::{Draft, HostState};
 use jiff::SignedDuration;
@@ -73,7 +74,9 @@ fn replace(
     cause: Cause,
 ) -> bool {
     let name = slots::name(draft, task);
-    if !policy::should_restart(task, &slot.0) || !is_kept(draft, service, slot_key, task) {
+    // A task that a move has stopped did not end by itself.
+    let is_restarted = cause == Cause::VolumeMoves || policy::should_restart(task, &slot.0);
+    if !is_restarted || !is_kept(draft, service, slot_key, task) {
         draft.add_reason(Reason::Stopped { task: name, cause });
         return false;
     }
@@ -144,6 +147,8 @@ fn cause(draft: &Draft<'_>, task: &Task, displaced: &Displaced) -> Option<Cause>
         HostState::Unassigned => None,
         HostState::Removed => Some(Cause::NodeGone),
         HostState::Down => Some(Cause::NodeDown),
+        HostState::Present if local_volumes::is_misplaced(draft, task) => Some(Cause::VolumeMoves),
+        HostState::Present if automatic::is_awaited(draft, task) => None,
         HostState::Present if leaves_drained(draft, task) => Some(Cause::NodeDrained),
         HostState::Present if constraint_enforcer::violates_constraints(draft, task) => Some(Cause::Misfit),
         HostState::Present if volumes::is_elsewhere(draft, task) => Some(Cause::VolumeUnavailable),

@@ -1,0 +1,153 @@
+//! While this board leads, it has the current step of each operation performed, and reports the outcome to the plan.
+
+use crate::Backend;
+use crate::errors::refused;
+use api::Error;
+use api::backend::Stream;
+use api::backend::operations::Operations as _;
+use containers::Cluster as _;
+use controlapi::Refusal;
+use futures::{StreamExt as _, TryStreamExt as _};
+use manager::Manager;
+use model::{Action, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use tokio_util::codec::{FramedRead, LinesCodec};
+use tokio_util::io::StreamReader;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+/// Between two attempts at a step.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// A step fails when its attempts have been interrupted for so long. A board that is down ends its step sooner, by the plan.
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+/// Longest event of a board, in bytes.
+const MAX_EVENT: usize = 1 << 20;
+
+/// Runs steps whenever this board leads, until `shutdown`.
+pub(crate) async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
+    let mut managers = backend.node.manager.clone();
+    loop {
+        let manager = managers.borrow_and_update().clone();
+        let running = async {
+            if let Some(manager) = manager {
+                run_steps(&backend, &manager).await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            () = shutdown.cancelled() => return,
+            changed = managers.changed() => if changed.is_err() { return },
+            () = running => {}
+        }
+    }
+}
+
+/// Keeps one task for each current step, until the store is closed.
+async fn run_steps(backend: &Arc<Backend>, manager: &Manager) {
+    let (mut views, mut reports) = (manager.store().watch(), manager.reported());
+    let mut tasks = BTreeMap::new();
+    loop {
+        views.mark_unchanged();
+        reports.mark_unchanged();
+        let steps = manager.open_steps();
+        tasks.retain(|key, task: &mut AbortOnDropHandle<()>| steps.contains_key(key) && !task.is_finished());
+        for (key, step) in steps {
+            tasks.entry(key.clone()).or_insert_with(|| {
+                AbortOnDropHandle::new(tokio::spawn(run(backend.clone(), manager.clone(), key, step)))
+            });
+        }
+        tokio::select! {
+            changed = views.changed() => if changed.is_err() { return },
+            changed = reports.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Attempts a step until it has an outcome.
+async fn run(backend: Arc<Backend>, manager: Manager, (operation, number): (OperationId, u32), step: Step) {
+    let request = StepRequest {
+        operation: operation.clone(),
+        number,
+        action: step.action.clone(),
+    };
+    let mut interrupted_since = None;
+    loop {
+        let begun = Instant::now();
+        let event = match attempt(&backend, &manager, &step, &request).await {
+            Ok(event) => event,
+            Err(Error::Unavailable(reason)) => StepEvent::Interrupted(reason),
+            Err(error) => StepEvent::Failed(error.to_string()),
+        };
+        let StepEvent::Interrupted(reason) = &event else {
+            return manager.report_step(&operation, number, event);
+        };
+        tracing::debug!(%operation, number, reason, "a step was interrupted, retrying");
+        // An attempt that lasted so long has made progress.
+        let earlier = interrupted_since.filter(|_| begun.elapsed() < RETRY_TIMEOUT / 2);
+        let since = *interrupted_since.insert(earlier.unwrap_or_else(Instant::now));
+        if since.elapsed() > RETRY_TIMEOUT {
+            return manager.report_step(&operation, number, StepEvent::Failed(reason.clone()));
+        }
+        manager.report_step(&operation, number, event);
+        sleep(RETRY_INTERVAL).await;
+    }
+}
+
+/// Has a step performed, and returns its last event.
+async fn attempt(
+    backend: &Backend,
+    manager: &Manager,
+    step: &Step,
+    request: &StepRequest,
+) -> Result<StepEvent, Error> {
+    // A leader that was cut off must not repeat a step that its successor is past.
+    let cluster = manager.merged().await.map_err(refused)?;
+    let Some(node) = &step.node else {
+        return on_leader(manager, &step.action).await.map(StepEvent::Done);
+    };
+    let node = cluster.view.node(node);
+    let node = node.ok_or_else(|| Error::NotFound("the board is not in the cluster".to_owned()))?;
+    let mut events = match backend.is_me(node) {
+        true => backend.perform(request.clone()).await?,
+        false => ask(backend, node, request).await?,
+    };
+    let board = &node.description.hostname;
+    while let Some(Ok(event)) = events.next().await {
+        if event.is_last() {
+            return Ok(event);
+        }
+        manager.report_step(&request.operation, request.number, event);
+    }
+    Err(Error::Unavailable(format!("the connection to {board} broke")))
+}
+
+async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<Stream<StepEvent>, Error> {
+    let body = serde_json::to_vec(request).map_err(|error| Error::Internal(error.to_string()))?;
+    let answer = backend.post_to_board(node, api::STEPS, body.into()).await?;
+    let answer = StreamReader::new(answer.map_err(std::io::Error::other));
+    let lines = FramedRead::new(answer, LinesCodec::new_with_max_length(MAX_EVENT));
+    Ok(Box::pin(lines.map(|line| {
+        let line = line.map_err(|error| error.to_string())?;
+        serde_json::from_str(&line).map_err(|error| error.to_string())
+    })))
+}
+
+/// Performs a step that names no board.
+async fn on_leader(manager: &Manager, action: &Action) -> Result<StepOutput, Error> {
+    let done = match action {
+        Action::CreateReplicated(id, spec) => manager.create_volume(id, spec.clone()).await,
+        Action::RemoveReplicated(id) => match manager.remove_volume(id).await {
+            Err(Refusal::NotFound(_)) => Ok(()),
+            removed => removed,
+        },
+        other => return Err(Error::Invalid(format!("{other:?} is a step for a board"))),
+    };
+    done.map(|()| StepOutput::default())
+        .map_err(|refusal| match refusal {
+            Refusal::Unavailable(reason) => Error::Unavailable(reason),
+            refusal => Error::Conflict(refusal.text()),
+        })
+}

@@ -1,0 +1,117 @@
+//! A user's decision on which copy of a local volume or folder counts. No decision removes files.
+
+use crate::Refusal;
+use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Operation, Timestamp};
+use plan::Reports;
+use state::{Transaction, View};
+
+/// Makes the files on a board the volume. Of a folder: its users find it on that board from now on.
+///
+/// # Errors
+/// [`Refusal`] if there is no such volume or node, an operation has the volume, or the board has no volume of that name.
+pub fn use_copy(
+    view: &View,
+    reports: &Reports,
+    name: &str,
+    node: &NodeId,
+    now: Timestamp,
+) -> Result<Transaction, Refusal> {
+    let node = view
+        .node(node)
+        .ok_or_else(|| Refusal::NotFound(format!("node {node}")))?;
+    let board = &node.description.hostname;
+    change(view, reports, name, now, |volume| {
+        if volume.is_folder() {
+            use_folder(volume, node);
+        } else if has_volume(reports, node, volume) {
+            volume.make_primary((&node.id, board), now);
+        } else {
+            return Err(Refusal::Conflict(format!(
+                "{board} has no volume {name}: to take the files there, use bramble volume move {name} {board}"
+            )));
+        }
+        Ok(())
+    })
+}
+
+fn has_volume(reports: &Reports, node: &Node, volume: &LocalVolume) -> bool {
+    let inventory = reports.inventories.get(&node.id);
+    inventory.is_some_and(|inventory| inventory.volumes.contains_key(&volume.name))
+        || volume
+            .copy_on(&node.id)
+            .is_some_and(|copy| copy.contents != Contents::Missing)
+}
+
+fn use_folder(folder: &mut LocalVolume, node: &Node) {
+    let users = folder.copies.drain(..).flat_map(|copy| copy.users).collect();
+    let copy = folder.copy_entry(&node.id, &node.description.hostname);
+    (copy.contents, copy.users) = (Contents::Files, users);
+}
+
+/// Goes on without the copies on lost boards. If such a board returns, its files are kept, and no service takes them.
+///
+/// # Errors
+/// [`Refusal`] if there is no such volume, an operation has it, or no copy is lost.
+pub fn start_empty(
+    view: &View,
+    reports: &Reports,
+    name: &str,
+    now: Timestamp,
+) -> Result<Transaction, Refusal> {
+    let is_lost = |copy: &LocalCopy| {
+        let is_away = view.node(&copy.node).is_none() || reports.is_down(&copy.node);
+        copy.has_data() && (is_away || copy.contents == Contents::Missing)
+    };
+    change(view, reports, name, now, |volume| {
+        if !volume.copies.iter().any(is_lost) {
+            let title = volume.title();
+            return Err(Refusal::Conflict(format!(
+                "{title} is on no board that is down or removed, so no task waits for it. To discard its files, remove them on their board"
+            )));
+        }
+        if volume.is_folder() {
+            volume.copies.retain(|copy| !is_lost(copy));
+            return Ok(());
+        }
+        let has_lost_primary = volume.primary().is_some_and(is_lost);
+        for copy in &mut volume.copies {
+            // An unused twin would take the place of the lost copy, with old files.
+            if is_lost(copy) || has_lost_primary && copy.has_data() && copy.users.is_empty() {
+                copy.is_superseded = true;
+                copy.users.clear();
+            }
+        }
+        volume.copies.retain(|copy| copy.contents != Contents::Missing);
+        Ok(())
+    })
+}
+
+fn change(
+    view: &View,
+    reports: &Reports,
+    name: &str,
+    now: Timestamp,
+    edit: impl FnOnce(&mut LocalVolume) -> Result<(), Refusal>,
+) -> Result<Transaction, Refusal> {
+    let name = &syntax::folder(name).unwrap_or_else(|| name.to_owned());
+    let old = view
+        .local_volume(name)
+        .or_else(|| reports.unstored.local_volume(name));
+    let old = old.ok_or_else(|| Refusal::NotFound(format!("local volume or folder {name}")))?;
+    let operations = plan::with_unstored::<Operation>(view, &reports.unstored);
+    if let Some(operation) = operations.values().find(|operation| operation.locks(name)) {
+        return Err(Refusal::Conflict(format!(
+            "volume {name} is in use by the operation \"{}\": wait for it, or cancel it (bramble operation ls)",
+            operation.title
+        )));
+    }
+    let mut volume = (**old).clone();
+    edit(&mut volume)?;
+    volume.meta.updated_at = now;
+    let mut transaction = Transaction::new();
+    match volume.copies.is_empty() {
+        true => transaction.remove(volume),
+        false => transaction.update(volume),
+    };
+    Ok(transaction)
+}

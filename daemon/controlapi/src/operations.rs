@@ -1,0 +1,96 @@
+//! Operations that users start and cancel. `plan` advances them.
+
+use crate::{Refusal, volumes};
+use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp, is_id};
+use plan::Reports;
+use rand::Rng;
+use state::{Transaction, View};
+
+/// Operations that may be under way at the same time.
+const MAX_RUNNING: usize = 32;
+/// Volumes of one operation.
+const MAX_VOLUMES: usize = 256;
+
+/// Starts an operation with this id. Nothing happens if it exists: an earlier leader created it and could not answer.
+///
+/// # Errors
+/// [`Refusal`] if it can't be carried out as things are.
+pub fn create(
+    view: &View,
+    reports: &Reports,
+    (id, spec): (&OperationId, &OperationSpec),
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Result<Transaction, Refusal> {
+    let mut transaction = Transaction::new();
+    let all = plan::with_unstored::<Operation>(view, &reports.unstored);
+    if all.contains_key(id) {
+        return Ok(transaction);
+    }
+    if !is_id(id.as_str()) {
+        return Err(Refusal::invalid(
+            "the id of an operation has 25 lowercase letters and digits",
+        ));
+    }
+    check_volumes(spec)?;
+    if all.values().filter(|one| !one.status.state.has_ended()).count() >= MAX_RUNNING {
+        return Err(Refusal::Conflict(format!(
+            "{MAX_RUNNING} operations are under way: wait for some to end (bramble operation ls)"
+        )));
+    }
+    let title = plan::check_operation(view, reports, spec, now, rng).map_err(Refusal::Conflict)?;
+    if let OperationSpec::MoveReplicated(spec) = spec {
+        for name in &spec.volumes {
+            let volume = view.volumes().find(|volume| volume.spec.name == *name);
+            let volume = volume.ok_or_else(|| Refusal::NotFound(format!("volume {name}")))?;
+            volumes::move_to(view, reports, &volume.id, spec.to.as_str(), now, rng)?;
+        }
+    }
+    transaction.create(Operation::new(id.clone(), spec.clone(), title, now));
+    Ok(transaction)
+}
+
+fn check_volumes(spec: &OperationSpec) -> Result<(), Refusal> {
+    let names = spec.volumes();
+    let is_move = matches!(spec, OperationSpec::Move(_) | OperationSpec::MoveReplicated(_));
+    if names.len() > MAX_VOLUMES || is_move && names.is_empty() {
+        return Err(Refusal::invalid(format!("name 1 to {MAX_VOLUMES} volumes")));
+    }
+    for (at, name) in names.iter().enumerate() {
+        model::check_volume_name(name).map_err(Refusal::Invalid)?;
+        if names[..at].contains(name) {
+            return Err(Refusal::invalid(format!("volume {name} is named twice")));
+        }
+    }
+    Ok(())
+}
+
+/// Has an operation undone.
+///
+/// # Errors
+/// [`Refusal`] if there is none, or it is past its commit.
+pub fn cancel(
+    view: &View,
+    reports: &Reports,
+    id: &OperationId,
+    now: Timestamp,
+) -> Result<Transaction, Refusal> {
+    let old = view.operation(id).or_else(|| reports.unstored.operation(id));
+    let old = old.ok_or_else(|| Refusal::NotFound(format!("operation {id}")))?;
+    let mut transaction = Transaction::new();
+    match old.status.state {
+        OperationState::Running if !old.cancel => {
+            let mut operation = (**old).clone();
+            (operation.cancel, operation.meta.updated_at) = (true, now);
+            transaction.update(operation);
+        }
+        OperationState::Finishing | OperationState::Done => {
+            let title = &old.title;
+            return Err(Refusal::Conflict(format!(
+                "\"{title}\" has taken effect, and can't be cancelled any more"
+            )));
+        }
+        _ => {}
+    }
+    Ok(transaction)
+}

@@ -1,0 +1,82 @@
+//! Reports for local volumes and operations: the nodes' inventories, the outcomes of steps, and the objects that the store can't take yet.
+
+use super::{ReportedState, shortened};
+use model::{MAX_INVENTORY, NodeId, OperationId, StepEvent, VolumeInventory};
+use plan::StepReport;
+use state::{Conflict, Transaction};
+use std::sync::Arc;
+
+/// Notes of one step that are kept.
+const MAX_NOTES: usize = 100;
+/// Characters of a disk's id that are kept.
+const MAX_DISK: usize = 64;
+
+impl ReportedState {
+    /// Takes a node's inventory. None forgets the last one: a new session begins, and tasks may have written since.
+    pub fn take_inventory(&self, node: &NodeId, inventory: Option<VolumeInventory>) {
+        let mut inner = self.lock();
+        let inventories = &mut Arc::make_mut(&mut inner.reports).inventories;
+        match inventory {
+            Some(inventory) => inventories.insert(node.clone(), Arc::new(bounded(inventory))),
+            None => inventories.remove(node),
+        };
+        drop(inner);
+        self.touch();
+    }
+
+    /// Takes a report on a step. Progress is for people, and no reason to plan.
+    pub fn take_step(&self, operation: &OperationId, number: u32, mut event: StepEvent) {
+        let texts = match &mut event {
+            StepEvent::Progress(progress) => std::slice::from_mut(&mut progress.message),
+            StepEvent::Interrupted(text) | StepEvent::Failed(text) => std::slice::from_mut(text),
+            StepEvent::Done(output) => {
+                output.notes.truncate(MAX_NOTES);
+                &mut output.notes
+            }
+        };
+        texts
+            .iter_mut()
+            .for_each(|text| *text = shortened(std::mem::take(text)));
+        let is_outcome = event.is_outcome();
+        let mut inner = self.lock();
+        if inner
+            .reports
+            .steps
+            .get(operation)
+            .is_some_and(|newest| newest.number > number)
+        {
+            return;
+        }
+        let steps = &mut Arc::make_mut(&mut inner.reports).steps;
+        steps.insert(operation.clone(), StepReport { number, event });
+        drop(inner);
+        if is_outcome {
+            self.touch();
+        }
+    }
+
+    /// Changes the objects that only this leader's memory has.
+    ///
+    /// # Errors
+    /// [`Conflict`] as for the store.
+    pub fn apply_unstored(&self, transaction: &Transaction) -> Result<(), Conflict> {
+        let mut inner = self.lock();
+        let unstored = &mut Arc::make_mut(&mut inner.reports).unstored;
+        *unstored = unstored.apply(unstored.index() + 1, transaction)?;
+        drop(inner);
+        self.touch();
+        Ok(())
+    }
+}
+
+fn bounded(mut inventory: VolumeInventory) -> VolumeInventory {
+    inventory.disk = inventory.disk.chars().take(MAX_DISK).collect();
+    inventory
+        .volumes
+        .retain(|name, _| model::check_volume_name(name).is_ok());
+    while inventory.volumes.len() > MAX_INVENTORY {
+        inventory.volumes.pop_last();
+        inventory.is_complete = false;
+    }
+    inventory
+}

@@ -1,0 +1,247 @@
+//! Local volumes and folders of boards: where their files are. `plan` keeps these objects from the boards' inventories, and places tasks by them.
+
+use crate::{ClusterSpec, Labels, Meta, NodeId, Timestamp};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The label, of a service or of the cluster, by which `false` lets tasks start on any board, with whatever volume is there.
+pub const VOLUME_AFFINITY: &str = "bramble.volume_affinity";
+
+/// The most volumes in an inventory.
+pub const MAX_INVENTORY: usize = 2048;
+
+/// The cluster's setting for services without the label [`VOLUME_AFFINITY`].
+pub fn has_volume_affinity(cluster: &ClusterSpec) -> bool {
+    let label = cluster
+        .labels
+        .as_ref()
+        .and_then(|labels| labels.get(VOLUME_AFFINITY));
+    label.is_none_or(|value| value != "false")
+}
+
+/// All local volumes of one name, or all boards' folders at one path.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct LocalVolume {
+    /// The volume's name, or the folder's absolute path.
+    pub name: String,
+    /// Version and times.
+    #[serde(flatten)]
+    pub meta: Meta,
+    /// The boards that have it. Copies share nothing but the name.
+    pub copies: Vec<LocalCopy>,
+    /// The board whose copy is the volume, once a program has used that copy or an operation has put it there: see [`Self::primary`].
+    pub chosen: Option<NodeId>,
+    /// The last complete backup of the primary copy.
+    pub last_backup: Option<VolumeBackup>,
+}
+
+/// One board's copy of a local volume or folder.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct LocalCopy {
+    /// Its board.
+    pub node: NodeId,
+    /// The board's host name, for messages after the node was removed.
+    pub board: String,
+    /// What the copy holds.
+    pub contents: Contents,
+    /// True if the cluster went on without this copy. Its files are kept, and no service takes them for the volume.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_superseded: bool,
+    /// The programs whose data this copy holds. They stay listed after their removal, as they may be deployed again.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub users: BTreeSet<VolumeUser>,
+    /// Its creation time, by its board's clock.
+    pub created_at: Option<Timestamp>,
+    /// The [`VolumeInventory::disk`] on which it was last seen.
+    pub disk: Option<String>,
+    /// The time at which an operation put files there, until the board reports them: an older inventory may still be under way.
+    pub arrived_at: Option<Timestamp>,
+}
+
+/// What a copy holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Contents {
+    /// No files, and no task that could write some.
+    Empty,
+    /// Files, or possibly files: a task that can write to the copy has not ended.
+    #[default]
+    Files,
+    /// The files of a disk or folder of the board (`--opt device=/mnt/disk`). They can't be moved.
+    Device,
+    /// Files on a server or in memory, which bind no task to the board.
+    Remote,
+    /// The copy had files, and the board has another card now.
+    Missing,
+}
+
+impl Contents {
+    /// The contents of a volume that has these options of the local driver.
+    pub fn of_options(options: &Labels) -> Self {
+        let device = options.get("device").map_or("", String::as_str);
+        match device.starts_with('/') && !device.starts_with("//") {
+            true => Self::Device,
+            false => Self::Remote,
+        }
+    }
+}
+
+/// A program that has data in a copy.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum VolumeUser {
+    /// A service by its name; with the slot if it runs several tasks at a time.
+    Service(String, Option<u64>),
+    /// A standalone container by its name.
+    Container(String),
+    /// The containers of a compose project.
+    Project(String),
+}
+
+impl VolumeUser {
+    /// The user that a standalone container with this name and these labels counts as. Compose gives a container another name while it recreates it.
+    pub fn of_container(name: &str, labels: Option<&Labels>) -> Self {
+        match labels.and_then(|labels| labels.get("com.docker.compose.project")) {
+            Some(project) => Self::Project(project.clone()),
+            None => Self::Container(name.to_owned()),
+        }
+    }
+
+    /// The name of the service, if it is one.
+    pub fn service(&self) -> Option<&str> {
+        match self {
+            Self::Service(name, _) => Some(name),
+            Self::Container(_) | Self::Project(_) => None,
+        }
+    }
+}
+
+/// A backup of a volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct VolumeBackup {
+    /// The time at which it was made.
+    pub time: Timestamp,
+    /// The id of its snapshot.
+    pub snapshot: String,
+}
+
+impl LocalCopy {
+    /// True if a program would miss this copy.
+    pub fn has_data(&self) -> bool {
+        !self.is_superseded
+            && matches!(
+                self.contents,
+                Contents::Files | Contents::Device | Contents::Missing
+            )
+    }
+}
+
+impl LocalVolume {
+    /// True of a folder of boards, false of a volume.
+    pub fn is_folder(&self) -> bool {
+        self.name.starts_with('/')
+    }
+
+    /// `volume db` or `folder /srv/db`, for messages.
+    pub fn title(&self) -> String {
+        let noun = if self.is_folder() { "folder" } else { "volume" };
+        format!("{noun} {}", self.name)
+    }
+
+    /// The copy on a board.
+    pub fn copy_on(&self, node: &NodeId) -> Option<&LocalCopy> {
+        self.copies.iter().find(|copy| copy.node == *node)
+    }
+
+    /// The copy on a board, which is added as an empty one if the board has none.
+    pub fn copy_entry(&mut self, node: &NodeId, board: &str) -> &mut LocalCopy {
+        let at = self.copies.binary_search_by(|copy| copy.node.cmp(node));
+        let at = at.unwrap_or_else(|at| {
+            let copy = LocalCopy {
+                node: node.clone(),
+                board: board.to_owned(),
+                contents: Contents::Empty,
+                ..LocalCopy::default()
+            };
+            self.copies.insert(at, copy);
+            at
+        });
+        &mut self.copies[at]
+    }
+
+    /// The chosen copy, if it has data.
+    pub fn chosen_copy(&self) -> Option<&LocalCopy> {
+        self.copy_on(self.chosen.as_ref()?).filter(|copy| copy.has_data())
+    }
+
+    /// The copy that is the volume: the chosen one, else the oldest that has data. Other copies with data are its twins.
+    pub fn primary(&self) -> Option<&LocalCopy> {
+        let with_data = self.copies.iter().filter(|copy| copy.has_data());
+        self.chosen_copy()
+            .or_else(|| with_data.min_by_key(|copy| copy.created_at))
+    }
+
+    /// The copy that holds a user's data.
+    pub fn copy_of(&self, user: &VolumeUser) -> Option<&LocalCopy> {
+        let mut with_data = self.copies.iter().filter(|copy| copy.has_data());
+        with_data.find(|copy| copy.users.contains(user))
+    }
+
+    /// Notes that a user's data is on this board, and on no other.
+    pub fn assign(&mut self, user: VolumeUser, node: &NodeId, board: &str) {
+        for copy in &mut self.copies {
+            copy.users.remove(&user);
+        }
+        self.copy_entry(node, board).users.insert(user);
+    }
+
+    /// Lets the files on board `to` take the place of the copy on `from`, which is superseded. Its users follow.
+    pub fn hand_over(&mut self, from: Option<&NodeId>, (to, board): (&NodeId, &str), now: Timestamp) {
+        if self.primary().is_none_or(|primary| Some(&primary.node) == from) {
+            self.chosen = Some(to.clone());
+        }
+        let mut users = BTreeSet::new();
+        if let Some(old) = self.copies.iter_mut().find(|copy| Some(&copy.node) == from) {
+            old.is_superseded = true;
+            users = std::mem::take(&mut old.users);
+        }
+        let new = self.copy_entry(to, board);
+        (new.contents, new.is_superseded, new.arrived_at) = (Contents::Files, false, Some(now));
+        new.users.append(&mut users);
+    }
+
+    /// Makes the files on a board the volume: after a restore, or by a user's choice among twins.
+    pub fn make_primary(&mut self, to: (&NodeId, &str), now: Timestamp) {
+        let from = self.primary().map(|primary| primary.node.clone());
+        self.hand_over(from.as_ref(), to, now);
+    }
+}
+
+/// A board's local volumes, as it reports them to the leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct VolumeInventory {
+    /// A random id of the state folder. It tells a volume that was removed from one that a new card never had. Empty if unknown.
+    pub disk: String,
+    /// True if the board has no other volumes: it could read them all, and they fit into [`MAX_INVENTORY`].
+    pub is_complete: bool,
+    /// The volumes by name.
+    pub volumes: BTreeMap<String, InventoryEntry>,
+}
+
+/// A volume in an inventory.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct InventoryEntry {
+    /// What it holds now.
+    pub contents: Contents,
+    /// Its creation time; absent while it is being moved.
+    pub created_at: Option<Timestamp>,
+    /// True if it was created without a name. The store tracks such a volume only if a task names it.
+    pub is_anonymous: bool,
+}

@@ -1,0 +1,223 @@
+//! Operations: long work on volumes that the leader advances step by step, and that outlives the client, the leader and the boards.
+//!
+//! ```text
+//!  running ── commit ──→ finishing ──→ done
+//!     └─ a failure, or a user cancels ──→ undoing ──→ failed, cancelled
+//! ```
+//! The status names one [`Step`] at a time. The leader has a board perform it, and `plan` chooses the next step by the outcome. Clean-up steps for a
+//! board that is down stay in an operation that has ended, until the board returns.
+
+mod step;
+
+pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer};
+
+use crate::{Meta, NodeId, OperationId, ServiceId};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+use std::fmt;
+
+/// An operation.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Operation {
+    /// Its identifier.
+    #[serde(rename = "ID")]
+    pub id: OperationId,
+    /// Version and times.
+    #[serde(flatten)]
+    pub meta: Meta,
+    /// What it is to do.
+    pub spec: OperationSpec,
+    /// The same for people: `move db from board-1 to board-2`.
+    #[serde(default)]
+    pub title: String,
+    /// True if the leader started it by itself.
+    #[serde(default)]
+    pub is_automatic: bool,
+    /// True once a user has cancelled it. Without effect after the commit.
+    #[serde(default)]
+    pub cancel: bool,
+    /// How far it has come; written by the plan.
+    #[serde(default)]
+    pub status: OperationStatus,
+    /// The progress of the current step: filled in for the API, never stored.
+    #[serde(default)]
+    pub progress: Option<Progress>,
+}
+
+impl Operation {
+    /// An operation that has not begun.
+    pub fn new(id: OperationId, spec: OperationSpec, title: String, now: crate::Timestamp) -> Self {
+        Self {
+            id,
+            meta: Meta::new(now),
+            spec,
+            title,
+            is_automatic: false,
+            cancel: false,
+            status: OperationStatus::default(),
+            progress: None,
+        }
+    }
+
+    /// True while no other operation may work on the volume.
+    pub fn locks(&self, volume: &str) -> bool {
+        let is_busy = !self.status.state.has_ended() || self.status.step.is_some();
+        is_busy && self.spec.volumes().iter().any(|name| name == volume)
+    }
+}
+
+/// What an operation is to do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OperationSpec {
+    /// Moves local volumes to another board, with the services and containers that use them.
+    Move(Move),
+    /// Moves replicated volumes to another board, with the services that use them.
+    MoveReplicated(MoveReplicated),
+    /// Turns a local volume into a replicated one.
+    Replicate(Replicate),
+}
+
+impl OperationSpec {
+    /// The volumes that the operation needs for itself alone.
+    pub fn volumes(&self) -> &[String] {
+        match self {
+            Self::Move(spec) => &spec.volumes,
+            Self::MoveReplicated(spec) => &spec.volumes,
+            Self::Replicate(spec) => std::slice::from_ref(&spec.volume),
+        }
+    }
+}
+
+/// A move of local volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Move {
+    /// Their names.
+    pub volumes: Vec<String>,
+    /// The board that has them.
+    pub from: NodeId,
+    /// The board that gets them.
+    pub to: NodeId,
+    /// True if that board has the same files in all folders that their users mount.
+    pub same_folders: bool,
+}
+
+/// A move of replicated volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct MoveReplicated {
+    /// Their names.
+    pub volumes: Vec<String>,
+    /// The board that is to open them.
+    pub to: NodeId,
+    /// As in [`Move`].
+    pub same_folders: bool,
+}
+
+/// The replication of a local volume.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Replicate {
+    /// Its name.
+    pub volume: String,
+    /// The board that has it.
+    pub node: NodeId,
+    /// The size of the replicated volume, such as `8g`; by default it follows from the files.
+    pub size: Option<String>,
+}
+
+/// How far an operation has come.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct OperationStatus {
+    /// Its state.
+    pub state: OperationState,
+    /// The current phase; after a failure, the phase that failed.
+    pub phase: Phase,
+    /// The step that is being performed; none while the operation waits for the cluster.
+    pub step: Option<Step>,
+    /// Counts the steps. A board refuses a step if it has seen a later one.
+    pub step_number: u32,
+    /// Clean-up steps that are still to be performed, after the commit or a failure.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub remaining: Vec<Step>,
+    /// The size of the volumes' files.
+    pub bytes: u64,
+    /// The standalone containers that ran when the operation stopped them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub stopped: Vec<ServiceId>,
+    /// The reason for a failure.
+    pub error: Option<String>,
+    /// Results and warnings for the user, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
+}
+
+/// The state of an operation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum OperationState {
+    /// Under way, and can still be undone.
+    #[default]
+    Running,
+    /// Committed: the boards clean up, and programs start.
+    Finishing,
+    /// Failed or cancelled: the boards restore what was before.
+    Undoing,
+    /// Ended well.
+    Done,
+    /// Ended with an error.
+    Failed,
+    /// Undone at a user's request, or because it was not needed any more.
+    Cancelled,
+}
+
+impl OperationState {
+    /// True of the final states.
+    pub fn has_ended(self) -> bool {
+        matches!(self, Self::Done | Self::Failed | Self::Cancelled)
+    }
+}
+
+impl fmt::Display for OperationState {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.pad(&format!("{self:?}").to_lowercase())
+    }
+}
+
+/// A phase of a running operation. Each kind of operation goes through some of them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    /// Not begun.
+    #[default]
+    Pending,
+    /// The board adds up the volumes' files.
+    Measuring,
+    /// The new board pulls the images.
+    Pulling,
+    /// A replicated volume is created.
+    Creating,
+    /// A replicated volume is opened.
+    Opening,
+    /// Files are copied while programs run.
+    Copying,
+    /// Programs are stopped.
+    Stopping,
+    /// The last changes are copied.
+    Syncing,
+    /// A replicated volume is closed.
+    Closing,
+    /// Tasks go to the new board.
+    Switching,
+}
+
+impl fmt::Display for Phase {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.pad(&format!("{self:?}").to_lowercase())
+    }
+}

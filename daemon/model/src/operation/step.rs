@@ -1,0 +1,151 @@
+//! Steps of operations. Every step is idempotent: a new leader asks for the current one again.
+
+use crate::{Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, VolumeId};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+
+/// One step of an operation.
+#[skip_serializing_none]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Step {
+    /// The board that performs it; absent for the leader.
+    pub node: Option<NodeId>,
+    /// The work to do.
+    pub action: Action,
+}
+
+impl Step {
+    /// A step for a board.
+    pub fn on(node: &NodeId, action: Action) -> Self {
+        Self {
+            node: Some(node.clone()),
+            action,
+        }
+    }
+
+    /// A step for the leader.
+    pub fn on_leader(action: Action) -> Self {
+        Self { node: None, action }
+    }
+}
+
+/// The work of a step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Action {
+    /// Adds up the files of these volumes.
+    Measure(Vec<String>),
+    /// Pulls these images.
+    Pull(Vec<String>),
+    /// Copies volumes while programs write, until little is left.
+    Copy(Transfer),
+    /// Stops the containers that use the volumes, and sets the files aside. Until [`Action::Settle`] no container uses the volumes, also after a power cut.
+    Stop(Transfer),
+    /// Copies the last changes, and puts the copies in place.
+    Sync(Transfer),
+    /// Ends a transfer on a board, and lets containers use its volumes again.
+    Settle {
+        /// True: the new files count. False: the old ones do.
+        committed: bool,
+    },
+    /// Starts these standalone containers once the board has them.
+    Start(Vec<ServiceId>),
+    /// Creates a replicated volume.
+    CreateReplicated(VolumeId, ReplicatedVolumeSpec),
+    /// Removes a replicated volume, if it exists.
+    RemoveReplicated(VolumeId),
+}
+
+/// Volumes whose files are copied.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Transfer {
+    /// Their names.
+    pub volumes: Vec<String>,
+    /// The board that has them.
+    pub from: NodeId,
+    /// The room that they take, in bytes.
+    pub bytes: u64,
+    /// The replicated volume that gets the files; absent if they become local volumes of another board.
+    pub into: Option<String>,
+}
+
+/// The leader's request that a board performs a step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct StepRequest {
+    /// The step's operation.
+    pub operation: OperationId,
+    /// The step's number in that operation.
+    pub number: u32,
+    /// The work to do.
+    pub action: Action,
+}
+
+/// A board's report on a step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StepEvent {
+    /// The step is under way.
+    Progress(Progress),
+    /// It succeeded.
+    Done(StepOutput),
+    /// It failed for a reason that may pass: the leader retries it.
+    Interrupted(String),
+    /// It failed.
+    Failed(String),
+}
+
+impl StepEvent {
+    /// True if no event follows.
+    pub fn is_last(&self) -> bool {
+        !matches!(self, Self::Progress(_))
+    }
+
+    /// True if the step is over, and is not retried.
+    pub fn is_outcome(&self) -> bool {
+        matches!(self, Self::Done(_) | Self::Failed(_))
+    }
+}
+
+/// The progress of a step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Progress {
+    /// What is being worked on, or waited for.
+    pub message: String,
+    /// Bytes that are done.
+    pub current: u64,
+    /// All bytes; 0 if unknown.
+    pub total: u64,
+}
+
+impl Progress {
+    /// Progress without numbers.
+    pub fn message(message: impl Into<String>) -> Self {
+        Self {
+            message: message.into(),
+            ..Self::default()
+        }
+    }
+
+    /// The part that is done, if the total is known.
+    pub fn percent(&self) -> Option<u64> {
+        let done = self.current.min(self.total);
+        done.saturating_mul(100).checked_div(self.total)
+    }
+}
+
+/// The result of a step that succeeded. Each action fills in its own fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct StepOutput {
+    /// Of [`Action::Measure`]: the room that the files take.
+    pub bytes: u64,
+    /// Of [`Action::Measure`]: the volumes' labels.
+    pub labels: Labels,
+    /// Of [`Action::Stop`]: the standalone containers that ran.
+    pub stopped: Vec<ServiceId>,
+    /// Lines for the user, which are added to the operation's notes.
+    pub notes: Vec<String>,
+}

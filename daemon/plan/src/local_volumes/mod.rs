@@ -1,0 +1,142 @@
+//! Local volumes and folders: where their data is, and which tasks it binds to a board.
+//!
+//! ```text
+//!  a task that can write is placed ──→ files ──(its tasks have ended, the board reports no files)──→ empty, or no copy
+//!                                        └─(the board reports no files, from another card)──→ missing
+//! ```
+//! A copy counts as written from the placement on, because a board can lose power before it reports the first write. Only a report from the board
+//! itself ends that.
+
+mod binding;
+mod copies;
+mod users;
+mod waiting;
+
+pub(crate) use binding::{Anchor, Binding, is_misplaced};
+pub(crate) use users::{Sharing, sharing, user};
+pub(crate) use waiting::wait;
+pub use waiting::{DataWait, data_waits};
+
+use draft::{Draft, HostState};
+use model::{Contents, LocalVolume, NodeId, Task, TaskState};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use syntax::DataMount;
+
+/// Folders that are remembered though no task uses them. The oldest beyond that are forgotten.
+const MAX_IDLE_FOLDERS: usize = 500;
+
+/// What is known of one name beside its object.
+#[derive(Default)]
+struct Evidence {
+    /// Nodes that report a volume of this name.
+    nodes: BTreeSet<NodeId>,
+    /// Placed tasks that mount it.
+    uses: Vec<(Arc<Task>, DataMount)>,
+}
+
+/// Brings all local volumes up to date with the nodes' inventories and with the tasks.
+pub(crate) fn apply(draft: &mut Draft<'_>) {
+    let mut idle_folders = Vec::new();
+    for (name, evidence) in evidence(draft) {
+        draft.edit_local_volume(&name, |draft, volume| {
+            if draft.volume_named(&name).is_some() {
+                return volume.copies.clear();
+            }
+            copies::observe(draft, volume, &evidence.nodes, &evidence.uses);
+            for (task, mount) in &evidence.uses {
+                record(draft, volume, task, mount);
+            }
+        });
+        let folder = draft.local_volume(&name).filter(|volume| volume.is_folder());
+        let idle = folder.filter(|folder| evidence.uses.is_empty() && !users::has_service(draft, folder));
+        idle_folders.extend(idle.map(|folder| (folder.meta.updated_at, name)));
+    }
+    idle_folders.sort();
+    for (_, name) in idle_folders.iter().rev().skip(MAX_IDLE_FOLDERS) {
+        draft.edit_local_volume(name, |_, folder| folder.copies.clear());
+    }
+    copies::wake_for_arrivals(draft);
+}
+
+/// Notes the volumes of a task that was just placed, so that the next task of the same plan follows it.
+pub(crate) fn claim(draft: &mut Draft<'_>, task: &Task) {
+    for mount in mounts(draft, task) {
+        draft.edit_local_volume(&mount.name, |draft, volume| record(draft, volume, task, &mount));
+    }
+}
+
+/// The task's local volumes and folders.
+pub(crate) fn mounts(draft: &Draft<'_>, task: &Task) -> Vec<DataMount> {
+    let local = syntax::data_mounts(task).filter(|mount| draft.volume_named(&mount.name).is_none());
+    local.collect()
+}
+
+fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {
+    let known = draft
+        .local_volumes()
+        .map(|volume| (volume.name.clone(), Evidence::default()));
+    let mut all: BTreeMap<String, Evidence> = known.collect();
+    for task in draft
+        .tasks()
+        .filter(|task| task.is_wanted() || !task.status.state.is_final())
+    {
+        for mount in mounts(draft, task) {
+            let evidence = all.entry(mount.name.clone()).or_default();
+            if task.status.state >= TaskState::Assigned {
+                evidence.uses.push((task.clone(), mount));
+            }
+        }
+    }
+    for node in draft.nodes() {
+        let names: Vec<&String> = match copies::inventory(draft, node) {
+            Some(inventory) => {
+                let volumes = inventory.volumes.iter();
+                let tracked = volumes.filter(|(name, entry)| !entry.is_anonymous || all.contains_key(*name));
+                tracked.map(|(name, _)| name).collect()
+            }
+            None => node.description.volumes.iter().flatten().collect(),
+        };
+        for name in names {
+            all.entry(name.clone()).or_default().nodes.insert(node.id.clone());
+        }
+    }
+    for evidence in all.values_mut() {
+        // Of twins that are both in use, the first one becomes the volume: that of a service, and of the oldest.
+        evidence
+            .uses
+            .sort_by_key(|(task, _)| (task.is_standalone(), task.meta.created_at));
+    }
+    all
+}
+
+/// Notes a placed task's use of a volume or folder.
+fn record(draft: &Draft<'_>, volume: &mut LocalVolume, task: &Task, mount: &DataMount) {
+    let Some(node) = &task.node_id else { return };
+    let is_known = volume.copy_on(node).is_some();
+    let is_used = match mount.is_folder() {
+        true => has_folder(draft, task),
+        false => !task.status.state.is_final(),
+    };
+    if !is_known && (!is_used || draft.node(node).is_none()) {
+        return;
+    }
+    let copy = volume.copy_entry(node, &draft.node_name(node));
+    if is_used && copy.contents == Contents::Empty && (mount.is_writable || mount.is_folder()) {
+        copy.contents = Contents::Files;
+    }
+    if task.is_wanted() && (is_used || !mount.is_folder()) {
+        users::record(draft, volume, task, mount);
+    }
+}
+
+/// True if a task's folders exist on its board, or may have been used there. A task that is rejected for a missing folder has to try other boards.
+fn has_folder(draft: &Draft<'_>, task: &Task) -> bool {
+    let is_temporary = task
+        .origin
+        .standalone
+        .as_ref()
+        .is_some_and(|container| container.auto_remove);
+    let is_prepared = (TaskState::Ready..=TaskState::Failed).contains(&task.status.state);
+    !is_temporary && task.is_wanted() && (is_prepared || draft.host_state(task) != HostState::Present)
+}

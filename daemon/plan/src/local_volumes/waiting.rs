@@ -1,0 +1,153 @@
+//! Why a task can't run where its data is, and the ways on.
+
+use super::{Anchor, Binding};
+use crate::Reports;
+use crate::constraint_enforcer::can_hold;
+use crate::operations::automatic::{self, Obstacle};
+use draft::{Draft, takes_tasks};
+use model::{Contents, NodeState, Task, TaskState, Timestamp, UPDATING};
+use rand::Rng;
+use state::View;
+use std::fmt;
+
+/// A task that waits for a volume or folder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DataWait {
+    /// The name of the task's service.
+    pub service: String,
+    /// The volume's name, or the folder's path.
+    pub volume: String,
+    /// The host name of the board that has the data.
+    pub board: String,
+    /// The time since which the task waits.
+    pub since: Timestamp,
+    /// What the task waits for.
+    pub message: String,
+    /// What a user can do; none if the wait ends by itself.
+    pub advice: Option<String>,
+}
+
+impl fmt::Display for DataWait {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.advice {
+            Some(advice) => write!(out, "{}. {advice}", self.message),
+            None => out.write_str(&self.message),
+        }
+    }
+}
+
+/// All waits for data, one for each service and volume.
+pub fn data_waits(view: &View, reports: &Reports, now: Timestamp, rng: &mut impl Rng) -> Vec<DataWait> {
+    let is_pending = |task: &Task| task.is_wanted() && task.status.state < TaskState::Assigned;
+    if !view.tasks().any(|task| is_pending(task)) {
+        return Vec::new();
+    }
+    let draft = Draft::new(view, reports, now, rng);
+    let pending = draft.tasks().filter(|task| is_pending(task));
+    let waits = pending.filter_map(|task| wait(&draft, task, &Binding::of(&draft, task)));
+    let mut waits: Vec<DataWait> = waits.collect();
+    waits.sort_by(|a, b| (&a.service, &a.volume, a.since).cmp(&(&b.service, &b.volume, b.since)));
+    waits.dedup_by(|a, b| (&a.service, &a.volume) == (&b.service, &b.volume));
+    waits
+}
+
+/// The wait of a task that is not placed; none if its data lets the scheduler try.
+pub(crate) fn wait(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Option<DataWait> {
+    let first = binding.required.first()?;
+    let is_lost = |anchor: &&Anchor| {
+        let node = draft.node(&anchor.node);
+        anchor.contents == Contents::Missing || node.is_none_or(|node| node.status.state == NodeState::Down)
+    };
+    let apart = binding.required.iter().find(|other| other.node != first.node);
+    let (anchor, (message, advice)) = match (binding.required.iter().find(is_lost), apart) {
+        (Some(anchor), _) => (anchor, lost(draft, task, anchor)),
+        (None, Some(other)) => (other, split(first, other)),
+        (None, None) => (first, displaced(draft, task, binding, first)?),
+    };
+    Some(DataWait {
+        service: task.origin.service_name.clone(),
+        volume: anchor.volume.name.clone(),
+        board: anchor.board.clone(),
+        since: task.made_at(),
+        message,
+        advice,
+    })
+}
+
+type Words = (String, Option<String>);
+
+fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
+    let (title, name, board) = (anchor.volume.title(), &anchor.volume.name, &anchor.board);
+    let node = draft.node(&anchor.node);
+    if node.is_some_and(|node| node.spec.labels.contains_key(UPDATING)) {
+        return (format!("{title} is on {board}, which is being updated"), None);
+    }
+    let (message, first) = match (node, anchor.contents) {
+        (None, _) => (
+            format!("{title} was on {board}, which was removed from the cluster"),
+            String::new(),
+        ),
+        (_, Contents::Missing) => (
+            format!("{title} was on {board}, which has another card now"),
+            String::new(),
+        ),
+        _ => (
+            format!("{title} is on {board}, which is down"),
+            format!("Switch {board} on. If it is lost: "),
+        ),
+    };
+    let service = draft.service(&task.service_id);
+    let mut others = draft.nodes().filter(|node| takes_tasks(node));
+    let other = others.find(|node| service.is_some_and(|service| can_hold(draft, service, node)));
+    let other = other.map_or("BOARD", |node| &node.description.hostname);
+    let with_files = match anchor.volume.is_folder() {
+        true => format!("\"bramble volume use {name} {other}\" goes on with the same folder on {other}"),
+        false => format!("\"bramble restore --volume {name} --board {other}\" goes on with the last backup"),
+    };
+    let advice = format!("{first}{with_files}, \"bramble volume start-empty {name}\" without its files");
+    (message, Some(advice))
+}
+
+fn split(one: &Anchor, other: &Anchor) -> Words {
+    let (one, other) = if other.volume.is_folder() {
+        (other, one)
+    } else {
+        (one, other)
+    };
+    let message = format!(
+        "{} is on {} and {} on {}, and a task needs both on one board",
+        other.volume.title(),
+        other.board,
+        one.volume.title(),
+        one.board
+    );
+    let (name, board) = (&other.volume.name, &one.board);
+    let advice = match other.volume.is_folder() {
+        true => format!("Copy the folder to {board}, then: bramble volume use {name} {board}"),
+        false => format!("Move the volume: bramble volume move {name} {board}"),
+    };
+    (message, Some(advice))
+}
+
+/// The words for a task whose data is on a board that is drained, or that its constraints exclude.
+fn displaced(draft: &Draft<'_>, task: &Task, binding: &Binding, anchor: &Anchor) -> Option<Words> {
+    let (title, board) = (anchor.volume.title(), &anchor.board);
+    let cause = automatic::displacement(draft, task, &anchor.node)?;
+    let stays = |why: String| format!("{title} is on {board}, which {cause}, and can't move: {why}");
+    let back = cause.remedy(board);
+    Some(match automatic::plan_move(draft, task, binding) {
+        Ok(_) => (format!("{title} is about to move from {board}"), None),
+        Err(Obstacle::Busy(operation)) => (
+            format!("{title} is on {board}: waiting for the operation \"{operation}\""),
+            None,
+        ),
+        Err(Obstacle::Updating) => (format!("{title} is on {board}, which is being updated"), None),
+        Err(Obstacle::Folder(path)) => (
+            format!("folder {path} is on {board}, which {cause}"),
+            Some(format!(
+                "{back}, or copy the folder to another board and run: bramble volume use {path} BOARD"
+            )),
+        ),
+        Err(Obstacle::Other(why)) => (stays(why), Some(format!("{back}, or remove that obstacle"))),
+    })
+}

@@ -1,0 +1,261 @@
+//! Moves that the leader starts: a service's volumes follow it from a board that is drained, or that its constraints exclude.
+//!
+//! The task runs on while its files are copied. If no board can take them, the task stops, and its successor says why it waits.
+
+use super::{followers, lock_holder, moves};
+use crate::Reason;
+use crate::constraint_enforcer::can_hold;
+use crate::local_volumes::Binding;
+use draft::{Draft, takes_tasks};
+use jiff::SignedDuration;
+use model::{
+    Move, NodeId, NodeState, Operation, OperationSpec, OperationState, Phase, Task, Timestamp, UPDATING,
+};
+use std::fmt;
+use std::sync::Arc;
+
+/// After a move that failed, before the same board is tried again; after one that a user cancelled, before any is.
+const BACKOFF: SignedDuration = SignedDuration::from_mins(10);
+
+/// The reason why a service can't stay on a board.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Displacement {
+    Drained,
+    Excluded,
+}
+
+impl Displacement {
+    /// What would let the service stay.
+    pub(crate) fn remedy(self, board: &str) -> String {
+        match self {
+            Self::Drained => format!("End the drain (docker node update --availability active {board})"),
+            Self::Excluded => format!("Let the service's constraints allow {board}"),
+        }
+    }
+}
+
+impl fmt::Display for Displacement {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::Drained => "is drained",
+            Self::Excluded => "does not meet the service's constraints",
+        })
+    }
+}
+
+/// The reason why no move begins.
+pub(crate) enum Obstacle {
+    /// The operation with this title has one of the volumes.
+    Busy(String),
+    /// The board is drained for an update of its system, and will be back.
+    Updating,
+    /// A task needs the folder at this path.
+    Folder(String),
+    Other(String),
+}
+
+pub(super) fn apply(draft: &mut Draft<'_>) {
+    if draft.local_volumes().next().is_none() {
+        return;
+    }
+    let tasks: Vec<Arc<Task>> = draft.tasks().filter(|task| is_active(task)).cloned().collect();
+    for task in tasks {
+        let binding = Binding::of(draft, &task);
+        if !is_displaced(draft, &task, &binding) {
+            continue;
+        }
+        match plan_move(draft, &task, &binding) {
+            Ok(spec) => begin(draft, spec),
+            Err(_) => {
+                let ends = draft
+                    .operations()
+                    .filter_map(|operation| backoff_end(draft, operation));
+                ends.min().into_iter().for_each(|end| draft.wake(end));
+            }
+        }
+    }
+}
+
+fn is_active(task: &Task) -> bool {
+    task.is_wanted() && !task.status.state.is_final()
+}
+
+/// True if all that the task needs is on one board, which answers and on which the task can't stay.
+fn is_displaced(draft: &Draft<'_>, task: &Task, binding: &Binding) -> bool {
+    binding.required.first().is_some_and(|first| {
+        let is_ready = draft
+            .node(&first.node)
+            .is_some_and(|node| node.status.state == NodeState::Ready);
+        is_ready && binding.allows(&first.node) && displacement(draft, task, &first.node).is_some()
+    })
+}
+
+/// The reason why the task's service can't run on a board for good; none if it can.
+pub(crate) fn displacement(draft: &Draft<'_>, task: &Task, node: &NodeId) -> Option<Displacement> {
+    if draft.is_drained(node) {
+        return Some(Displacement::Drained);
+    }
+    let (service, node) = (draft.service(&task.service_id)?, draft.node(node)?);
+    (takes_tasks(node) && !can_hold(draft, service, node)).then_some(Displacement::Excluded)
+}
+
+/// True if the task is to stay on its board until a move of its volumes stops it.
+pub(crate) fn is_awaited(draft: &Draft<'_>, task: &Task) -> bool {
+    draft.operations().any(|operation| match &operation.spec {
+        OperationSpec::Move(spec) if operation.status.state == OperationState::Running => {
+            followers::is_on(task, &spec.from) && followers::mounts_any(task, &spec.volumes)
+        }
+        _ => false,
+    })
+}
+
+/// True of an automatic move that has stopped nothing yet, and that no service needs any more.
+pub(super) fn is_obsolete(draft: &Draft<'_>, operation: &Operation) -> bool {
+    let OperationSpec::Move(spec) = &operation.spec else {
+        return false;
+    };
+    let is_known = draft
+        .node(&spec.from)
+        .is_some_and(|node| node.status.state == NodeState::Ready);
+    let is_needed = |task: &Task| displacement(draft, task, &spec.from).is_some();
+    operation.is_automatic
+        && is_known
+        && !matches!(operation.status.phase, Phase::Stopping | Phase::Syncing)
+        && !followers::on_board(draft, &spec.volumes, &spec.from)
+            .iter()
+            .any(is_needed)
+}
+
+/// The move that takes a displaced task's volumes, and all that is bound to them, to the best other board.
+pub(crate) fn plan_move(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Result<Move, Obstacle> {
+    let Some(from) = binding
+        .required
+        .first()
+        .and_then(|anchor| draft.node(&anchor.node))
+    else {
+        return Err(Obstacle::Other("its board is not in the cluster".to_owned()));
+    };
+    if from.spec.labels.contains_key(UPDATING) {
+        return Err(Obstacle::Updating);
+    }
+    let volumes = binding
+        .required
+        .iter()
+        .filter(|anchor| !anchor.volume.is_folder());
+    let mut spec = Move {
+        volumes: volumes.map(|anchor| anchor.volume.name.clone()).collect(),
+        from: from.id.clone(),
+        // Those that bind a task are refused below. The others are only read, and a task without volumes would leave them too.
+        same_folders: true,
+        ..Move::default()
+    };
+    let tasks = add_related(draft, &mut spec);
+    if let Some((_, other)) = lock_holder(draft, &spec.volumes) {
+        return Err(Obstacle::Busy(other.title.clone()));
+    }
+    for task in tasks.iter().chain([task]) {
+        if let Some(folder) = Binding::of(draft, task)
+            .required
+            .iter()
+            .find(|anchor| anchor.volume.is_folder())
+        {
+            return Err(Obstacle::Folder(folder.volume.name.clone()));
+        }
+        if task.is_standalone() {
+            let (title, all) = (followers::title(task), spec.volumes.join(" "));
+            return Err(Obstacle::Other(format!(
+                "{title} uses it too, and goes along only with bramble volume move {all} BOARD"
+            )));
+        }
+    }
+    choose_board(draft, spec).map_err(Obstacle::Other)
+}
+
+/// Adds the volumes that have to go along because their tasks share one, and returns all these tasks.
+fn add_related(draft: &Draft<'_>, spec: &mut Move) -> Vec<Task> {
+    loop {
+        spec.volumes.sort();
+        spec.volumes.dedup();
+        let tasks = followers::on_board(draft, &spec.volumes, &spec.from);
+        let more: Vec<String> = tasks
+            .iter()
+            .flat_map(|task| moves::left_behind(draft, task, spec))
+            .collect();
+        if more.is_empty() {
+            return tasks;
+        }
+        spec.volumes.extend(more);
+    }
+}
+
+fn choose_board(draft: &Draft<'_>, mut spec: Move) -> Result<Move, String> {
+    let is_same = |other: &Move| {
+        other.from == spec.from && other.volumes.iter().any(|name| spec.volumes.contains(name))
+    };
+    let recent = draft.operations().filter_map(|operation| match &operation.spec {
+        OperationSpec::Move(other) if is_same(other) => {
+            backoff_end(draft, operation).map(|_| (operation, &other.to))
+        }
+        _ => None,
+    });
+    let recent: Vec<(&Arc<Operation>, &NodeId)> = recent.collect();
+    if recent.iter().any(|(operation, _)| operation.cancel) {
+        return Err("its move was cancelled, and is retried after 10 minutes".to_owned());
+    }
+    let load = |node: &NodeId| {
+        draft
+            .tasks()
+            .filter(|task| is_active(task) && followers::is_on(task, node))
+            .count()
+    };
+    let boards = draft
+        .nodes()
+        .filter(|node| node.id != spec.from && takes_tasks(node));
+    let mut boards: Vec<&NodeId> = boards.map(|node| &node.id).collect();
+    boards.sort_by_cached_key(|node| load(node));
+    let mut reasons: Vec<String> = Vec::new();
+    for board in boards {
+        spec.to = board.clone();
+        let failed = recent.iter().find(|(_, to)| *to == board);
+        let failure = failed.and_then(|(operation, _)| operation.status.error.clone());
+        match failure.map_or_else(|| moves::check_move(draft, &spec, true), Err) {
+            Ok(()) => return Ok(spec),
+            Err(reason) if reasons.len() < 3 && !reasons.contains(&reason) => reasons.push(reason),
+            Err(_) => {}
+        }
+    }
+    match reasons.is_empty() {
+        true => Err("no other board takes tasks".to_owned()),
+        false => Err(reasons.join("; ")),
+    }
+}
+
+/// The end of the pause after an automatic move that failed or was cancelled by a user.
+fn backoff_end(draft: &Draft<'_>, operation: &Operation) -> Option<Timestamp> {
+    let status = &operation.status;
+    let gave_up = status.state == OperationState::Failed
+        || status.state == OperationState::Cancelled && operation.cancel;
+    let is_move = matches!(operation.spec, OperationSpec::Move(_));
+    let since = (operation.is_automatic && is_move && gave_up).then_some(operation.meta.updated_at)?;
+    draft::time::wait(since, BACKOFF, draft.now)
+}
+
+fn begin(draft: &mut Draft<'_>, spec: Move) {
+    let title = moves::title(draft, &spec);
+    let spec = OperationSpec::Move(spec);
+    // Retries would push all other operations out of the history.
+    let is_retried = |old: &&Arc<Operation>| {
+        old.is_automatic
+            && old.spec == spec
+            && old.status.state == OperationState::Failed
+            && super::is_history(old)
+    };
+    for old in draft.operations().filter(is_retried).cloned().collect::<Vec<_>>() {
+        draft.remove_operation(&old.id);
+    }
+    let mut operation = Operation::new(draft.new_operation_id(), spec, title.clone(), draft.now);
+    operation.is_automatic = true;
+    draft.set_operation(operation);
+    let message = "begins, as a service has to leave its board".to_owned();
+    draft.add_reason(Reason::Operation { title, message });
+}

@@ -1,0 +1,38 @@
+# After an update from the release before, no task moves. Of twins, the one in use is the volume.
+boards 3
+release 1 earlier
+manager 1
+files db 1
+files db 3
+files idle 2
+files idle 3
+create postgres replicas=1 image=ok mount=db constraint=node.hostname==board-3
+pass 10s
+update postgres constraint=node.role==worker
+pass 10s
+# While a manager could not read them, only the leader's memory has the objects. The rule holds all the same.
+show store
+  format First
+show data
+  db: n1 files, n3 files chosen
+  idle: n2 files, n3 files
+leader
+down 3
+pass 20s
+show postgres
+  postgres.1 ok on n3: shutdown, is running
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-3, which is down. Switch board-3 on. If it is lost: "bramble restore --volume db --board board-1" goes on with the last backup, "bramble volume start-empty db" without its files)
+up 3
+pass 20s
+start move db 3 2
+  refused: board-1 runs an older release, or has a new one on trial: update it first (bramble update)
+release 1 new
+pass 10s
+show store
+  format Operations
+show data
+  db: n1 files, n3 files chosen
+  idle: n2 files, n3 files
+show postgres
+  postgres.1 ok on n3: shutdown, is shutdown
+  postgres.1 ok on n3: running, is running

@@ -1,0 +1,285 @@
+//! Boards' local volumes, and their steps in operations. A running task writes one row in each step of time, so a copy that lacks a row is known by
+//! its count.
+
+use super::SimulatedCluster;
+use bramble_plan::StepReport;
+use model::*;
+use state::Transaction;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+type Place = (NodeId, String);
+
+#[derive(Default)]
+pub struct Disks {
+    /// The rows of each volume on each board.
+    pub rows: BTreeMap<Place, u64>,
+    /// Volumes that no container may use, by the operation that holds them; true of those that have arrived.
+    pub held: BTreeMap<Place, (OperationId, bool)>,
+    /// Boards without room for another volume.
+    pub full: BTreeSet<NodeId>,
+    /// The phase whose step does not end.
+    pub stalled: Option<Phase>,
+    /// The number of cards that each board has had before this one.
+    pub cards: BTreeMap<NodeId, u32>,
+    /// For the volumes named here, the rows that were written: no task may run with fewer.
+    pub acknowledged: BTreeMap<String, u64>,
+    /// The last step that each board has performed of each operation.
+    performed: BTreeMap<(Option<NodeId>, OperationId), u32>,
+}
+
+fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<syntax::DataMount> {
+    let is_local = |name: &str| simulated.view.volumes().all(|volume| volume.spec.name != name);
+    let mounts = syntax::data_mounts(task);
+    mounts
+        .filter(|mount| !mount.is_folder() && is_local(&mount.name))
+        .collect()
+}
+
+/// True if a task has to wait for a volume that an operation holds.
+pub fn is_held(simulated: &SimulatedCluster, task: &Task) -> bool {
+    let node = task.node_id.clone().unwrap_or_default();
+    syntax::data_mounts(task).any(|mount| simulated.disks.held.contains_key(&(node.clone(), mount.name)))
+}
+
+/// Lets tasks write, boards perform steps, and all report. True while an operation is under way.
+pub fn step(simulated: &mut SimulatedCluster) -> bool {
+    for task in simulated.view.tasks().cloned().collect::<Vec<_>>() {
+        write(simulated, &task);
+    }
+    let operations = bramble_plan::with_unstored::<Operation>(&simulated.view, &simulated.reports.unstored);
+    let mut is_busy = false;
+    for operation in operations.values() {
+        is_busy |= perform(simulated, operation);
+    }
+    report(simulated);
+    is_busy
+}
+
+fn write(simulated: &mut SimulatedCluster, task: &Task) {
+    let state = simulated.seen(task).state;
+    let Some(node) = task.node_id.clone().filter(|node| simulated.is_up(node)) else {
+        return;
+    };
+    if !(TaskState::Ready..=TaskState::Running).contains(&state) || is_held(simulated, task) {
+        return;
+    }
+    let is_idle = task
+        .spec
+        .container_spec
+        .as_ref()
+        .is_some_and(|spec| spec.image.as_deref() == Some("idle"));
+    // One on a board that was cut off is ended as soon as the board hears of that.
+    let is_cut_off = simulated.stale.contains(&task.id) && !task.is_wanted();
+    for mount in local_mounts(simulated, task) {
+        let rows = simulated
+            .disks
+            .rows
+            .entry((node.clone(), mount.name.clone()))
+            .or_default();
+        if state != TaskState::Running || is_cut_off {
+            continue;
+        }
+        let had = *rows;
+        *rows += u64::from(mount.is_writable && !is_idle);
+        if let Some(acknowledged) = simulated.disks.acknowledged.get_mut(&mount.name) {
+            let last: Vec<_> = simulated
+                .reasons
+                .iter()
+                .rev()
+                .take(25)
+                .map(|(_, reason)| reason.to_string())
+                .collect();
+            assert!(
+                had >= *acknowledged,
+                "{} runs on {node} with {had} of {acknowledged} rows: {last:#?}",
+                task.name()
+            );
+            *acknowledged = *rows;
+        }
+    }
+}
+
+/// Performs an operation's step if its board is up; true if it did.
+fn perform(simulated: &mut SimulatedCluster, operation: &Operation) -> bool {
+    let (id, status) = (&operation.id, &operation.status);
+    let Some(step) = status
+        .step
+        .as_ref()
+        .filter(|step| step.node.as_ref().is_none_or(|node| simulated.is_up(node)))
+    else {
+        return false;
+    };
+    if status.state == OperationState::Running && simulated.disks.stalled == Some(status.phase) {
+        return false;
+    }
+    let before = simulated
+        .disks
+        .performed
+        .insert((step.node.clone(), id.clone()), status.step_number);
+    assert!(before <= Some(status.step_number), "{operation:?} went back");
+    let event = act(
+        simulated,
+        id,
+        &step.node.clone().unwrap_or_default(),
+        &step.action,
+    );
+    let number = status.step_number;
+    simulated
+        .reports
+        .steps
+        .insert(id.clone(), StepReport { number, event });
+    true
+}
+
+fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action: &Action) -> StepEvent {
+    let at = |node: &NodeId, name: &String| (node.clone(), name.clone());
+    match action {
+        Action::Copy(_) if simulated.disks.full.contains(node) => {
+            return StepEvent::Failed(format!("{node} has no room"));
+        }
+        Action::Copy(transfer) | Action::Sync(transfer) if !simulated.is_up(&transfer.from) => {
+            return StepEvent::Interrupted("the connection broke".to_owned());
+        }
+        Action::Stop(transfer) => {
+            let held = transfer
+                .volumes
+                .iter()
+                .map(|name| (at(node, name), (id.clone(), false)));
+            simulated.disks.held.extend(held);
+        }
+        Action::Sync(transfer) if transfer.into.is_none() => {
+            for name in &transfer.volumes {
+                let disks = &mut simulated.disks;
+                assert!(
+                    disks.held.contains_key(&at(&transfer.from, name)),
+                    "{name} may still change"
+                );
+                let rows = disks
+                    .rows
+                    .get(&at(&transfer.from, name))
+                    .copied()
+                    .unwrap_or_default();
+                disks.rows.insert(at(node, name), rows);
+                disks.held.insert(at(node, name), (id.clone(), true));
+            }
+        }
+        Action::Settle { committed } => {
+            let Disks { held, rows, .. } = &mut simulated.disks;
+            for (place, (_, has_arrived)) in held.extract_if(.., |(on, _), (by, _)| on == node && by == id) {
+                if has_arrived != *committed {
+                    rows.remove(&place);
+                }
+            }
+        }
+        Action::CreateReplicated(volume, spec) if simulated.view.volume(volume).is_none() => {
+            let volume = ReplicatedVolume {
+                id: volume.clone(),
+                meta: Meta::new(simulated.now),
+                is_new: true,
+                spec: ReplicatedVolumeSpec {
+                    size: 100,
+                    ..spec.clone()
+                },
+                ..ReplicatedVolume::default()
+            };
+            simulated.commit(Transaction::new().create(volume));
+        }
+        Action::RemoveReplicated(volume) => {
+            simulated.devices.copies.retain(|(other, _), _| other != volume);
+            if let Some(volume) = simulated.view.volume(volume).cloned() {
+                simulated.commit(Transaction::new().remove((*volume).clone()));
+            }
+        }
+        _ => {}
+    }
+    StepEvent::Done(StepOutput::default())
+}
+
+fn report(simulated: &mut SimulatedCluster) {
+    for node in simulated.view.nodes().cloned().collect::<Vec<_>>() {
+        if !simulated.is_up(&node.id) || !node.description.runs_operations {
+            continue;
+        }
+        let own = simulated.disks.rows.iter().filter(|((on, _), _)| *on == node.id);
+        let volumes = own.map(|((_, name), rows)| {
+            let entry = InventoryEntry {
+                contents: if *rows > 0 {
+                    Contents::Files
+                } else {
+                    Contents::Empty
+                },
+                ..InventoryEntry::default()
+            };
+            (name.clone(), entry)
+        });
+        let inventory = VolumeInventory {
+            disk: format!("{} {:?}", node.id, simulated.disks.cards.get(&node.id)),
+            is_complete: true,
+            volumes: volumes.collect(),
+        };
+        simulated
+            .reports
+            .inventories
+            .insert(node.id.clone(), Arc::new(inventory));
+    }
+}
+
+/// A user's request, as the leader carries it out.
+pub fn request(
+    simulated: &mut SimulatedCluster,
+    decide: impl FnOnce(&mut SimulatedCluster) -> Result<Transaction, controlapi::Refusal>,
+) -> Result<(), String> {
+    let transaction = decide(simulated).map_err(controlapi::Refusal::text)?;
+    match simulated.view.manager_before(transaction.format()) {
+        None => simulated.commit(&transaction),
+        Some(_) => simulated.keep_unstored(&transaction),
+    }
+    Ok(())
+}
+
+/// Starts an operation.
+pub fn start(simulated: &mut SimulatedCluster, spec: &OperationSpec) -> Result<(), String> {
+    request(
+        simulated,
+        |SimulatedCluster {
+             view,
+             reports,
+             now,
+             rng,
+             ..
+         }| {
+            let id = OperationId::generate(rng);
+            controlapi::operations::create(view, reports, (&id, spec), *now, rng)
+        },
+    )
+}
+
+/// Cancels the newest operation.
+pub fn cancel(simulated: &mut SimulatedCluster) -> Result<(), String> {
+    let newest = simulated
+        .view
+        .operations()
+        .max_by_key(|operation| operation.meta.created_at);
+    let id = newest.expect("an operation").id.clone();
+    request(simulated, |one| {
+        controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+    })
+}
+
+/// What the leader knows of local volumes, a line for each.
+pub fn show(simulated: &SimulatedCluster) -> Vec<String> {
+    let all = bramble_plan::with_unstored::<LocalVolume>(&simulated.view, &simulated.reports.unstored);
+    let lines = all.values().map(|volume| {
+        let copies = volume.copies.iter().map(|copy| {
+            let standing = match copy.is_superseded {
+                true => " superseded",
+                false if volume.chosen_copy() == Some(copy) => " chosen",
+                false => "",
+            };
+            format!("{} {:?}{standing}", copy.node, copy.contents).to_lowercase()
+        });
+        format!("{}: {}", volume.name, copies.collect::<Vec<_>>().join(", "))
+    });
+    lines.collect()
+}

@@ -1,0 +1,52 @@
+//! Formats of the store. Each adds kinds of objects that earlier releases can't read, so the store takes those only once every manager reads them.
+
+use crate::View;
+use model::{Node, NodeRole, STORE_FORMAT};
+use std::sync::Arc;
+
+/// A format, by the version byte that its log entries and snapshots have. The byte 2 marks a record of the crate `store`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+pub enum Format {
+    /// The objects of Docker Swarm.
+    #[default]
+    First = 1,
+    /// Adds replicated volumes.
+    ReplicatedVolumes = 3,
+    /// Adds local volumes and operations.
+    Operations = STORE_FORMAT,
+}
+
+impl Format {
+    const ALL: [Self; 3] = [Self::First, Self::ReplicatedVolumes, Self::Operations];
+
+    /// The format with this version byte; none if a later release wrote the byte.
+    pub fn from_byte(byte: u8) -> Option<Self> {
+        Self::ALL.into_iter().find(|format| *format as u8 == byte)
+    }
+
+    /// True if the node can be a manager of a store in this format.
+    pub fn is_read_by(self, node: &Node) -> bool {
+        match self {
+            Self::First => true,
+            Self::ReplicatedVolumes => node.description.reads_volumes,
+            Self::Operations => node.description.store_format >= Some(self as u8),
+        }
+    }
+}
+
+impl View {
+    /// A manager that keeps the store from taking objects of this format; none if the store can take them.
+    pub fn manager_before(&self, format: Format) -> Option<&Arc<Node>> {
+        // A node that can't read such a store never gets it.
+        if self.format() >= format {
+            return None;
+        }
+        let is_manager = |node: &&Arc<Node>| {
+            let roles = [node.spec.role, node.membership.role];
+            roles.contains(&NodeRole::Manager) || node.membership.raft_id.is_some()
+        };
+        let mut managers = self.nodes().filter(is_manager);
+        managers.find(|node| !format.is_read_by(node))
+    }
+}
