@@ -62,6 +62,16 @@ pub fn is_ready(draft: &Draft<'_>, task: &Task) -> bool {
             .all(|(wanted, given)| *wanted == given.network.id)
 }
 
+/// True if some networks of a task have no address left for it, and `holder` has an address in each of them.
+pub fn lacks_only_those_of(draft: &Draft<'_>, task: &Task, holder: &Task) -> bool {
+    let ledger = Ledger::of(draft, &BTreeMap::new());
+    let configs = task.spec.networks.as_deref().unwrap_or_default();
+    let mut full = wanted(draft, configs, &task.origin.ports);
+    full.retain(|network| !ledger.has(network, 1));
+    let is_held = |network: &NetworkId| holder.held().iter().any(|held| held.network.id == *network);
+    !full.is_empty() && full.iter().all(is_held)
+}
+
 /// True if somebody else had the address that a task asks for, when it was given another one.
 fn lacks_own_address(task: &Task) -> bool {
     let lacks = |held: &NetworkAttachment| {

@@ -73,6 +73,8 @@ pub enum Reason {
     Updated { task: String, by: TaskId },
     /// An update's new task runs, so the old one goes.
     Outlived { task: String },
+    /// An update's new task is ready to start, so the old one stops.
+    HandsOver { task: String },
     /// A task is to have a better board.
     Moves { task: String, from: String, by: TaskId },
     /// The task that was to take another's place on a better board did not come to it.
@@ -206,6 +208,7 @@ impl fmt::Display for Reason {
             Self::Update { service, message } => write!(out, "{service}: {message}"),
             Self::Updated { task, by } => write!(out, "{task} is updated by {by}"),
             Self::Outlived { task } => write!(out, "{task} stops: its replacement runs"),
+            Self::HandsOver { task } => write!(out, "{task} stops: its replacement waits to start"),
             Self::Moves { task, from, by } => {
                 write!(out, "{task} moves away from {from}: {by} takes its place")
             }

@@ -149,6 +149,8 @@ pub struct TaskOrigin {
     pub ends: Option<CountedEnds>,
     /// True if it is to take its forerunner's place on a better board: that one runs until this one is ready for it.
     pub moves: bool,
+    /// Set if it is prepared while the task that it replaces still runs.
+    pub handover: Option<Box<Handover>>,
     /// The time at which it began to run; noted when it ended, since its status then tells the end.
     pub ran_from: Option<Timestamp>,
     /// True if the service has credentials for its image's registry (they are never in a task).
@@ -156,6 +158,19 @@ pub struct TaskOrigin {
     /// Set of a standalone container's task.
     #[serde(rename = "Plain")]
     pub standalone: Option<Standalone>,
+}
+
+/// The running task that a new one replaces in a stop-first update, and the resources that pass between the two. The new task takes them
+/// when it starts, not while it is prepared.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Handover {
+    /// The running task.
+    pub predecessor: TaskId,
+    /// Published ports of mode `host`.
+    pub host_ports: Vec<u16>,
+    /// Names of replicated volumes.
+    pub volumes: Vec<String>,
 }
 
 /// Ends of tasks in a slot that count against their restart policy.

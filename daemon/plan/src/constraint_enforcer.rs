@@ -1,5 +1,6 @@
 //! Which boards a task may be on: constraints, what is reserved, and for global services the board's own state.
 
+use crate::orchestrator::handover;
 use crate::scheduler::generic_resources::GenericResources;
 use draft::Draft;
 use model::{Availability, Node, NodeId, NodeState, Service, Task, TaskId, TaskState};
@@ -74,7 +75,10 @@ pub(crate) fn can_hold(draft: &Draft<'_>, service: &Service, node: &Node) -> boo
 pub(crate) fn without_room(draft: &Draft<'_>) -> BTreeSet<TaskId> {
     let mut reserving: BTreeMap<&NodeId, Vec<&Arc<Task>>> = BTreeMap::new();
     for task in draft.tasks().filter(|task| task.is_wanted()) {
-        let there = task.status.state >= TaskState::Assigned && !task.status.state.is_final();
+        // A task that waits for its predecessor uses nothing yet.
+        let there = task.status.state >= TaskState::Assigned
+            && !task.status.state.is_final()
+            && !handover::is_waiting(draft, task);
         if let Some(node) = task.node_id.as_ref().filter(|_| there && reserves(task)) {
             reserving.entry(node).or_default().push(task);
         }

@@ -1,5 +1,6 @@
 //! New tasks.
 
+use crate::orchestrator::handover;
 use crate::slots::{Slot, SlotKey};
 use draft::Draft;
 use draft::time::{SKEW, after};
@@ -8,6 +9,7 @@ use model::{
     CountedEnds, JobStatus, Meta, Service, Task, TaskId, TaskOrigin, TaskSpec, TaskState, TaskStatus,
     Timestamp, Version,
 };
+use std::sync::Arc;
 
 /// The conditions under which a new task starts.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +26,8 @@ pub(crate) struct StartConditions {
     pub(crate) at_once: bool,
     /// True if it is to be on a better board than the one whose place it takes.
     pub(crate) moves: bool,
+    /// The task that runs on until this one is prepared.
+    pub(crate) predecessor: Option<Arc<Task>>,
 }
 
 /// The spec of a service's new tasks: its template with the cluster's defaults.
@@ -122,6 +126,9 @@ pub(crate) fn create(
             failures: conditions.failures,
             ends: conditions.ends,
             moves: conditions.moves,
+            handover: conditions
+                .predecessor
+                .map(|old| Box::new(handover::from(draft, service, &old))),
             ran_from: None,
             registry_auth: service.registry_auth.is_some(),
             standalone: service.standalone.clone(),

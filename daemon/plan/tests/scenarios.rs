@@ -201,6 +201,7 @@ fn act(simulated: &mut SimulatedCluster, words: &[&str]) {
         ["release", board, which] => simulated.edit_node(number(board), |node| {
             let description = &mut node.description;
             (description.renumbers, description.runs_operations) = (*which != "old", *which == "new");
+            description.hands_over = *which == "new";
             description.store_format = (*which == "new").then_some(STORE_FORMAT);
         }),
         ["wireguard", board, has] => {

@@ -44,6 +44,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         wireguard: None,
         lan: None,
         renumbers: true,
+        hands_over: true,
         reads_volumes: !labels.contains_key(TRIAL_LABEL),
         store_format: (!labels.contains_key(TRIAL_LABEL)).then_some(model::STORE_FORMAT),
         runs_operations: true,

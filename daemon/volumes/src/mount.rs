@@ -28,6 +28,23 @@ impl Volumes {
     /// # Errors
     /// [`Error::Fatal`] for what can't be, [`Error::Temporary`] for a disk or a server that may be back.
     pub async fn acquire(&self, container: &str, wanted: Vec<Use>, image: RootFs) -> Result<(), Error> {
+        self.acquire_except(container, wanted, image, &[]).await
+    }
+
+    /// The same, but the replicated volumes `later` are left to [`Self::acquire_replicated`].
+    ///
+    /// # Errors
+    /// Those of [`Self::acquire`].
+    pub async fn acquire_except(
+        &self,
+        container: &str,
+        mut wanted: Vec<Use>,
+        image: RootFs,
+        later: &[String],
+    ) -> Result<(), Error> {
+        for used in &mut wanted {
+            used.is_replicated |= later.contains(&used.name);
+        }
         // Before anything is mounted: another container may end at any time.
         self.acquired().insert(container.to_owned());
         let this = self.clone();
@@ -57,8 +74,26 @@ impl Volumes {
             });
         }
         for (used, device) in wanted.into_iter().zip(devices) {
-            self.wait_for_replicated(&used).await?;
-            self.mount(used, device, image.clone()).await?;
+            if !later.contains(&used.name) {
+                self.wait_for_replicated(&used).await?;
+                self.mount(used, device, image.clone()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the replicated volumes of a container are mounted, and fills new ones.
+    ///
+    /// # Errors
+    /// [`Error::Temporary`] if a volume is not mounted in time, or the container's volumes can't be read.
+    pub async fn acquire_replicated(&self, container: &str, image: RootFs) -> Result<(), Error> {
+        let folder = self.shared.containers.join(container);
+        let all = run_blocking(move || uses(&folder)).await?;
+        for used in all.map_err(unknown_uses)? {
+            if used.is_replicated || self.is_replicated(&used.name) {
+                self.wait_for_replicated(&used).await?;
+                self.mount(used, None, image.clone()).await?;
+            }
         }
         Ok(())
     }
@@ -71,9 +106,8 @@ impl Volumes {
     pub async fn mount_remote(&self, container: &str) -> Result<bool, Error> {
         let (this, folder) = (self.clone(), self.shared.containers.join(container));
         let devices = run_blocking(move || {
-            let failed = |error: std::io::Error| Error::Temporary(format!("volumes of a container: {error}"));
             let (mut remote, mut replicated) = (Vec::new(), Vec::new());
-            for used in uses(&folder).map_err(failed)? {
+            for used in uses(&folder).map_err(unknown_uses)? {
                 if used.is_replicated || this.is_replicated(&used.name) {
                     replicated.push(used);
                     continue;
@@ -237,4 +271,8 @@ impl Volumes {
         }
         Ok(())
     }
+}
+
+fn unknown_uses(error: std::io::Error) -> Error {
+    Error::Temporary(format!("volumes of a container: {error}"))
 }

@@ -14,6 +14,11 @@ impl Volumes {
         self.replicated.borrow().get(name).is_some()
     }
 
+    /// True if the file system of a replicated volume is mounted on this board.
+    pub fn is_open(&self, name: &str) -> bool {
+        self.replicated.borrow().get(name) == Some(&VolumeMount::Mounted)
+    }
+
     /// True if this board has a copy of any replicated volume.
     pub fn has_replicated(&self) -> bool {
         !self.replicated.borrow().known.is_empty()
@@ -115,5 +120,27 @@ mod tests {
         assert!(volumes.list().is_empty());
         volumes.unmount_remote("c1", |_| true).await.unwrap();
         assert!(dir.path().join("volumes/db/_data").exists());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_volume_that_is_handed_over_is_only_waited_for_at_the_start() {
+        let dir = tempfile::tempdir().unwrap();
+        let (mounts, replicated) = watch::channel(VolumeMounts::default());
+        let volumes = Volumes::open_beside(dir.path(), Default::default(), replicated);
+        let used = |name: &str| Use {
+            name: name.to_owned(),
+            no_copy: true,
+            ..Use::default()
+        };
+        let (uses, later) = (vec![used("db"), used("cache")], ["db".to_owned()]);
+        let prepared = volumes.acquire_except("c1", uses, RootFs::default(), &later);
+        prepared.await.unwrap();
+        assert_eq!(volumes.names(), ["cache"]);
+        let started = || volumes.acquire_replicated("c1", RootFs::default());
+        assert!(matches!(started().await, Err(Error::Temporary(_))));
+        mounts.send_replace(VolumeMounts::from_iter([("db".to_owned(), VolumeMount::Mounted)]));
+        tokio::time::resume();
+        started().await.unwrap();
+        assert!(volumes.is_open("db"));
     }
 }

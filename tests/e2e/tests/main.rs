@@ -21,6 +21,7 @@ mod disks;
 mod encrypted;
 mod faults;
 mod formation;
+mod handover;
 mod hardware;
 mod help;
 mod host;

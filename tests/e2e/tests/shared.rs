@@ -2,9 +2,9 @@
 
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
-    containers_of_all_boards, devices, disks, hardware, large_objects, leftovers, logs, names, networks,
-    orchestration, page_address, page_roles, page_shell, page_size, page_slow, page_stacks, quickstart,
-    registry, secrets_configs, stacks, standalone,
+    containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
+    networks, orchestration, page_address, page_roles, page_shell, page_size, page_slow, page_stacks,
+    quickstart, registry, secrets_configs, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{part, script, until};
@@ -49,6 +49,10 @@ fn one_board_runs_services_and_containers() -> Result<()> {
     })?;
     part("options of services", || {
         containers::options_for_containers_take_effect(lab)
+    })?;
+    clear(lab)?;
+    part("updates that fail", || {
+        handover::a_failed_update_leaves_the_old_task_running(lab)
     })?;
     clear(lab)?;
     part("options of docker run", || {

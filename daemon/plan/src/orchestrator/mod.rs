@@ -3,6 +3,7 @@
 //! A rule looks at places (slots, or boards), never at events: a place is taken, free, or one too many.
 
 mod global;
+pub(crate) mod handover;
 mod jobs;
 pub(crate) mod rebalance;
 mod replicated;

@@ -9,6 +9,7 @@
 
 use crate::local_volumes::Binding;
 use crate::new_task::{StartConditions, create};
+use crate::orchestrator::handover::{goes_on, is_prepared};
 use crate::orchestrator::update::settings::start_limit;
 use crate::scheduler::Rebalancer;
 use crate::slots::{self, SlotKey, Slots, slots};
@@ -71,9 +72,7 @@ pub(crate) fn is_under_way(draft: &Draft<'_>, task: &Task) -> bool {
 /// The task that this one takes the place of, while it goes on.
 pub(crate) fn predecessor<'d>(draft: &'d Draft<'_>, task: &Task) -> Option<&'d Arc<Task>> {
     let old = draft.task(task.origin.replaces.as_ref()?)?;
-    let goes_on =
-        old.is_wanted() && !old.status.state.is_final() && draft.host_state(old) == HostState::Present;
-    (task.origin.moves && goes_on).then_some(old)
+    (task.origin.moves && goes_on(draft, old)).then_some(old)
 }
 
 /// Sees to the move that is under way.
@@ -90,9 +89,7 @@ fn go_on(draft: &mut Draft<'_>, service: &Service) {
         };
         let far_enough = match order {
             UpdateOrder::StartFirst => mover.status.state == TaskState::Running,
-            UpdateOrder::StopFirst => {
-                mover.status.state >= TaskState::Ready && !mover.status.state.is_final()
-            }
+            UpdateOrder::StopFirst => is_prepared(&mover),
         };
         let until = draft.deadline(mover.made_at(), start_limit(draft, service));
         if far_enough {

@@ -70,6 +70,15 @@ impl GenericResources {
         }
     }
 
+    /// Undoes [`Self::claim`].
+    pub(crate) fn release(&mut self, resources: &[GenericResource]) {
+        for (kind, released) in Self::of(resources).kinds {
+            let left = self.kinds.entry(kind).or_default();
+            left.named.extend(released.named);
+            left.counted += released.counted;
+        }
+    }
+
     /// True if there is enough of each kind.
     pub(crate) fn has(&self, wanted: &[DiscreteResource]) -> bool {
         wanted.iter().all(|wanted| {

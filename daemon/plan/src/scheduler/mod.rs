@@ -17,6 +17,7 @@ pub(crate) use better_node::Rebalancer;
 pub use followers::move_obstacle;
 pub(crate) use followers::{check_fit, followers};
 
+use crate::orchestrator::handover;
 use crate::slots;
 use crate::{Reason, constraint_enforcer, dependencies, local_volumes};
 use allocator::addresses;
@@ -137,23 +138,21 @@ fn place_anywhere(
     let mut ranking = Ranking::over(node_set, first, label_options);
     let mut refused: Option<String> = None;
     for task in tasks {
-        // What one of them did not find, the next won't: boards only get fuller.
-        if refused.is_none() {
+        let predecessor = handover::predecessor(draft, task).cloned();
+        // What one of them did not find, the next won't: boards only get fuller. But each predecessor frees its own place.
+        if refused.is_none() || predecessor.is_some() {
             let mut rejections = Vec::new();
             let target = volumes::target(&requirements.volumes);
             let home = volumes::home(&requirements.volumes)
                 .or_else(|| requirements.binding.preferred.clone())
                 .or_else(|| (label_options.volume_affinity == Some(true)).then(|| home(draft, task))?);
             let best = (0..node_set.list.len())
-                .filter(
-                    |&at| match rejection(&node_set.list[at], &requirements, permanent[at]) {
-                        Some(rejection) => {
-                            rejections.push(rejection);
-                            false
-                        }
-                        None => true,
-                    },
-                )
+                .filter(|&at| {
+                    let node_info = node_set.list[at].after(predecessor.as_deref());
+                    let rejection = rejection(&node_info, &requirements, permanent[at]);
+                    rejections.extend(rejection);
+                    rejection.is_none()
+                })
                 .min_by_key(|&at| {
                     let node_info = &node_set.list[at];
                     let is_target = target.as_ref() == Some(&node_info.node.id);
@@ -197,7 +196,9 @@ fn place_at_home(draft: &mut Draft<'_>, node_set: &mut NodeSet, task: &Task) {
     let current = constraint_enforcer::with_current_placement(draft, task);
     let requirements = Requirements::to_place(draft, &current);
     let permanent = filter::permanent_rejection(&node_set.list[at], &requirements);
-    match rejection(&node_set.list[at], &requirements, permanent) {
+    let predecessor = handover::predecessor(draft, task).map(|old| &**old);
+    let rejected = rejection(&node_set.list[at].after(predecessor), &requirements, permanent);
+    match rejected {
         None => assign(
             draft,
             node_set,
@@ -219,7 +220,11 @@ fn assign(
     message: &str,
 ) {
     let node_info = &mut node_set.list[at];
-    let given = node_info.generic_resources.take(&requirements.generic_resources);
+    let predecessor = handover::predecessor(draft, task).filter(|old| node_info.runs(old));
+    let predecessor = predecessor.cloned();
+    let mut free = node_info.after(predecessor.as_deref()).generic_resources.clone();
+    let given = free.take(&requirements.generic_resources);
+    node_info.generic_resources.claim(&given);
     let (id, now) = (node_info.node.id.clone(), draft.now);
     draft.edit_task(&task.id, |task| {
         task.node_id = Some(id.clone());
@@ -232,6 +237,9 @@ fn assign(
         };
     });
     node_info.add(task, requirements);
+    if let Some(old) = predecessor {
+        node_info.share(&old, requirements);
+    }
     let node = draft.node_name(&id);
     let Some(task) = draft.task(&task.id).cloned() else {
         return;

@@ -2,11 +2,13 @@
 
 use super::generic_resources::GenericResources;
 use super::requirements::{Requirements, host_ports};
+use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
 use draft::time::wait;
 use draft::{Draft, HostState, takes_tasks};
 use jiff::SignedDuration;
 use model::{Ailment, Node, NodeId, PortProtocol, ServiceId, Task, TaskState, Version};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -16,6 +18,7 @@ const FAILURE_WINDOW: SignedDuration = SignedDuration::from_mins(5);
 const FAILING_FROM: u32 = 5;
 
 /// One board.
+#[derive(Clone)]
 pub(crate) struct NodeInfo {
     pub(crate) node: Arc<Node>,
     pub(crate) takes_tasks: bool,
@@ -76,7 +79,26 @@ impl NodeSet {
                 node_info.add(task, &Requirements::of(task));
             }
         }
+        for task in draft.tasks().filter(|task| task.is_wanted()) {
+            if let Some(old) = handover::predecessor(draft, task) {
+                node_set.note_handover(old, task);
+            }
+        }
         node_set
+    }
+
+    /// Counts a slot once while its old task runs and the successor waits: for spreading, the slot is where the successor goes.
+    fn note_handover(&mut self, old: &Task, successor: &Task) {
+        let Some(at) = old.node_id.as_ref().and_then(|id| self.position(id)) else {
+            return;
+        };
+        let node_info = &mut self.list[at];
+        let copies = node_info.copies.entry(old.service_id.clone()).or_default();
+        copies.active = copies.active.saturating_sub(1);
+        node_info.active = node_info.active.saturating_sub(1);
+        if successor.status.state >= TaskState::Assigned && successor.node_id == old.node_id {
+            node_info.share(old, &Requirements::of(successor));
+        }
     }
 
     pub(crate) fn position(&self, id: &NodeId) -> Option<usize> {
@@ -116,6 +138,33 @@ impl NodeInfo {
             copies.active += 1;
             self.active += 1;
         }
+    }
+
+    /// The board as a task finds it that starts once `predecessor` has stopped.
+    pub(crate) fn after(&self, predecessor: Option<&Task>) -> Cow<'_, Self> {
+        let Some(old) = predecessor.filter(|old| self.runs(old)) else {
+            return Cow::Borrowed(self);
+        };
+        let (mut after, held) = (self.clone(), Requirements::of(old));
+        after.share(old, &held);
+        after.host_ports.retain(|port| !held.host_ports.contains(port));
+        let given = old.assigned_generic_resources.as_deref().unwrap_or_default();
+        after.generic_resources.release(given);
+        Cow::Owned(after)
+    }
+
+    /// True if the task is on this board.
+    pub(crate) fn runs(&self, task: &Task) -> bool {
+        task.node_id.as_ref() == Some(&self.node.id)
+    }
+
+    /// Frees what a task and its successor on this board both reserve: they never run at the same time.
+    pub(crate) fn share(&mut self, old: &Task, successor: &Requirements) {
+        let held = Requirements::of(old);
+        self.nano_cpus += held.nano_cpus.min(successor.nano_cpus);
+        self.memory += held.memory.min(successor.memory);
+        let copies = self.copies.entry(old.service_id.clone()).or_default();
+        copies.present = copies.present.saturating_sub(1);
     }
 
     /// Counts a task out again, as if it were not there.

@@ -1,5 +1,6 @@
 //! Replicated volumes that a task mounts: it runs where they can be opened.
 
+use crate::orchestrator::handover;
 use crate::volumes::{is_placed, users};
 use draft::Draft;
 use model::{NodeId, Task};
@@ -23,10 +24,15 @@ pub(crate) struct MountedVolume {
 pub(crate) fn mounted(draft: &Draft<'_>, task: &Task) -> Vec<MountedVolume> {
     let named = |name: &str| draft.volumes().find(|volume| volume.spec.name == name);
     let volumes = task.spec.volumes().filter_map(named);
+    // Tasks that an update replaces close their volumes before its new tasks open them.
+    let makes_way = |other: &Task| {
+        (task.origin.handover.is_some() || other.service_id == task.service_id)
+            && handover::has_successor(draft, other)
+    };
     volumes
         .map(|volume| {
-            let mut others =
-                users(draft, volume).filter(|other| other.id != task.id && is_placed(draft, other));
+            let mut others = users(draft, volume)
+                .filter(|other| other.id != task.id && is_placed(draft, other) && !makes_way(other));
             let on = others.find_map(|other| other.node_id.clone());
             let in_step = volume
                 .copies

@@ -60,6 +60,15 @@ fn one_a_slot(simulated: &SimulatedCluster, service: &Service) {
     }
 }
 
+/// True if the task has its ports and reservations. The successor in a handover takes them when it is told to start.
+fn holds_resources(simulated: &SimulatedCluster, task: &Task) -> bool {
+    let state = simulated.seen(task).state;
+    let waits = task.origin.handover.is_some()
+        && state <= TaskState::Ready
+        && task.desired_state != TaskState::Running;
+    state >= TaskState::Assigned && !state.is_final() && !waits && !simulated.stale.contains(&task.id)
+}
+
 /// Never more on a board than the service allows.
 fn most_on_a_board(simulated: &SimulatedCluster, service: &Service) {
     let placement = service.spec.task_template.placement.as_ref();
@@ -71,8 +80,7 @@ fn most_on_a_board(simulated: &SimulatedCluster, service: &Service) {
     }
     let mut boards: BTreeMap<&NodeId, u64> = BTreeMap::new();
     for task in simulated.view.tasks_of_service(&service.id) {
-        let state = simulated.seen(task).state;
-        let there = state >= TaskState::Assigned && !state.is_final() && !simulated.stale.contains(&task.id);
+        let there = holds_resources(simulated, task);
         // What was there before the limit came stays until it is replaced.
         let same = task.origin.spec_version == service.spec_version.unwrap_or_default();
         if let Some(node) = task
@@ -124,7 +132,8 @@ fn few_at_once(simulated: &SimulatedCluster, service: &Service) {
     );
 }
 
-/// Once an update is completed, each slot has one task that is wanted, but for those that move to a better board.
+/// Once an update is completed, each slot has one task that is wanted, but for those that move to a better board, and new tasks that
+/// failed to replace an old one.
 fn one_is_left(simulated: &SimulatedCluster, service: &Service) {
     let state = service.update_status.as_ref().map(|status| status.state);
     if !matches!(
@@ -135,7 +144,11 @@ fn one_is_left(simulated: &SimulatedCluster, service: &Service) {
     }
     let mut slots: BTreeMap<(Option<u64>, Option<&NodeId>), Vec<&TaskId>> = BTreeMap::new();
     let wanted = simulated.view.tasks_of_service(&service.id);
-    for task in wanted.filter(|task| task.is_wanted() && !task.origin.moves) {
+    let is_retried = |task: &Task| {
+        Some(task.origin.spec_version) == service.spec_version
+            && simulated.seen(task).state < TaskState::Running
+    };
+    for task in wanted.filter(|task| task.is_wanted() && !task.origin.moves && !is_retried(task)) {
         let node = task.node_id.as_ref().filter(|_| task.slot.is_none());
         slots.entry((task.slot, node)).or_default().push(&task.id);
     }
@@ -153,8 +166,7 @@ fn one_is_left(simulated: &SimulatedCluster, service: &Service) {
 fn one_owner(simulated: &SimulatedCluster) {
     let mut owners: BTreeMap<(&NodeId, String), &TaskId> = BTreeMap::new();
     for task in simulated.view.tasks() {
-        let state = simulated.seen(task).state;
-        let there = state >= TaskState::Assigned && !state.is_final() && !simulated.stale.contains(&task.id);
+        let there = holds_resources(simulated, task);
         let node = task.node_id.as_ref();
         let Some(node) = node.filter(|node| there && simulated.is_up(node)) else {
             continue;

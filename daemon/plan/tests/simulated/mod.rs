@@ -93,6 +93,7 @@ impl SimulatedCluster {
         };
         node.description.hostname = format!("board-{number}");
         node.description.renumbers = true;
+        node.description.hands_over = true;
         node.description.reads_volumes = true;
         (node.description.store_format, node.description.runs_operations) = (Some(STORE_FORMAT), true);
         node.description.engine.plugins = Some(vec![PluginDescription {
@@ -347,10 +348,10 @@ impl SimulatedCluster {
                 continue;
             };
             let mut status = seen.clone();
-            let prepares = status.state == TaskState::Preparing && task.desired_state < TaskState::Shutdown;
-            if has_volumes && prepares && !volumes::are_open(self, task) {
+            if has_volumes && volumes::is_waiting(self, task, status.state) {
                 continue;
             }
+            let prepares = status.state == TaskState::Preparing && task.desired_state < TaskState::Shutdown;
             if prepares && disks::is_held(self, task) {
                 continue;
             }

@@ -46,15 +46,25 @@ pub fn move_to(simulated: &mut SimulatedCluster, name: &str, node: NodeId) {
     simulated.commit(Transaction::new().update(volume));
 }
 
-/// True if all volumes of a task are open on its board.
-pub fn are_open(simulated: &SimulatedCluster, task: &Task) -> bool {
+/// True if a task in this state waits for a volume to be open on its board. The volumes of a handover are only needed for the start.
+pub fn is_waiting(simulated: &SimulatedCluster, task: &Task, state: TaskState) -> bool {
+    if !task.is_wanted() || !matches!(state, TaskState::Preparing | TaskState::Starting) {
+        return false;
+    }
+    let board = task.node_id.as_ref().and_then(|id| simulated.view.node(id));
+    let hands_over = board.is_some_and(|node| node.description.hands_over);
+    let handover = task.origin.handover.as_ref().filter(|_| hands_over);
+    let is_needed = |name: &&str| {
+        let is_later = handover.is_some_and(|handover| handover.volumes.iter().any(|later| later == name));
+        is_later == (state == TaskState::Starting)
+    };
     let node = task.node_id.clone().unwrap_or_default();
     let open = |id: &VolumeId| simulated.devices.copies.get(&(id.clone(), node.clone()));
-    let mut volumes = simulated
-        .view
-        .volumes()
-        .filter(|volume| task.spec.mounts_volume(&volume.spec.name));
-    volumes.all(|volume| open(&volume.id).is_some_and(|device| device.open))
+    let mut volumes = simulated.view.volumes().filter(|volume| {
+        let name = volume.spec.name.as_str();
+        task.spec.mounts_volume(name) && is_needed(&name)
+    });
+    !volumes.all(|volume| open(&volume.id).is_some_and(|device| device.open))
 }
 
 /// A board starts anew: it opens nothing before it hears from a manager.

@@ -19,6 +19,7 @@ use prost_types::{Any, FieldMask};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use syntax::template;
+use volumes::Use;
 
 /// Small static init programs, as distributions install them.
 const INITS: [&str; 3] = [
@@ -56,12 +57,7 @@ impl Container {
         marked.map_err(not_written)?;
         let user = user(container, &image.config, layers.clone()).await?;
         let uses = oci::uses(&self.id, &image.config, container)?;
-        let root = RootFs {
-            layers,
-            ..RootFs::default()
-        };
-        Box::pin(self.engine.volumes.acquire(&self.id, uses.clone(), root)).await?;
-        self.look_for_subpaths().await?;
+        Box::pin(self.acquire_volumes(uses.clone(), layers)).await?;
         let files = self.run_folder();
         let parts = Parts {
             task: &task,
@@ -97,10 +93,34 @@ impl Container {
         made.await?
     }
 
-    /// Says which parts of volumes are not there, before the container is.
-    async fn look_for_subpaths(&self) -> Result<(), Error> {
-        let subpaths = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;
+    /// The replicated volumes that its predecessor may have open on another board.
+    fn handed_over_volumes(&self) -> &[String] {
+        let handover = self.task.origin.handover.as_ref();
+        handover.map_or(&[], |handover| &handover.volumes)
+    }
+
+    /// Acquires its volumes, and says which of their parts are not there, before the container is.
+    async fn acquire_volumes(&self, uses: Vec<Use>, layers: LocalLayers) -> Result<(), Error> {
+        let volumes = &self.engine.volumes;
+        let mut later = self.handed_over_volumes().to_vec();
+        later.retain(|name| !volumes.is_open(name));
+        volumes
+            .acquire_except(&self.id, uses, root(layers), &later)
+            .await?;
+        if !later.is_empty() {
+            return Ok(());
+        }
+        let subpaths = volumes.mount_subpaths(self.subpaths()?).await?;
         run_blocking(move || drop(subpaths)).await
+    }
+
+    /// Waits for the volumes that its predecessor had open while it was made.
+    pub(super) async fn take_over_volumes(&self) -> Result<(), Error> {
+        if self.handed_over_volumes().is_empty() {
+            return Ok(());
+        }
+        let image = root(layers(&self.rootfs().await?));
+        self.engine.volumes.acquire_replicated(&self.id, image).await
     }
 
     /// Creates or updates containerd's record of it.
@@ -207,6 +227,13 @@ impl Container {
             container_files::save_task(&folder, &task)
         };
         run_blocking(write).await?.map_err(not_written)
+    }
+}
+
+fn root(layers: LocalLayers) -> RootFs {
+    RootFs {
+        layers,
+        ..RootFs::default()
     }
 }
 

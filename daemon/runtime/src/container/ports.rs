@@ -149,17 +149,22 @@ impl Container {
     pub async fn attach(&self) -> Result<Option<exec::Sandbox>, Error> {
         let lans = self.lans();
         let mac = self.first_mac().filter(|_| lans.is_empty());
-        self.attach_with(lans, mac).await
+        self.attach_with(self.host_ports(), lans, mac).await
     }
 
     /// The same before it is started. Until then another container may have its address on the LAN, or its hardware address: so
-    /// `docker compose up` replaces one.
+    /// `docker compose up` replaces one. In a handover the predecessor still has the ports.
     pub async fn attach_unstarted(&self) -> Result<Option<exec::Sandbox>, Error> {
-        self.attach_with(Vec::new(), None).await
+        let mut host_ports = self.host_ports();
+        if let Some(handover) = &self.task.origin.handover {
+            host_ports.retain(|port| !handover.host_ports.contains(&port.published));
+        }
+        self.attach_with(host_ports, Vec::new(), None).await
     }
 
     async fn attach_with(
         &self,
+        host_ports: Vec<HostPort>,
         lans: Vec<LanEndpoint>,
         mac: Option<[u8; 6]>,
     ) -> Result<Option<exec::Sandbox>, Error> {
@@ -171,7 +176,7 @@ impl Container {
         let container = task.spec.container_spec.as_ref().unwrap_or(&default);
         let options = SandboxOptions {
             task: self.task.id.clone(),
-            host_ports: self.host_ports(),
+            host_ports,
             places: self.places(),
             in_bridge: self.task.is_in_bridge(),
             hostname: oci::name_of(container, &self.id),

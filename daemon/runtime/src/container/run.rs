@@ -56,6 +56,7 @@ impl Container {
     /// # Errors
     /// [`Error::Fatal`] if there is no such program, or it can't be started.
     pub async fn run(&self) -> Result<(), Error> {
+        Box::pin(self.take_over_volumes()).await?;
         self.attach().await?;
         // Until runc has mounted them: it takes paths only, no open files.
         let subpaths = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;

@@ -9,7 +9,7 @@ pub(crate) mod start;
 
 use crate::new_task::{StartConditions, create};
 use crate::operations::automatic;
-use crate::orchestrator::rebalance;
+use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey, slots};
 use crate::{Cause, Reason, constraint_enforcer, local_volumes, scheduler, volumes};
 use draft::time::{after, held_until};
@@ -111,6 +111,7 @@ fn replace(
         not_before,
         failures,
         ends: policy::ends(task).filter(|_| same),
+        predecessor: handover::predecessor(draft, task).cloned(),
         ..StartConditions::default()
     };
     let by = create(draft, service, slot_key, Some(slot), conditions);

@@ -2,7 +2,7 @@
 
 use crate::Reason;
 use crate::new_task::goal;
-use crate::orchestrator::rebalance;
+use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
 use draft::Draft;
 use draft::time::{held_until, nanos};
@@ -33,6 +33,8 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         let patience = timeout.and_then(|timeout| draft.deadline(waits_since(draft, &task), *timeout));
         if let Some(ready_at) = held_until(&task, draft.now) {
             draft.wake(ready_at);
+        } else if handover::is_waiting(draft, &task) {
+            // `update` stops the predecessor first.
         } else if let Some(patience) = patience {
             // The stop itself wakes the plan: a node tells it.
             draft.wake(patience);
@@ -47,9 +49,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     }
 }
 
-/// Since when a task waits for its predecessor to stop: since it was made, or since a move stopped that one.
+/// Since when a task waits for its predecessor to stop: since it was made, or since a move or a handover stopped the predecessor.
 fn waits_since(draft: &Draft<'_>, task: &Task) -> Timestamp {
-    let predecessor = task.origin.replaces.as_ref().filter(|_| task.origin.moves);
+    let predecessor = match &task.origin.handover {
+        Some(handover) => Some(&handover.predecessor),
+        None => task.origin.replaces.as_ref().filter(|_| task.origin.moves),
+    };
     let stopped = predecessor
         .and_then(|id| draft.task(id))
         .map(|old| old.meta.updated_at);

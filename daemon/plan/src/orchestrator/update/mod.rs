@@ -5,6 +5,7 @@
 //!
 //! - begins when a slot is of the old spec (`updating`), or by hand as a rollback (`rollback_started`),
 //! - takes the next slots while fewer than `parallelism` are busy,
+//! - stops a slot's old task once the new one is prepared (stop-first, see [`handover`]) or runs (start-first),
 //! - fails when more than `max_failure_ratio` of the slots failed: a task of the new spec ended while it was watched,
 //!   or did not run within [`settings::START_LIMIT`] or what the service says in its place; then it stops (`paused`), goes on,
 //!   or goes back, and says why. Where the spec before has the same tasks, as after a scaling, it stops and does not go back,
@@ -18,7 +19,7 @@ mod stage;
 
 use crate::Reason;
 use crate::new_task::{StartConditions, create, goal};
-use crate::orchestrator::rebalance;
+use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, Slot, SlotKey, slots};
 use draft::time::after;
 use draft::{Draft, takes_tasks};
@@ -139,7 +140,7 @@ fn may_change(draft: &Draft<'_>, slot_key: &SlotKey) -> bool {
     }
 }
 
-/// Old tasks that have a new one beside them stop: with start-first once the new one runs.
+/// Old tasks that have a new one beside them stop: in a handover once the new one is prepared, with start-first once it runs.
 fn stop_outdated(draft: &mut Draft<'_>, service: &Service, steps: &[Step], order: UpdateOrder) {
     for step in steps {
         let (old, new): (Vec<_>, Vec<_>) = step
@@ -154,13 +155,22 @@ fn stop_outdated(draft: &mut Draft<'_>, service: &Service, steps: &[Step], order
         else {
             continue;
         };
-        if keeper.status.state != TaskState::Running && order == UpdateOrder::StartFirst {
+        let predecessor = handover::predecessor(draft, keeper);
+        let hands_over = predecessor.is_some();
+        let is_due = match predecessor {
+            Some(old) => handover::is_due(draft, keeper, old),
+            None => keeper.status.state == TaskState::Running || order == UpdateOrder::StopFirst,
+        };
+        if !is_due {
             continue;
         }
         for task in old.iter().chain(new.iter().filter(|task| task.id != keeper.id)) {
             draft.want(&task.id, TaskState::Shutdown);
             let task = slots::name(draft, task);
-            draft.add_reason(Reason::Outlived { task });
+            draft.add_reason(match hands_over {
+                true => Reason::HandsOver { task },
+                false => Reason::Outlived { task },
+            });
         }
     }
 }
@@ -171,8 +181,9 @@ fn change(draft: &mut Draft<'_>, service: &Service, step: &Step, order: UpdateOr
         .slot
         .wanted()
         .rfind(|task| task.status.state == TaskState::Running);
-    let stays = running.filter(|_| order == UpdateOrder::StartFirst);
-    let at_once = stays.is_some();
+    let starts_first = order == UpdateOrder::StartFirst;
+    let stays = running.filter(|old| starts_first || handover::is_possible(draft, service, old));
+    let at_once = starts_first && stays.is_some();
     // Also what an update before this one had begun beside it.
     for task in step
         .slot
@@ -185,6 +196,7 @@ fn change(draft: &mut Draft<'_>, service: &Service, step: &Step, order: UpdateOr
     let conditions = StartConditions {
         replaces,
         at_once,
+        predecessor: stays.filter(|_| !at_once).cloned(),
         ..StartConditions::default()
     };
     let by = create(draft, service, &step.slot_key, Some(&step.slot), conditions);

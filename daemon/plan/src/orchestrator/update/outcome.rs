@@ -3,6 +3,7 @@
 use super::settings::Settings;
 use super::{Stage, Step};
 use crate::Reason;
+use crate::orchestrator::handover;
 use crate::slots::SlotKey;
 use draft::Draft;
 use draft::time::in_words;
@@ -122,10 +123,15 @@ fn has_other_tasks_before(service: &Service) -> bool {
 }
 
 /// True if every slot that can has had its turn, and has one task in the store, too. The service is committed before its tasks: should the
-/// leader end in between, the update would count as completed with a task too many.
+/// leader end in between, the update would count as completed with a task too many. In a slot that failed, the old task runs on beside the
+/// retries of the new one.
 fn is_through(draft: &Draft<'_>, steps: &[Step]) -> bool {
-    let tasks = steps.iter().flat_map(|step| &step.slot.0);
+    let changed = steps
+        .iter()
+        .filter(|step| !matches!(step.stage, Stage::Failed(_)));
+    let tasks = changed.flat_map(|step| &step.slot.0);
     let stored = tasks.filter_map(|task| draft.stored(&task.id));
+    let stored = stored.filter(|task| !handover::is_waiting(draft, task));
     steps.iter().all(|step| had_its_turn(draft, step)) && !super::has_doubles(draft, stored)
 }
 

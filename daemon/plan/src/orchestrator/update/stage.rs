@@ -8,6 +8,7 @@
 use super::is_dirty;
 use super::settings::Settings;
 use crate::dependencies;
+use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
 use crate::slots::Slot;
 use draft::Draft;
@@ -51,7 +52,9 @@ impl Stage {
         let Some(task) = slot.wanted().rev().find(|task| !is_dirty(draft, service, task)) else {
             let newest = slot
                 .newest()
-                .filter(|newest| !newest.is_wanted() && !is_dirty(draft, service, newest));
+                .filter(|newest| !newest.is_wanted() && !is_dirty(draft, service, newest))
+                // A new task that only lost its node has not had its turn while the old one runs.
+                .filter(|newest| is_failure(newest) || !slot.is_running());
             // Its policy leaves it stopped, and it is what the service wants: nothing to do.
             return if newest.is_some() && slot.stays_stopped() {
                 Self::Settled
@@ -71,6 +74,10 @@ impl Stage {
             } else {
                 Self::Settled
             };
+        }
+        if task.origin.spec_version != version && handover::is_waiting(draft, task) {
+            // A paused update is resumed: the slot is tried again at once, without the backoff.
+            return Self::Old;
         }
         if !changed {
             // The restart rule sees to it.
