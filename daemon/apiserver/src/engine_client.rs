@@ -62,9 +62,20 @@ pub async fn ask_others<T: DeserializeOwned>(
     path: &str,
     limit: Duration,
 ) -> Vec<(Node, Result<T, Error>)> {
-    let members = backend.members().await.unwrap_or_default().into_iter();
-    let others = members.filter(|node| !backend.is_me(node) && node.status.state != NodeState::Down);
-    let asked = others.map(|node| async move {
+    ask_those(backend, |_| true, method, path, limit).await
+}
+
+/// The same, but only the boards that `is_asked` is true of.
+pub async fn ask_those<T: DeserializeOwned>(
+    backend: &dyn Backend,
+    is_asked: impl Fn(&Node) -> bool,
+    method: &str,
+    path: &str,
+    limit: Duration,
+) -> Vec<(Node, Result<T, Error>)> {
+    let mut others = backend.members().await.unwrap_or_default();
+    others.retain(|node| !backend.is_me(node) && node.status.state != NodeState::Down && is_asked(node));
+    let asked = others.into_iter().map(|node| async move {
         let answer = async { read(ask(backend, &node, method, path, Bytes::new()).await?).await };
         let answer = timeout(limit, answer).await;
         let answer = answer.unwrap_or_else(|_| {

@@ -15,7 +15,8 @@ use wire::Caller;
 use wire::proto::images_server::Images as Calls;
 use wire::proto::{
     BoardsCall, BoardsReply, Content, ContentPiece, FindImageCall, FindImageReply, HasContentCall,
-    HasContentReply, NeededImagesCall, NeededImagesReply, ReadContentCall, TurnCall, TurnReply,
+    HasContentReply, NeededImagesCall, NeededImagesReply, ReadContentCall, ReferencesCall, ReferencesReply,
+    TurnCall, TurnReply,
 };
 
 /// Contents that are asked for in one call: a layer has two forms.
@@ -130,6 +131,21 @@ impl Calls for ImagesService {
         let manager = manager.ok_or_else(|| Status::unavailable("this node is not a manager"))?;
         Ok(Response::new(BoardsReply {
             boards: boards_of(&manager),
+        }))
+    }
+
+    async fn references(
+        &self,
+        request: Request<ReferencesCall>,
+    ) -> Result<Response<ReferencesReply>, Status> {
+        Caller::member(&request)?;
+        let manager = self.0.node.manager.borrow().clone();
+        let manager = manager.ok_or_else(|| Status::unavailable("this node is not a manager"))?;
+        let references = super::references::of_leader(&manager).await;
+        let references = references.map_err(|error| Status::unavailable(error.to_string()))?;
+        Ok(Response::new(ReferencesReply {
+            images: references.images.into_iter().collect(),
+            volumes: references.volumes.into_iter().collect(),
         }))
     }
 

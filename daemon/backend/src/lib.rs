@@ -20,6 +20,7 @@ mod local;
 mod needed_images;
 mod operations;
 mod peers;
+mod references;
 mod registry;
 mod replicated_volumes;
 mod services;
@@ -154,6 +155,10 @@ impl api::Backend for Backend {
 
     async fn note_removed_image(&self, image: api::backend::RemovedImage) {
         self.removed_images.note(image).await;
+    }
+
+    async fn service_references(&self) -> Result<syntax::ServiceReferences, Error> {
+        self.references_of_services().await
     }
 
     async fn removed_images(&self) -> Vec<api::backend::RemovedImage> {

@@ -1,7 +1,7 @@
 //! Images that a board's services need, as managers know them.
 
 use super::Backend;
-use controlapi::node_images::{images_of_copies, images_of_node};
+use controlapi::node_images::{images_of_copies, references};
 use exec::Error;
 use manager::Manager;
 use model::NodeId;
@@ -9,8 +9,7 @@ use node::LocalNodeState;
 use wire::proto::{NeededImagesCall, NeededImagesReply};
 
 impl Backend {
-    /// Names of images in the specs of services with tasks on this board or with copies of their volumes, those that a rollback brings back
-    /// among them; and of those that it is to have before such a service comes here.
+    /// Names of the images that this board is to have before a service with a replicated volume comes here.
     ///
     /// # Errors
     /// If no manager can be asked, or the one that is asked is of an earlier release.
@@ -34,7 +33,7 @@ impl Backend {
 pub(super) fn needed_by(manager: &Manager, node: &NodeId) -> NeededImagesReply {
     let view = manager.store().view();
     NeededImagesReply {
-        names: images_of_node(&view, node),
+        names: references(&view).images.into_iter().collect(),
         of_copies: images_of_copies(&view, node),
     }
 }

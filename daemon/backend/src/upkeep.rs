@@ -5,6 +5,7 @@ mod cluster_events;
 mod held_volumes;
 mod image_cleanup;
 mod images_of_copies;
+mod leftover_volumes;
 mod moved_volumes;
 
 use crate::Backend;
@@ -37,6 +38,8 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
     tasks.spawn_optional("operations", steps);
     let moved = moved_volumes::follow(backend.clone(), shutdown.clone());
     tasks.spawn_optional("moved volumes", moved);
+    let leftovers = leftover_volumes::follow(backend.clone(), shutdown.clone());
+    tasks.spawn_optional("volumes of removed tasks", leftovers);
     let removed = api::follow_removed_images(backend.clone(), shutdown.clone());
     tasks.spawn_optional("removed images", removed);
 }

@@ -1,19 +1,15 @@
-//! Images that a node keeps for its services, and for those that may come to it with a replicated volume.
+//! Images that a node keeps for services, and those that it pulls for services that may come to it with a replicated volume.
 
-use model::{NodeId, ServiceSpec, Task, TaskState};
+use model::{Node, NodeId, Task, TaskState};
 use state::View;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use syntax::ServiceReferences;
 
-/// Names of images in the current and the previous specs of services with tasks on a node, or with a replicated volume of which it has a
-/// copy.
-pub fn images_of_node(view: &View, node: &NodeId) -> Vec<String> {
-    let tasks = view.tasks_of_node(node).chain(tasks_of_copies(view, node));
-    let services: BTreeSet<_> = tasks.map(|task| &task.service_id).collect();
-    let services = services.into_iter().filter_map(|id| view.service(id));
-    let specs = services.flat_map(|service| std::iter::once(&service.spec).chain(&service.previous_spec));
-    let images: BTreeSet<String> = specs.filter_map(image).collect();
-    images.into_iter().collect()
+/// The images and volumes that the cluster's services refer to.
+pub fn references(view: &View) -> ServiceReferences {
+    let nodes: Vec<&Node> = view.nodes().map(|node| &**node).collect();
+    ServiceReferences::of(view.services().map(|service| &**service), &nodes)
 }
 
 /// Names of images that run on other nodes with a replicated volume of which this node has a copy: if theirs is lost, it takes over.
@@ -36,14 +32,10 @@ fn tasks_of_copies<'v>(view: &'v View, node: &NodeId) -> impl Iterator<Item = &'
     services.filter(move |task| task.spec.volumes().any(|name| names.contains(name)))
 }
 
-fn image(spec: &ServiceSpec) -> Option<String> {
-    spec.task_template.container_spec.as_ref()?.image.clone()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{ContainerSpec, Mount, ReplicatedVolume, Service, VolumeCopy};
+    use model::{ContainerSpec, Mount, ReplicatedVolume, Service, ServiceSpec, VolumeCopy};
     use state::Transaction;
 
     fn spec(image: &str) -> ServiceSpec {
@@ -53,31 +45,6 @@ mod tests {
             ..ContainerSpec::default()
         });
         spec
-    }
-
-    #[test]
-    fn a_board_needs_the_images_of_its_services_and_of_their_rollbacks() {
-        let mut transaction = Transaction::new();
-        for (id, node) in [("web", "here"), ("db", "there")] {
-            transaction.create(Service {
-                id: id.into(),
-                spec: ServiceSpec {
-                    name: id.to_owned(),
-                    ..spec(&format!("{id}:2"))
-                },
-                previous_spec: Some(spec(&format!("{id}:1"))),
-                ..Service::default()
-            });
-            transaction.create(Task {
-                id: format!("{id}-task").as_str().into(),
-                service_id: id.into(),
-                node_id: Some(node.into()),
-                ..Task::default()
-            });
-        }
-        let view = View::default().apply(1, &transaction).unwrap();
-        assert_eq!(images_of_node(&view, &"here".into()), ["web:1", "web:2"]);
-        assert!(images_of_node(&view, &"nowhere".into()).is_empty());
     }
 
     #[test]
@@ -128,7 +95,6 @@ mod tests {
         assert_eq!(images_of_copies(&view, &"here".into()), ["db:1"]);
         assert!(images_of_copies(&view, &"there".into()).is_empty());
         assert!(images_of_copies(&view, &"nowhere".into()).is_empty());
-        // They stay here, also while no task runs.
-        assert_eq!(images_of_node(&view, &"here".into()), ["db:1", "new:1"]);
+        assert!(references(&view).images.iter().eq(["db:1", "new:1", "web:1"]));
     }
 }

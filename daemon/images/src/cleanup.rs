@@ -20,7 +20,7 @@ const PRECISION: SignedDuration = SignedDuration::from_hours(1);
 pub struct NeededImages {
     /// Ids of its containers' images.
     pub ids: BTreeSet<String>,
-    /// Names in the specs of its services, those before the last update among them.
+    /// Names in the specs of the cluster's services, those before the last update among them.
     pub names: Vec<String>,
 }
 

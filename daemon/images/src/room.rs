@@ -39,7 +39,7 @@ pub(crate) struct Candidate {
     pub layers: Vec<LocalLayer>,
     /// The time at which a container last began or ended to use it, or at which it came here.
     pub last_use: Timestamp,
-    /// True if a container or a service of this board needs it.
+    /// True if a container of this board or a service needs it.
     pub is_needed: bool,
     /// True if a registry gave it, or another board keeps it.
     pub is_elsewhere: bool,

@@ -146,6 +146,9 @@ pub struct NodeDescription {
     /// True if it prepares a task without the ports and volumes of the task's [`Handover`](crate::Handover).
     #[serde(rename = "BrambleHandsOver", skip_serializing_if = "std::ops::Not::not")]
     pub hands_over: bool,
+    /// True if its prunes keep the images and volumes that services refer to.
+    #[serde(rename = "BramblePrunesSafely", skip_serializing_if = "std::ops::Not::not")]
+    pub prunes_safely: bool,
     /// True if it can be a manager of a cluster that has replicated volumes: its release reads their table, and so does the one that
     /// it would go back to.
     #[serde(rename = "BrambleReadsVolumes", skip_serializing_if = "std::ops::Not::not")]

@@ -14,7 +14,7 @@
 //! | [`template`] | `{{.Service.Name}}-{{.Task.Slot}}` | text, filled in for one task |
 //!
 //! `placement` and `dirty` compare tasks with such values: whether a board [`fits`] a task, and whether a task is still what its service
-//! wants ([`is_dirty`]).
+//! wants ([`is_dirty`]). `references` collects the images and volumes that specs name ([`ServiceReferences`]).
 //!
 //! Pure: results depend on the arguments alone. This crate must not know clocks or the cluster.
 #![deny(missing_docs)]
@@ -26,6 +26,7 @@ mod filters;
 mod image_change;
 mod label_options;
 mod placement;
+mod references;
 mod replicated_volume;
 mod schedule;
 mod size;
@@ -39,6 +40,7 @@ pub use filters::{Filters, Names};
 pub use image_change::ImageChanges;
 pub use label_options::{Device, LabelOptionError, LabelOptions, ServicePage, Strategy, is_on_every_board};
 pub use placement::{constraints, fits};
+pub use references::ServiceReferences;
 pub use replicated_volume::{changed_volume, grown_volume, has_local_options, replicated_volume};
 pub use schedule::{Schedule, ScheduleError};
 pub use size::bytes;

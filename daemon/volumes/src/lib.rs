@@ -3,6 +3,7 @@
 //! ```text
 //!  STATE/volumes/NAME/_data          the files
 //!                     volume.json    creation time, labels, options, and whether it was filled
+//!                     leftover.json  the removed task whose anonymous volume it was
 //!  STATE/transfers/OPERATION         the journal of a move that is not settled
 //!  STATE/containers/ID/volumes.json  the volumes that a container uses
 //! ```
@@ -16,7 +17,7 @@
 //!
 //! ```text
 //!  Volumes ── create, remove (what users ask for)
-//!          ├─ uses (which containers use which volumes)
+//!          ├─ uses (which containers use which volumes), leftovers (anonymous volumes of removed tasks)
 //!          ├─ restore, transfers, moved (volumes that come, and that go), move_decisions
 //!          ├─ inventory (what the leader knows of them)
 //!          ├─ held (names that containers wait for)
@@ -29,6 +30,7 @@ mod device;
 mod fill;
 mod held;
 mod inventory;
+pub mod leftovers;
 mod metadata;
 mod mount;
 pub mod move_decisions;
@@ -126,6 +128,8 @@ struct Shared {
     local_threads: ThreadPool,
     /// Notified when a volume is made or removed.
     changed: Notify,
+    /// Notified when a removed task leaves an anonymous volume.
+    left: Notify,
 }
 
 impl Volumes {
@@ -170,6 +174,7 @@ impl Volumes {
                 remote_threads: ThreadPool::new("mounts of volumes", MOUNTS),
                 local_threads: ThreadPool::new("new volumes", FILLS),
                 changed: Notify::new(),
+                left: Notify::new(),
             }),
             replicated,
         }

@@ -60,6 +60,7 @@ impl Volumes {
                 }
                 // Without its options, files that belong on a server would come to lie here.
                 this.metadata(&used.name)?;
+                this.adopt(&used.name).map_err(failed)?;
                 this.create_locked(used.new_volume()).map(Some)
             });
             made.collect::<Result<Vec<Option<Volume>>, VolumeError>>()

@@ -92,15 +92,24 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError::Failed`]
     pub fn release(&self, container: &str, anonymous: bool) -> std::result::Result<(), VolumeError> {
+        self.release_where(container, |_| anonymous)
+    }
+
+    /// The same, where `goes` decides on each anonymous volume that no other container uses.
+    pub(crate) fn release_where(
+        &self,
+        container: &str,
+        mut goes: impl FnMut(&Use) -> bool,
+    ) -> std::result::Result<(), VolumeError> {
         let folder = self.shared.containers.join(container);
         let mut gone = Vec::new();
         let lock = self.lock();
         for used in known_uses(&folder) {
-            if !anonymous || !used.anonymous {
+            if !used.anonymous {
                 continue;
             }
             match self.users(&used.name) {
-                Ok(users) if users.iter().all(|user| user == container) => {
+                Ok(users) if users.iter().all(|user| user == container) && goes(&used) => {
                     gone.extend(self.put_aside(&used.name)?);
                 }
                 Ok(_) => {}

@@ -7,16 +7,17 @@ use lab::{Board, Lab};
 const STATE: &str = "service inspect --format {{.UpdateStatus.State}} site";
 
 /// The service has a host port, a reservation and a limit of replicas, so its new task only fits in place of the old one.
-pub fn a_failed_update_leaves_the_old_task_running(lab: &Lab) -> Result<()> {
-    let board = lab.board(1);
+pub fn a_failed_update_leaves_the_old_task_running(lab: &Lab, board: &Board) -> Result<()> {
+    let name = board.name();
     let memory = docker(
         board,
-        "node inspect -f {{.Description.Resources.MemoryBytes}} self",
+        &format!("node inspect -f {{{{.Description.Resources.MemoryBytes}}}} {name}"),
     )?;
     let reserved = memory.trim().parse::<u64>()? / 4 * 3;
     let create = format!(
         "service create -d --name site --publish mode=host,published=8828,target=80 --publish 8829:80 --replicas-max-per-node 1 \
-         --reserve-memory {reserved} --update-monitor 1s --rollback-monitor 1s --stop-grace-period 1s nginx:1.10"
+         --constraint node.hostname=={name} --reserve-memory {reserved} --update-monitor 1s --rollback-monitor 1s \
+         --stop-grace-period 1s nginx:1.10"
     );
     docker(board, &create)?;
     let old = settled(lab, board, "site", 1)?[0]["ID"].clone();

@@ -42,6 +42,7 @@ mod page_size;
 mod page_slow;
 mod page_stacks;
 mod page_update;
+mod prune;
 mod quickstart;
 mod registry;
 mod secrets_configs;

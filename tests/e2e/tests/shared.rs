@@ -3,11 +3,11 @@
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
     containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
-    networks, orchestration, page_address, page_roles, page_shell, page_size, page_slow, page_stacks,
+    networks, orchestration, page_address, page_roles, page_shell, page_size, page_slow, page_stacks, prune,
     quickstart, registry, secrets_configs, stacks, standalone,
 };
 use anyhow::Result;
-use bramble_e2e::{part, script, until};
+use bramble_e2e::{manager_and_worker, part, script, until};
 use lab::Lab;
 
 /// Removes all services and containers with their networks and volumes, waits until no container is left, and takes back [`lab::ask::notice_soon`]:
@@ -49,10 +49,6 @@ fn one_board_runs_services_and_containers() -> Result<()> {
     })?;
     part("options of services", || {
         containers::options_for_containers_take_effect(lab)
-    })?;
-    clear(lab)?;
-    part("updates that fail", || {
-        handover::a_failed_update_leaves_the_old_task_running(lab)
     })?;
     clear(lab)?;
     part("options of docker run", || {
@@ -109,6 +105,30 @@ fn two_boards_answer_alike() -> Result<()> {
     })?;
     clear(lab)?;
     part("a worker", || any_board::a_worker_answers_like_a_manager(lab))
+}
+
+#[test]
+fn two_boards_keep_what_services_need() -> Result<()> {
+    let lab = &Lab::prepare("clean-up", 2)?;
+    for board in lab.boards() {
+        board.insert_card(disks::MEGABYTES)?;
+        board.start()?;
+    }
+    lab.ready()?;
+    let (manager, worker) = manager_and_worker(lab);
+    let (manager, worker) = (lab.board(manager), lab.board(worker));
+    part("a service without tasks", || {
+        prune::prunes_keep_what_a_resting_service_names(lab, worker, manager)
+    })?;
+    part("anonymous volumes", || {
+        prune::anonymous_volumes_outlive_their_tasks(lab, worker)
+    })?;
+    part("updates that fail", || {
+        handover::a_failed_update_leaves_the_old_task_running(lab, worker)
+    })?;
+    part("no leader", || {
+        prune::a_prune_without_a_leader_removes_nothing(lab, manager, worker)
+    })
 }
 
 #[test]

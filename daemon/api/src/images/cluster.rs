@@ -3,7 +3,7 @@
 
 use super::is_dangling;
 use crate::Error;
-use crate::engine_client::ask_others;
+use crate::engine_client::{ask_others, ask_those};
 use crate::state::ApiState;
 use containers::images::{self, familiar, repository};
 use httpserver::Query;
@@ -13,6 +13,7 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use syntax::ServiceReferences;
 
 /// For another board to list its images.
 const LIST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -149,12 +150,23 @@ pub(super) fn prunable(
     own: &[LocalImage],
     others: Vec<(Node, Vec<LocalImage>)>,
     only_dangling: bool,
+    references: &ServiceReferences,
 ) -> BTreeSet<String> {
     let others = others.into_iter().map(|(_, images)| images);
     let all = merge(own.to_vec(), others).into_iter();
-    let is_needed = |image: &LocalImage| image.containers > 0 && !image.is_in_registry();
+    let is_needed = |image: &LocalImage| {
+        is_referenced(image, references) || image.containers > 0 && !image.is_in_registry()
+    };
     let prunable = all.filter(|image| !is_needed(image) && (!only_dangling || is_dangling(image)));
     prunable.map(|image| image.id).collect()
+}
+
+/// True if a service refers to the image: by a tag, by its id, or by a digest in any repository.
+fn is_referenced(image: &LocalImage, references: &ServiceReferences) -> bool {
+    references.images.iter().any(|name| match name.split_once('@') {
+        Some((_, digest)) => image.digests.iter().any(|known| known.ends_with(digest)),
+        None => *name == image.id || image.tags.contains(&familiar(name)),
+    })
 }
 
 /// The same as [`ClusterImages::find`], for one image: other boards are asked only if they may have another one.
@@ -222,12 +234,25 @@ pub(super) async fn remove_elsewhere(
     Ok(removed)
 }
 
-/// Has all other boards remove images that they don't use: their lines of the answer, and the bytes that are free now.
-pub(super) async fn prune_elsewhere(state: &ApiState, query: &Query) -> (Vec<Value>, u64) {
+/// Has all other boards remove images that they don't use: their lines of the answer, and the bytes that are free now. A board of an
+/// earlier release is left out if it has an image that a service refers to.
+pub(super) async fn prune_elsewhere(
+    state: &ApiState,
+    query: &Query,
+    references: &ServiceReferences,
+) -> (Vec<Value>, u64) {
+    let is_earlier = |node: &Node| !node.description.prunes_safely;
+    let earlier = ask_those::<Vec<Listed>>(&*state.backend, is_earlier, "GET", "/images/json", LIST_TIMEOUT);
+    let harmless = earlier.await.into_iter().filter_map(|(node, listed)| {
+        let mut images = listed.ok()?.into_iter().map(LocalImage::from);
+        (!images.any(|image| is_referenced(&image, references))).then_some(node.id)
+    });
+    let harmless: Vec<_> = harmless.collect();
+    let is_asked = |node: &Node| !is_earlier(node) || harmless.contains(&node.id);
     let path = form_urlencoded::Serializer::new("/images/prune?".to_owned())
         .append_pair("filters", query.text("filters").unwrap_or("{}"))
         .finish();
-    let answers = ask_others::<Pruned>(&*state.backend, "POST", &path, REMOVE_TIMEOUT).await;
+    let answers = ask_those::<Pruned>(&*state.backend, is_asked, "POST", &path, REMOVE_TIMEOUT).await;
     let (mut removed, mut bytes) = (Vec::new(), 0);
     for pruned in answers.into_iter().filter_map(|(_, answer)| answer.ok()) {
         removed.extend(pruned.images_deleted);
@@ -327,8 +352,33 @@ mod tests {
         let (old, new) = (image("a", "x:1", 1, None), image("b", "x:1", 2, None));
         for (own, other) in [(&old, &new), (&new, &old)] {
             let others = vec![(Node::default(), vec![other.clone()])];
-            let prunable = prunable(std::slice::from_ref(own), others, true);
+            let prunable = prunable(
+                std::slice::from_ref(own),
+                others,
+                true,
+                &ServiceReferences::default(),
+            );
             assert!(prunable.iter().eq(["a"]));
+        }
+    }
+
+    #[test]
+    fn an_image_that_a_service_refers_to_is_not_prunable() {
+        let own = [image("a", "x:latest", 1, Some("x@sha256:1"))];
+        for (name, is_kept) in [
+            ("docker.io/library/x", true),
+            ("x:2@sha256:1", true),
+            ("mirror/x@sha256:1", true),
+            ("a", true),
+            ("x:latest@sha256:2", false),
+            ("x:2", false),
+        ] {
+            let references = ServiceReferences {
+                images: [name.to_owned()].into(),
+                ..ServiceReferences::default()
+            };
+            let prunable = prunable(&own, Vec::new(), false, &references);
+            assert_eq!(prunable.is_empty(), is_kept, "{name}");
         }
     }
 
@@ -343,7 +393,7 @@ mod tests {
                 ..own.clone()
             };
             let others = vec![(Node::default(), vec![used])];
-            let prunable = prunable(&[own], others, false);
+            let prunable = prunable(&[own], others, false, &ServiceReferences::default());
             assert_eq!(prunable.contains("a"), is_prunable, "{digest:?} {containers}");
         }
     }

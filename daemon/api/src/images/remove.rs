@@ -14,6 +14,7 @@ use jiff::ZonedDateTime;
 use model::{LocalContainer, LocalImage, LocalState};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use syntax::ServiceReferences;
 use tokio::time::Instant;
 
 /// The steps to remove an image.
@@ -181,16 +182,18 @@ fn plan(image: &LocalImage, wanted: &str, force: bool, containers: &[LocalContai
     Ok(Plan::of_all(image, stopped.is_none()))
 }
 
-/// `POST /images/prune`: images without a name, or (`dangling=false`) all that no container uses, but for the one that builds.
+/// `POST /images/prune`: images without a name, or (`dangling=false`) all that no container uses, but for the one that builds
+/// and those that services refer to.
 /// Each board looks at its own, and keeps what other boards may need of it.
 pub(super) async fn prune(
     State(state): State<ApiState>,
     forwarded: Option<Extension<Forwarded>>,
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
-    let (mut removed, mut bytes) = prune_own(&state, &query).await?;
+    let references = state.backend.service_references().await?;
+    let (mut removed, mut bytes) = prune_own(&state, &query, &references).await?;
     if forwarded.is_none() {
-        let (elsewhere, more) = cluster::prune_elsewhere(&state, &query).await;
+        let (elsewhere, more) = cluster::prune_elsewhere(&state, &query, &references).await;
         removed.extend(elsewhere);
         bytes += more;
         state.backend.publish_pruned("image", bytes);
@@ -203,7 +206,11 @@ pub(super) async fn prune(
     Ok(Json(json!({ "ImagesDeleted": removed, "SpaceReclaimed": bytes })))
 }
 
-async fn prune_own(state: &ApiState, query: &Query) -> Result<(Vec<Value>, u64), Error> {
+async fn prune_own(
+    state: &ApiState,
+    query: &Query,
+    references: &ServiceReferences,
+) -> Result<(Vec<Value>, u64), Error> {
     let filters = query.filters(&["dangling", "label", "label!", "until"])?;
     let (only_dangling, until) = (
         dangling(&filters)?.unwrap_or(true),
@@ -213,7 +220,7 @@ async fn prune_own(state: &ApiState, query: &Query) -> Result<(Vec<Value>, u64),
     let others = cluster::others(state).await;
     let containers = state.backend.containers().await?;
     let own = state.backend.images().await?;
-    let prunable = cluster::prunable(&own, others, only_dangling);
+    let prunable = cluster::prunable(&own, others, only_dangling, references);
     let (mut removed, mut bytes) = (Vec::new(), 0);
     for image in own {
         let builds = state.builds.image();

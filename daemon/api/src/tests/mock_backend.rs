@@ -61,6 +61,8 @@ pub(crate) struct MockBackend {
     pub made: Mutex<Option<(ServiceSpec, Standalone)>>,
     /// Images that are noted as removed.
     pub removed: Mutex<Vec<RemovedImage>>,
+    /// The images and volumes that services refer to.
+    pub references: syntax::ServiceReferences,
 }
 
 #[async_trait]
@@ -238,6 +240,9 @@ impl Backend for MockBackend {
     }
     async fn note_removed_image(&self, image: RemovedImage) {
         self.removed.lock().unwrap().push(image);
+    }
+    async fn service_references(&self) -> Result<syntax::ServiceReferences, Error> {
+        Ok(self.references.clone())
     }
     async fn removed_images(&self) -> Vec<RemovedImage> {
         self.removed.lock().unwrap().clone()

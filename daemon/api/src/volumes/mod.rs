@@ -24,7 +24,7 @@ use httpserver::{HttpError, body, query};
 use model::{Labels, Volume, VolumeId};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use syntax::Filters;
+use syntax::{Filters, ServiceReferences};
 
 /// Set on a request that another board has forwarded.
 type MaybeForwarded = Option<Extension<Forwarded>>;
@@ -72,9 +72,15 @@ async fn list(
 ) -> Result<Json<Value>, HttpError> {
     let filters = query(&uri).filters(&["dangling", "driver", "label", "name"])?;
     let (dangling, names) = (parse_bool_filter(&filters, "dangling")?, filters.names("name")?);
+    // Scripts remove what this filter lists.
+    let references = match dangling {
+        Some(_) => state.backend.service_references().await?,
+        None => ServiceReferences::default(),
+    };
     let none = Labels::new();
     let fits = |one: &ClusterVolume| {
-        dangling.is_none_or(|dangling| dangling != one.is_used())
+        let is_used = one.is_used() || references.has_volume(&one.volume.name);
+        dangling.is_none_or(|dangling| dangling != is_used)
             && names.fit(&one.name)
             && filters.any("driver", |driver| one.volume.driver == driver)
             && filters.labels("label", one.volume.labels.as_ref().unwrap_or(&none))
@@ -180,10 +186,12 @@ async fn prune(
     let filters = query.filters(&["all", "label", "label!"])?;
     // Before API 1.42 volumes with names went as well.
     let all = parse_bool_filter(&filters, "all")?.unwrap_or(client_version < ClientVersion((1, 42)));
+    let references = state.backend.service_references().await?;
+    let kept = references.clone();
     let wanted = move |volume: &Volume| {
         let none = Labels::new();
         let labels = volume.labels.as_ref().unwrap_or(&none);
-        (all || volume.is_anonymous()) && filters.prunes(labels)
+        (all || volume.is_anonymous()) && filters.prunes(labels) && !kept.has_volume(&volume.name)
     };
     let (replicated, room) = match forwarded {
         None => replicated::prune(&state, &wanted).await?,
@@ -193,7 +201,7 @@ async fn prune(
     names.extend(replicated);
     bytes += room;
     if forwarded.is_none() {
-        for pruned in others::prune(&state, &query, all).await? {
+        for pruned in others::prune(&state, &query, all, &references).await? {
             names.extend(pruned.volumes_deleted.into_iter().flatten());
             bytes += pruned.space_reclaimed;
         }

@@ -3,11 +3,12 @@
 use crate::state::ApiState;
 use crate::{Error, engine_client};
 use httpserver::Query;
-use model::Volume;
+use model::{Node, Volume};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use std::time::Duration;
+use syntax::ServiceReferences;
 
 /// For another board to look at all files of its volumes.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -27,15 +28,26 @@ pub(super) struct Pruned {
     pub space_reclaimed: i64,
 }
 
-/// Answers in JSON of the other boards; without those that do not answer.
-async fn ask_others<T: DeserializeOwned>(state: &ApiState, method: &str, path: &str) -> Vec<T> {
-    let answers = engine_client::ask_others(&*state.backend, method, path, TIMEOUT).await;
+/// Answers in JSON of the other boards that `is_asked` is true of; without those that do not answer.
+async fn ask_others<T: DeserializeOwned>(
+    state: &ApiState,
+    is_asked: impl Fn(&Node) -> bool,
+    method: &str,
+    path: &str,
+) -> Vec<T> {
+    let answers = engine_client::ask_those(&*state.backend, is_asked, method, path, TIMEOUT).await;
     let answers = answers.into_iter();
     answers.filter_map(|(_, answer)| answer.ok()).collect()
 }
 
-/// Has all other boards remove volumes that nobody uses. `all`: also volumes with names.
-pub(super) async fn prune(state: &ApiState, query: &Query, all: bool) -> Result<Vec<Pruned>, Error> {
+/// Has all other boards remove volumes that nobody uses. `all`: also volumes with names. A board of an earlier release is left out if it
+/// would remove a volume that a service refers to.
+pub(super) async fn prune(
+    state: &ApiState,
+    query: &Query,
+    all: bool,
+    references: &ServiceReferences,
+) -> Result<Vec<Pruned>, Error> {
     let filters = query.text("filters").filter(|text| *text != "null");
     let filters = filters.unwrap_or("{}");
     let mut filters: Map<String, Value> =
@@ -45,11 +57,17 @@ pub(super) async fn prune(state: &ApiState, query: &Query, all: bool) -> Result<
     let path = form_urlencoded::Serializer::new("/volumes/prune?".to_owned())
         .append_pair("filters", &Value::Object(filters).to_string())
         .finish();
-    Ok(ask_others(state, "POST", &path).await)
+    let mut at_risk = state.containers.volumes().await?;
+    at_risk.retain(|one| (all || one.volume.is_anonymous()) && references.has_volume(&one.volume.name));
+    let is_asked = |node: &Node| {
+        let mut boards = at_risk.iter().filter_map(|one| one.node.as_ref());
+        node.description.prunes_safely || !boards.any(|board| board.id == node.id)
+    };
+    Ok(ask_others(state, is_asked, "POST", &path).await)
 }
 
 /// Volumes of the other boards with their sizes (`docker system df`).
 pub(crate) async fn usage(state: &ApiState) -> Vec<Volume> {
-    let shown: Vec<Usage> = ask_others(state, "GET", "/system/df?type=volume").await;
+    let shown: Vec<Usage> = ask_others(state, |_| true, "GET", "/system/df?type=volume").await;
     shown.into_iter().flat_map(|usage| usage.volumes).collect()
 }

@@ -86,6 +86,8 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     async fn note_removed_image(&self, image: RemovedImage);
     /// Images that users removed lately.
     async fn removed_images(&self) -> Vec<RemovedImage>;
+    /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
+    async fn service_references(&self) -> Result<syntax::ServiceReferences, Error>;
     /// Checks credentials at their registry.
     async fn log_in(&self, server: &str, auth: RegistryAuth) -> Result<(), Error>;
 

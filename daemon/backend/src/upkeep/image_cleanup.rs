@@ -10,8 +10,6 @@ use tokio_util::sync::CancellationToken;
 
 /// Between two looks at the free space.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// For a manager to say which images this board's services need.
-const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Removes images while more than `limit` percent are used, until `shutdown`; never if that is 0.
 pub async fn follow(backend: Arc<Backend>, limit: u8, shutdown: CancellationToken) {
@@ -39,8 +37,8 @@ async fn look(backend: &Backend, limit: u8) -> Result<(), String> {
     if !space.is_above(limit) {
         return Ok(());
     }
-    let of_services = tokio::time::timeout(TIMEOUT, backend.needed_images()).await;
-    let of_services = of_services.map_err(|_| "no manager answers".to_owned())?;
+    let references = backend.references_of_services().await;
+    let references = references.map_err(|error| error.to_string())?;
     let containers = backend.runtime.local().containers().await;
     let containers = containers.map_err(|error| error.to_string())?;
     let needed = NeededImages {
@@ -48,7 +46,7 @@ async fn look(backend: &Backend, limit: u8) -> Result<(), String> {
             .into_iter()
             .map(|container| container.image_id)
             .collect(),
-        names: of_services.map_err(|error| error.to_string())?.names,
+        names: references.images.into_iter().collect(),
     };
     let images = backend.runtime.images();
     let removed = images.make_room(space, limit, &needed, Timestamp::now()).await;

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use containerd_client::types::v1::Status as State;
 use exec::{Controller, Error, HostPort, Observation};
 use logs::LogLimits;
-use model::{ContainerStatus, PortConfig, PortStatus, PublishMode, Task};
+use model::{ContainerStatus, PortConfig, PortStatus, PublishMode, Task, TaskState};
 use std::time::Duration;
 
 /// For a killed process to be gone.
@@ -141,6 +141,12 @@ impl Controller for Container {
             }
         }
         self.finish().await
+    }
+
+    fn prepare_removal(&self, task: &Task) {
+        if let TaskState::Complete | TaskState::Failed | TaskState::Rejected = task.status.state {
+            self.ended_at.get_or_init(|| task.status.timestamp);
+        }
     }
 
     async fn remove(&self) -> Result<(), Error> {

@@ -19,9 +19,9 @@ use crate::engine::Engine;
 use disk::subpath::Subpath;
 use exec::Error;
 use logs::LogLimits;
-use model::{LocalContainer, Task, container_id};
+use model::{LocalContainer, Task, Timestamp, container_id};
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use syntax::LabelOptions;
 
@@ -40,6 +40,8 @@ pub(crate) struct Container {
     task: Task,
     id: String,
     label_options: LabelOptions,
+    /// The time at which the task ended by itself, noted before its removal.
+    ended_at: OnceLock<Timestamp>,
 }
 
 impl Container {
@@ -51,6 +53,7 @@ impl Container {
             task,
             id,
             label_options,
+            ended_at: OnceLock::new(),
         }
     }
 

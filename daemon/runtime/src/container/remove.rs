@@ -9,8 +9,9 @@ use containerd_client::services::v1::DeleteContainerRequest;
 use containerd_client::services::v1::snapshots::RemoveSnapshotRequest;
 use disk::threads::run_blocking;
 use exec::{Controller as _, Error};
-use model::{Standalone, Task};
+use model::{Task, Timestamp};
 use std::path::PathBuf;
+use volumes::leftovers::RemovedTask;
 
 /// Errors of a removal, which goes on after each of them and is tried again.
 #[derive(Default)]
@@ -39,10 +40,15 @@ impl Container {
         self.end_all(&mut errors).await?;
         let (volumes, id, folder) = (self.engine.volumes.clone(), self.id.clone(), self.folder());
         let task = Some(self.task.clone()).filter(|task| !task.service_id.is_empty());
+        let ended_at = self.ended_at.get().copied();
         let released = run_blocking(move || {
             // Of what a daemon before this one left only the id is known.
             let task = task.or_else(|| container_files::load_task(&folder));
-            volumes.release(&id, task.is_some_and(|task| takes_volumes(&task)))
+            match task.as_ref().map(|task| (task, &task.origin.standalone)) {
+                Some((task, None)) => volumes.release_task(&id, &removed(task, ended_at)),
+                Some((_, Some(standalone))) => volumes.release(&id, standalone.takes_volumes()),
+                None => volumes.release(&id, false),
+            }
         });
         errors.note(released.await?);
         if errors.0.is_empty() {
@@ -123,12 +129,21 @@ impl Container {
     }
 }
 
-/// True if a container's anonymous volumes go with it: a service's do, as with Docker, a standalone container's only if that was asked for.
-fn takes_volumes(task: &Task) -> bool {
-    task.origin
-        .standalone
-        .as_ref()
-        .is_none_or(Standalone::takes_volumes)
+fn removed(task: &Task, ended_at: Option<Timestamp>) -> RemovedTask {
+    let service = &task.origin.service_name;
+    let labels = [
+        ("com.docker.swarm.service.name".to_owned(), service.clone()),
+        ("com.docker.swarm.task.name".to_owned(), task.name()),
+    ];
+    RemovedTask {
+        // A global service has one slot on this board, and the slots of a job are its runs.
+        slot: match task.slot.filter(|_| !task.is_job()) {
+            Some(slot) => format!("{service}.{slot}"),
+            None => service.clone(),
+        },
+        labels: labels.into(),
+        ended_at,
+    }
 }
 
 async fn discard(folder: PathBuf) -> Result<(), Error> {

@@ -119,13 +119,13 @@ async fn list(State(state): State<ApiState>, query: Query) -> Result<Json<Vec<Va
     Ok(Json(overlays.chain(local.map(show::predefined)).collect()))
 }
 
+/// True if a service is in the network, or would be after a rollback.
 fn is_used(network: &Network, services: &[Service]) -> bool {
-    services.iter().any(|service| {
-        let networks = service.spec.networks();
-        networks
-            .iter()
-            .any(|attachment| attachment.target() == network.id.as_str())
-    })
+    let specs = services
+        .iter()
+        .flat_map(|service| std::iter::once(&service.spec).chain(&service.previous_spec));
+    let mut attachments = specs.flat_map(|spec| spec.networks());
+    attachments.any(|attachment| attachment.target() == network.id.as_str())
 }
 
 /// `GET /networks/{id}`

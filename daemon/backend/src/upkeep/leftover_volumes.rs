@@ -1,0 +1,70 @@
+//! Removes anonymous volumes of removed tasks: the surplus of crash loops at once, the others when the data partition is nearly full.
+
+use crate::Backend;
+use api::Error;
+use board::Space;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use syntax::ServiceReferences;
+use tokio_util::sync::CancellationToken;
+use volumes::Volumes;
+use volumes::leftovers::{Leftover, surplus};
+
+/// Between two checks of the free space, while there are leftovers.
+const CHECK_INTERVAL: Duration = Duration::from_secs(15);
+
+/// Removes them until `shutdown`.
+pub async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
+    let cleaning = async {
+        loop {
+            let has_leftovers = clean_up(&backend).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "cleaning up the volumes of removed tasks failed, retrying");
+                true
+            });
+            tokio::select! {
+                () = backend.runtime.volumes().left() => {}
+                () = tokio::time::sleep(CHECK_INTERVAL), if has_leftovers => {}
+            }
+        }
+    };
+    shutdown.run_until_cancelled(cleaning).await;
+}
+
+/// True if there were leftovers.
+async fn clean_up(backend: &Backend) -> Result<bool, Error> {
+    let folder = backend.node.config.state_dir.clone();
+    let data = folder.clone();
+    let found = backend.on_disk(move |volumes| Ok((volumes.leftovers(), is_nearly_full(&data))));
+    let (leftovers, is_full) = found.await?;
+    if leftovers.is_empty() || !is_full && surplus(&leftovers).is_empty() {
+        return Ok(!leftovers.is_empty());
+    }
+    let references = backend.references_of_services().await?;
+    let removed = backend.on_disk(move |volumes| {
+        remove(&volumes, leftovers, &references, &folder);
+        Ok(true)
+    });
+    removed.await
+}
+
+fn remove(volumes: &Volumes, mut leftovers: Vec<Leftover>, references: &ServiceReferences, data: &Path) {
+    leftovers.retain(|leftover| !references.has_volume(&leftover.name));
+    let remove = |leftover: &Leftover| {
+        if let Err(error) = volumes.remove(&leftover.name, true) {
+            tracing::warn!(%error, "removing the volume of a removed task failed");
+        }
+    };
+    surplus(&leftovers).into_iter().for_each(remove);
+    for leftover in leftovers.iter().take_while(|_| is_nearly_full(data)) {
+        tracing::info!(
+            volume = leftover.name,
+            "removing the volume of a removed task: the card is nearly full"
+        );
+        remove(leftover);
+    }
+}
+
+fn is_nearly_full(data: &Path) -> bool {
+    Space::of(data).is_some_and(|space| space.is_nearly_full())
+}
