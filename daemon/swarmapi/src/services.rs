@@ -149,6 +149,15 @@ async fn check_access(state: &ApiState, client: &Client, spec: &ServiceSpec) -> 
     read.try_for_each(|secret| client.may_have_secret(&secret.spec.name))
 }
 
+/// Warns of those volumes that are local ones. Asked after the commit, which may have created replicated ones.
+async fn volume_warning(state: &ApiState, mut spread: Vec<String>) -> Option<String> {
+    if !spread.is_empty() {
+        let replicated = state.backend.replicated_volumes().await;
+        spread.retain(|name| replicated.iter().all(|one| one.volume.spec.name != *name));
+    }
+    warnings::of_spread_volumes(&spread)
+}
+
 /// `POST /services/create`
 pub(crate) async fn create(
     State(state): State<ApiState>,
@@ -158,11 +167,15 @@ pub(crate) async fn create(
     let (parts, body) = request.into_parts();
     let spec = spec_in(&body::read(&parts.headers, body).await?)?;
     check_access(&state, &client, &spec).await?;
-    let warnings = warnings::of(&spec, Timestamp::now());
+    let (mut warnings, spread) = (
+        warnings::of(&spec, Timestamp::now()),
+        warnings::spread_volumes(&spec),
+    );
     let id = state
         .backend
         .create_service(new_id(&parts.headers).into(), spec, registry_auth(&parts.headers))
         .await?;
+    warnings.extend(volume_warning(&state, spread).await);
     let mut made = json!({ "ID": id });
     if !warnings.is_empty() {
         made["Warnings"] = warnings.into();
@@ -250,12 +263,19 @@ pub(crate) async fn update(
     if back && let Some(previous) = &service.previous_spec {
         check_access(&state, &client, previous).await?;
     }
-    let warnings = spec.iter().flat_map(|spec| warnings::of(spec, Timestamp::now()));
-    let warnings = Some(warnings.collect::<Vec<_>>()).filter(|all| !all.is_empty());
+    let mut warnings: Vec<String> = spec
+        .iter()
+        .flat_map(|spec| warnings::of(spec, Timestamp::now()))
+        .collect();
+    let mut spread: Vec<String> = spec.iter().flat_map(warnings::spread_volumes).collect();
+    let before = warnings::spread_volumes(&service.spec);
+    spread.retain(|name| !before.contains(name));
     state
         .backend
         .update_service(&service.id, version, spec, auth)
         .await?;
+    warnings.extend(volume_warning(&state, spread).await);
+    let warnings = Some(warnings).filter(|all| !all.is_empty());
     Ok(Json(json!({ "Warnings": warnings })))
 }
 

@@ -1,7 +1,7 @@
 //! Warnings to the user of a new service: settings without effect, and when a job first runs. Pure.
 
 use model::{ServiceSpec, Task, Timestamp};
-use syntax::{LabelOptions, Schedule};
+use syntax::{DataMount, LabelOptions, Schedule};
 
 /// Properties that a placement can be spread over; others are ignored, as in Swarm.
 const SPREAD_OVER: [&str; 4] = ["node.labels.", "engine.labels.", "node.id", "node.hostname"];
@@ -36,23 +36,29 @@ pub(crate) fn of(spec: &ServiceSpec, now: Timestamp) -> Vec<String> {
         containers::log_warnings(name, driver.options.as_ref())
     });
     let all = spread.chain(options).chain(log);
-    all.chain(separate_volumes(spec))
-        .chain(first_run(spec, now))
-        .collect()
+    all.chain(first_run(spec, now)).collect()
 }
 
-/// Tasks on different boards share no files, though they name one volume.
-fn separate_volumes(spec: &ServiceSpec) -> Option<String> {
+/// The volumes of which a service's tasks have one on each board, unless these are replicated ones or the user has said that this is intended.
+pub(crate) fn spread_volumes(spec: &ServiceSpec) -> Vec<String> {
     let is_spread = spec.is_global() || spec.replicas().is_some_and(|replicas| replicas > 1);
+    if !is_spread || LabelOptions::checked(&spec.labels).volume_affinity == Some(false) {
+        return Vec::new();
+    }
     let task = Task {
         spec: spec.task_template.clone(),
         ..Task::default()
     };
-    let mounts = syntax::data_mounts(&task)
-        .filter(|mount| mount.is_writable && !mount.is_folder() && !mount.is_of_slot);
-    let names: Vec<String> = mounts.map(|mount| mount.name).collect();
-    let is_intended = LabelOptions::checked(&spec.labels).volume_affinity == Some(false);
-    (is_spread && !is_intended && !names.is_empty()).then(|| {
+    let is_written = |mount: &DataMount| mount.is_writable && !mount.is_folder() && !mount.is_of_slot;
+    syntax::data_mounts(&task)
+        .filter(is_written)
+        .map(|mount| mount.name)
+        .collect()
+}
+
+/// The warning for those of [`spread_volumes`] that are local ones.
+pub(crate) fn of_spread_volumes(names: &[String]) -> Option<String> {
+    (!names.is_empty()).then(|| {
         format!(
             "tasks on different boards share no files: each board has its own local volume {}. If that is intended, the label \
              bramble.volume_affinity=false says so",
@@ -93,6 +99,23 @@ mod tests {
         };
         assert!(log("json-file").is_empty());
         assert!(log("gelf")[0].contains("Logging driver gelf is discarded"));
+    }
+
+    #[test]
+    fn replicas_that_write_to_one_volume_name_give_a_warning() {
+        let spread = |replicas: u64, source: &str, read_only: bool| {
+            let mount = json!({ "Type": "volume", "Source": source, "ReadOnly": read_only });
+            let spec = json!({ "Mode": { "Replicated": { "Replicas": replicas } }, "TaskTemplate": { "ContainerSpec": { "Mounts": [mount] } } });
+            of_spread_volumes(&spread_volumes(&serde_json::from_value(spec).unwrap()))
+        };
+        assert!(
+            spread(2, "db", false)
+                .unwrap()
+                .contains("its own local volume db")
+        );
+        assert_eq!(spread(1, "db", false), None);
+        assert_eq!(spread(2, "db", true), None);
+        assert_eq!(spread(2, "db-{{.Task.Slot}}", false), None);
     }
 
     #[test]
