@@ -35,11 +35,11 @@ fn home(view: &View, task: &TaskSpec) -> Option<NodeId> {
         .filter(|name| !is_replicated(name))
         .find_map(|named| {
             let has = |node: &Node| {
-                node.description
-                    .volumes
-                    .iter()
-                    .flatten()
-                    .any(|volume| volume == named)
+                let copy = view
+                    .local_volume(named)
+                    .and_then(|volume| volume.copy_on(&node.id));
+                let mut names = node.description.volumes.iter().flatten();
+                names.any(|volume| volume == named) && !copy.is_some_and(|copy| copy.is_superseded)
             };
             let node = view.nodes().find(|node| has(node)).map(|node| node.id.clone());
             // One that was made with its container a moment ago.
