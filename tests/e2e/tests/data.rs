@@ -173,7 +173,7 @@ fn service_of_a_lost_board_waits_for_a_decision(lab: &Lab) -> Result<()> {
     let (task, board) = next_task(lab, manager, "db", &task)?;
     ask(lab, board, "/notes/new-row")?;
     lost.start()?;
-    lab.ready()?;
+    operations::all_ready(lab, manager)?;
     until(lab, manager, "volume ls -q", |names| {
         names == format!("{}/db\ndb", lost.name())
     })?;

@@ -60,6 +60,12 @@ pub fn move_ends_done_or_undone(lab: &Lab) -> Result<()> {
     until(lab, manager, "volume rm rows", |_| true).map(drop)
 }
 
+/// [`Lab::ready`] would wait for three managers.
+pub fn all_ready(lab: &Lab, manager: &Board) -> Result<()> {
+    let is_ready = |states: &str| states.lines().all(|state| state == "Ready");
+    until(lab, manager, "node ls --format {{.Status}}", is_ready).map(drop)
+}
+
 fn power_cut(board: &Board) -> Result<()> {
     board.power_off()?;
     board.start()
@@ -92,7 +98,7 @@ impl Move<'_> {
         } else {
             self.from
         };
-        self.lab.ready()?;
+        all_ready(self.lab, self.manager)?;
         let (_, board) = next_task(self.lab, self.manager, "writer", "")?;
         assert_eq!(board.name(), home.name());
         for row in 0..=round {

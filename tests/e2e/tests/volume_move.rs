@@ -49,6 +49,7 @@ fn a_service_follows(lab: &Lab, from: &Board, to: &Board) -> Result<()> {
             .ok()
             .filter(|log| log.lines().count() > 2))
     })?;
+    docker(from, "service update -d --label-add edition=2 writer")?;
     let said = volume(to, &format!("move notes {}", to.name())).ok()?;
     contains(&said, &format!("notes: on {}", to.name()))?;
 

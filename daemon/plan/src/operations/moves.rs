@@ -36,25 +36,6 @@ pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> 
             "{board} takes no tasks now (docker node update --availability active {board})"
         ));
     }
-    for volume in spec.volumes.iter().filter_map(|name| draft.local_volume(name)) {
-        let (name, contents) = (&volume.name, |node| {
-            volume.copy_on(node).map(|copy| copy.contents)
-        });
-        if matches!(contents(&from.id), Some(Contents::Device | Contents::Remote)) {
-            return Err(format!(
-                "volume {name} has its files elsewhere: create it on the other board with the same options"
-            ));
-        }
-        // A superseded copy may be gone by now. The board refuses a user's move if it is not.
-        let twin = volume
-            .copy_on(&to.id)
-            .filter(|copy| is_automatic || !copy.is_superseded);
-        if twin.is_some_and(|twin| !matches!(twin.contents, Contents::Empty | Contents::Missing)) {
-            return Err(format!(
-                "{board} has another volume {name}, which has files or is in use: see docker volume inspect {board}/{name}"
-            ));
-        }
-    }
     let mut tasks = followers::on_board(draft, &spec.volumes, &from.id);
     for task in &mut tasks {
         check_follower(draft, task, spec)?;
@@ -62,8 +43,33 @@ pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> 
             followers::retarget(&mut task.spec.placement, from, to);
         }
     }
-    let tasks = followers::newest(&tasks);
-    scheduler::check_fit(draft, &tasks, &to.id)
+    check_copies(draft, spec, is_automatic)?;
+    scheduler::check_fit(draft, &followers::newest(&tasks), &to.id)
+}
+
+/// Checks that the files are on the old board itself, and that they would replace none on the new one.
+fn check_copies(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<(), String> {
+    let board = draft.node_name(&spec.to);
+    for volume in spec.volumes.iter().filter_map(|name| draft.local_volume(name)) {
+        let (name, contents) = (&volume.name, |node| {
+            volume.copy_on(node).map(|copy| copy.contents)
+        });
+        if matches!(contents(&spec.from), Some(Contents::Device | Contents::Remote)) {
+            return Err(format!(
+                "volume {name} has its files elsewhere: create it on the other board with the same options"
+            ));
+        }
+        // A superseded copy may be gone by now. The board refuses a user's move if it is not.
+        let twin = volume
+            .copy_on(&spec.to)
+            .filter(|copy| is_automatic || !copy.is_superseded);
+        if twin.is_some_and(|twin| !matches!(twin.contents, Contents::Empty | Contents::Missing)) {
+            return Err(format!(
+                "{board} has another volume {name}, which has files or is in use: see docker volume inspect {board}/{name}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn check_follower(draft: &Draft<'_>, task: &Task, spec: &Move) -> Result<(), String> {
