@@ -1,7 +1,7 @@
 //! Transactions take effect whole or not at all, and versions guard every object.
 
-use crate::{Conflict, Key, Transaction, View, read_view, write_view};
-use model::{Availability, Node, Service, Task, Version};
+use crate::{Conflict, Format, Key, Transaction, View, read_view, write_view};
+use model::{Availability, LocalVolume, Node, NodeRole, STORE_FORMAT, Service, Task, Version};
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -153,4 +153,30 @@ proptest! {
             );
         }
     }
+}
+
+#[test]
+fn later_kinds_wait_until_every_manager_reads_them() {
+    let mut manager = Node {
+        id: "old".into(),
+        ..Node::default()
+    };
+    manager.spec.role = NodeRole::Manager;
+    let view = View::default().apply(1, &with(|t| t.create(manager))).unwrap();
+    assert!(view.manager_before(Format::First).is_none());
+    let mut updated = (**view.manager_before(Format::Operations).unwrap()).clone();
+    updated.description.store_format = Some(STORE_FORMAT);
+    let view = view.apply(2, &with(|t| t.update(updated))).unwrap();
+    assert!(view.manager_before(Format::Operations).is_none());
+
+    let volume = with(|t| t.create(LocalVolume::default()));
+    assert_eq!(
+        (view.format(), volume.format()),
+        (Format::First, Format::Operations)
+    );
+    let view = view.apply(3, &volume).unwrap();
+    assert!(!view.format().is_read_by(&Node::default()));
+    let mut snapshot = Vec::new();
+    write_view(&view, &mut snapshot).unwrap();
+    assert_eq!(read_view(&snapshot[..], &View::default()).unwrap(), view);
 }
