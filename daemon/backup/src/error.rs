@@ -30,6 +30,16 @@ pub enum Error {
         /// The reason.
         reason: String,
     },
+    /// Another job or restic holds a conflicting lock.
+    #[error(
+        "the backup repository at {place} is locked by {holder}: try again later. A lock expires 30 minutes after its program has died"
+    )]
+    Locked {
+        /// The repository.
+        place: String,
+        /// The program that holds the lock.
+        holder: String,
+    },
     /// Anything else.
     #[error("{0}")]
     Failed(String),

@@ -3,9 +3,10 @@
 //! Every file is written beside its place and renamed, so a disk that is pulled out has whole files or none. A folder without its file
 //! `config` takes nothing more: the disk is not mounted, and the folder below it is on the board's own card.
 
+use crate::kind::Kind;
 use crate::unfinished::{is_left, new_ending};
 use bytes::Bytes;
-use rustic_core::{ALL_FILE_TYPES, FileType, Id};
+use rustic_core::Id;
 use std::fs::{self, File, OpenOptions};
 use std::io::{Error, ErrorKind, Read as _, Result, Seek as _, SeekFrom, Write};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
@@ -24,18 +25,12 @@ pub struct Folder {
     path: PathBuf,
 }
 
-/// The kind of files that a name of restic's layout means, such as `data` or `snapshots`.
-pub fn kind(name: &str) -> Option<FileType> {
-    let all = ALL_FILE_TYPES.into_iter().chain([FileType::Config]);
-    all.into_iter().find(|kind| kind.dirname() == name)
-}
-
 /// The path of a file below its repository.
-pub(crate) fn layout(kind: FileType, id: &Id) -> String {
+pub(crate) fn layout(kind: Kind, id: &Id) -> String {
     let name = id.to_hex();
     match kind {
-        FileType::Config => "config".to_owned(),
-        FileType::Pack => format!("data/{}/{}", &name[..2], &*name),
+        Kind::Config => "config".to_owned(),
+        Kind::Pack => format!("data/{}/{}", &name[..2], &*name),
         _ => format!("{}/{}", kind.dirname(), &*name),
     }
 }
@@ -43,7 +38,7 @@ pub(crate) fn layout(kind: FileType, id: &Id) -> String {
 /// Refuses a folder for a new repository if it has something else. `names`: what is in it.
 pub(crate) fn check_unused(folder: &Path, mut names: impl Iterator<Item = String>) -> Result<()> {
     let other = names.find(|name| {
-        let is_known = kind(name).is_some() || [".", "..", "lost+found"].contains(&name.as_str());
+        let is_known = Kind::named(name).is_some() || [".", "..", "lost+found"].contains(&name.as_str());
         !is_known
     });
     let Some(other) = other else {
@@ -72,7 +67,7 @@ impl Folder {
         self.path.join("config").is_file()
     }
 
-    fn file(&self, kind: FileType, id: &Id) -> PathBuf {
+    fn file(&self, kind: Kind, id: &Id) -> PathBuf {
         self.path.join(layout(kind, id))
     }
 
@@ -84,7 +79,7 @@ impl Folder {
         let there = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let names = there.map(|entry| entry.file_name().to_string_lossy().into_owned());
         check_unused(&self.path, names)?;
-        for kind in ALL_FILE_TYPES {
+        for kind in Kind::FOLDERS {
             fs::create_dir_all(self.path.join(kind.dirname()))?;
         }
         Ok(())
@@ -94,8 +89,8 @@ impl Folder {
     ///
     /// # Errors
     /// If the disk can't be read: what is not listed could be taken for removed.
-    pub fn list(&self, kind: FileType) -> Result<Vec<(Id, u32)>> {
-        if kind == FileType::Config {
+    pub fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
+        if kind == Kind::Config {
             return match fs::metadata(self.path.join("config")) {
                 Ok(file) => Ok(vec![(Id::default(), size(&file)?)]),
                 Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
@@ -105,7 +100,7 @@ impl Folder {
         let mut found = Vec::new();
         let top = self.path.join(kind.dirname());
         match kind {
-            FileType::Pack => {
+            Kind::Pack => {
                 for part in fs::read_dir(top)? {
                     let part = part?;
                     if part.file_type()?.is_dir() {
@@ -122,7 +117,7 @@ impl Folder {
     ///
     /// # Errors
     /// If it is not there, or the disk can't be read.
-    pub fn size(&self, kind: FileType, id: &Id) -> Result<u64> {
+    pub fn size(&self, kind: Kind, id: &Id) -> Result<u64> {
         fs::metadata(self.file(kind, id)).map(|file| file.len())
     }
 
@@ -130,7 +125,7 @@ impl Folder {
     ///
     /// # Errors
     /// If it is not there, shorter, or can't be read.
-    pub fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
+    pub fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
         let mut file = File::open(self.file(kind, id))?;
         let Some((offset, length)) = part else {
             let mut all = Vec::new();
@@ -151,20 +146,20 @@ impl Folder {
     ///
     /// # Errors
     /// If the repository is gone, or its disk can't be written.
-    pub fn write(&self, kind: FileType, id: &Id) -> Result<NewFile> {
+    pub fn write(&self, kind: Kind, id: &Id) -> Result<NewFile> {
         // A new repository gets its key before its config.
-        if !matches!(kind, FileType::Config | FileType::Key) && !self.exists() {
+        if !matches!(kind, Kind::Config | Kind::Key) && !self.exists() {
             let text = format!(
                 "{} has no repository any more: was its disk removed?",
                 self.path.display()
             );
             return Err(Error::new(ErrorKind::NotFound, text));
         }
-        if kind == FileType::Pack && self.free().is_some_and(|free| free < RESERVE) {
+        if kind == Kind::Pack && self.free().is_some_and(|free| free < RESERVE) {
             return Err(Error::new(ErrorKind::StorageFull, "No space left on device"));
         }
         let place = self.file(kind, id);
-        if kind == FileType::Pack
+        if kind.has_lazy_folder()
             && let Some(folder) = place.parent()
             && let Err(error) = fs::create_dir(folder)
             && error.kind() != ErrorKind::AlreadyExists
@@ -204,7 +199,7 @@ impl Folder {
     ///
     /// # Errors
     /// If it is not there, or the disk can't be written.
-    pub fn remove(&self, kind: FileType, id: &Id) -> Result<()> {
+    pub fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
         fs::remove_file(self.file(kind, id))
     }
 }
@@ -291,11 +286,11 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let (folder, id) = (Folder::new(place.path()), Id::default());
         folder.create().unwrap();
-        let first = folder.write(FileType::Key, &id).unwrap();
-        let second = folder.write(FileType::Key, &id).unwrap();
+        let first = folder.write(Kind::Key, &id).unwrap();
+        let second = folder.write(Kind::Key, &id).unwrap();
         drop(first);
         second.finish().unwrap();
-        assert_eq!(folder.list(FileType::Key).unwrap(), [(id, 0)]);
+        assert_eq!(folder.list(Kind::Key).unwrap(), [(id, 0)]);
     }
 
     #[test]
@@ -309,7 +304,7 @@ mod tests {
         }
         let old = File::options().write(true).open(at("a.1-0.new")).unwrap();
         old.set_modified(SystemTime::now() - 2 * MAX_AGE).unwrap();
-        assert!(folder.list(FileType::Key).unwrap().is_empty());
+        assert!(folder.list(Kind::Key).unwrap().is_empty());
         assert!(!at("a.1-0.new").exists() && at("b.1-1.new").exists());
     }
 
@@ -318,10 +313,10 @@ mod tests {
         let place = tempfile::tempdir().unwrap();
         let (folder, id) = (Folder::new(place.path()), Id::default());
         folder.create().unwrap();
-        let mut file = folder.write(FileType::Key, &id).unwrap();
+        let mut file = folder.write(Kind::Key, &id).unwrap();
         file.write_all(b"abc").unwrap();
         file.finish().unwrap();
-        let read = |part| folder.read(FileType::Key, &id, Some(part));
+        let read = |part| folder.read(Kind::Key, &id, Some(part));
         assert_eq!(read((1, 2)).unwrap(), &b"bc"[..]);
         assert_eq!(read((1, u32::MAX)).unwrap_err().kind(), ErrorKind::UnexpectedEof);
     }

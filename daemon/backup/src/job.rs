@@ -1,23 +1,26 @@
 //! Work on a repository in a process of its own: `bramble backup-job`, which the daemon starts.
 //!
 //! The process gives its memory back when it ends, is the first to go if the board has too little of it, and works only while others let
-//! it, unless containers wait for it. A job comes by standard input. What comes of it goes to standard output: lines of JSON, or a file's
-//! content. If it fails, the reason goes to standard error.
+//! it, unless containers wait for it. The job is the first line of standard input. When the daemon closes that, or dies, the process releases
+//! its lock and exits. Standard output has lines of JSON, or a file's content. The reason of a failure goes to standard error.
 
+use crate::check::Depth;
 use crate::error::Error;
 use crate::folder::Folder;
+use crate::kind::Kind;
 use crate::place::{Place, Way};
 use crate::progress::Report;
-use crate::repository::{create, files, open};
+use crate::repository::{create, files, open, open_prepared, prepare};
 use crate::save::Saving;
 use crate::ssh::Ssh;
-use rustic_core::FileType;
+use crate::storage::Storage;
 use rustix::process::{getpid, nice};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::io::{Read as _, Write as _};
+use std::io::Write as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// Processors that a job uses at most. For each it reads and compresses a part of a file in memory.
 const PROCESSORS: usize = 2;
@@ -44,8 +47,8 @@ pub enum Work {
     List,
     /// Saves a folder.
     Save(Saving),
-    /// Marks the snapshot of this id as incomplete.
-    Mark(String),
+    /// Looks for damage, and repairs what can be repaired.
+    Check(Depth),
     /// Removes all snapshots but the last of each day for so many days.
     Forget(usize),
     /// Writes what is below a snapshot's path into an empty folder.
@@ -74,10 +77,10 @@ pub enum Work {
 /// # Errors
 /// The reason why it can't be done.
 pub fn run() -> Result<(), Error> {
-    let mut job = Vec::new();
-    let read = std::io::stdin().read_to_end(&mut job);
+    let mut job = String::new();
+    let read = std::io::stdin().read_line(&mut job);
     read.map_err(|error| Error::Failed(format!("reading the job: {error}")))?;
-    let job: Job = serde_json::from_slice(&job)
+    let job: Job = serde_json::from_str(&job)
         .map_err(|error| Error::Failed(format!("bramble backup-job is started by the daemon: {error}")))?;
     // Containers stand still while a snapshot takes the place of another one.
     let is_urgent = matches!(&job.work, Work::Save(saving) if saving.instead_of.is_some());
@@ -88,14 +91,27 @@ pub fn run() -> Result<(), Error> {
     }
 }
 
-fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
-    let report = Report::new(|current, total| {
-        if write_line(&json!({ "progressDetail": { "current": current, "total": total } })).is_err() {
-            // The daemon has ended, and knows nothing of this any more.
-            std::process::exit(1);
-        }
+/// Ends the process once standard input is closed.
+fn exit_with_daemon(storage: Arc<Storage>) {
+    std::thread::spawn(move || {
+        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        storage.abandon_lock();
+        std::process::exit(1);
     });
-    let opened = || open(&job.place, &job.key, report.clone());
+}
+
+fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
+    // These writes fail only when the daemon is gone, which ends the process anyway.
+    let report = Report::new(|current, total| {
+        let _ = write_line(&json!({ "progressDetail": { "current": current, "total": total } }));
+    });
+    let report = report.on_waiting(|reason| drop(write_line(&json!({ "waiting": reason }))));
+    let open_with = |report| {
+        let prepared = prepare(&job.place, report)?;
+        exit_with_daemon(prepared.0.clone());
+        open_prepared(prepared, &job.key)
+    };
+    let opened = || open_with(report.clone());
     Ok(Some(match &job.work {
         Work::Create => match open(&job.place, &job.key, Report::default()) {
             Err(Error::NoRepository(_)) => {
@@ -115,20 +131,22 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         })?,
         Work::List => json!(opened()?.snapshots()?),
         Work::Save(saving) => json!(opened()?.save(saving)?),
-        Work::Mark(snapshot) => {
-            // Whoever reads of progress may be gone.
-            open(&job.place, &job.key, Report::default())?.mark_incomplete(snapshot)?;
-            return Ok(None);
-        }
-        Work::Forget(days) => json!({ "Removed": opened()?.forget(*days)? }),
+        Work::Check(depth) => json!(opened()?.check(*depth)?),
+        Work::Forget(days) => json!(opened()?.forget(*days)?),
         Work::Restore {
             snapshot,
             path,
             folder,
             alone,
-        } => json!({ "Problems": opened()?.content(snapshot)?.restore(path, folder, *alone, &report)? }),
+        } => json!(
+            opened()?
+                .content(snapshot)?
+                .restore(path, folder, *alone, &report)?
+        ),
         Work::File { snapshot, path } => {
-            opened()?.content(snapshot)?.file(path, &mut std::io::stdout())?;
+            open_with(Report::default())?
+                .content(snapshot)?
+                .file(path, &mut std::io::stdout())?;
             return Ok(None);
         }
     }))
@@ -139,7 +157,7 @@ fn access(place: &Place) -> std::io::Result<Value> {
         Way::Sftp(address) if place.access.private_key.is_empty() => {
             Ok(json!(Ssh::new(address, &place.access)?.introduce()?))
         }
-        _ => files(place)?.list(FileType::Config).map(|_| json!({})),
+        _ => files(place)?.list(Kind::Config).map(|_| json!({})),
     }
 }
 

@@ -2,7 +2,10 @@
 //!
 //! ```text
 //!  job ── repository ─┬─ save ── source (files that are read)
-//!                     ├─ snapshots (listing, removing old ones) ── order (in which they were made)
+//!                     ├─ snapshots (listing) ── order (in which they were made)
+//!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
+//!                     │                └─ index (repairs) ── packs (their format) ── cipher
+//!                     ├─ lock: restic's locks, which all of these take
 //!                     ├─ restore ── metadata (owners, modes, times)
 //!                     └─ storage ─┬─ folder: the repository's files on a disk of this board ── server (for other boards)
 //!                                 ├─ rest: on another board, or on a server of restic's protocol
@@ -16,14 +19,23 @@
 
 #![deny(missing_docs)]
 
+mod check;
+mod cipher;
 pub mod copy;
+mod damage;
+mod empty_tree;
 mod error;
 pub mod folder;
+mod index;
 pub mod job;
+mod kind;
+mod lock;
 mod metadata;
+mod packs;
 pub mod place;
 mod problems;
 mod progress;
+mod prune;
 mod repository;
 mod requests;
 mod rest;
@@ -40,11 +52,13 @@ mod storage;
 mod tries;
 mod unfinished;
 
+pub use check::{Checked, Depth};
 pub use error::Error;
 pub use progress::Report;
+pub use prune::Forgotten;
 pub use repository::{Opened, create, open};
-pub use restore::Content;
-pub use save::{Saved, Saving, is_whole};
+pub use restore::{Content, Restored};
+pub use save::{Saved, Saving};
 pub use snapshots::Snapshot;
 
 #[cfg(test)]

@@ -2,18 +2,26 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// So many problems are kept; more are counted. A volume may have millions of files.
-const MAX_PROBLEMS: usize = 10;
-
 /// Files that could not be read, or properties of files that could not be set.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Problems(Arc<Mutex<(Vec<String>, usize)>>);
+#[derive(Clone, Debug)]
+pub(crate) struct Problems(Arc<Mutex<(Vec<String>, usize)>>, usize);
+
+impl Default for Problems {
+    fn default() -> Self {
+        Self::up_to(10)
+    }
+}
 
 impl Problems {
+    /// Keeps `limit` problems, and only counts the rest: a volume may have millions of files.
+    pub fn up_to(limit: usize) -> Self {
+        Self(Arc::default(), limit)
+    }
+
     pub fn note(&self, text: String) {
         let mut noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         noted.1 += 1;
-        if noted.0.len() < MAX_PROBLEMS {
+        if noted.0.len() < self.1 {
             noted.0.push(text);
         }
     }

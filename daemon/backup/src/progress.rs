@@ -9,21 +9,41 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const STEP: u64 = 64 << 20;
 
 type OnProgress = dyn Fn(u64, u64) + Send + Sync;
+type OnWaiting = dyn Fn(&str) + Send + Sync;
 
 /// Takes the number of bytes that are done, and of all: 0 while that is not known.
 #[derive(Clone, Default)]
-pub struct Report(Option<Arc<OnProgress>>);
+pub struct Report {
+    progress: Option<Arc<OnProgress>>,
+    waiting: Option<Arc<OnWaiting>>,
+}
 
 impl Report {
     /// Reports to a function, which threads may call at the same time.
     pub fn new(hear: impl Fn(u64, u64) + Send + Sync + 'static) -> Self {
-        Self(Some(Arc::new(hear)))
+        Self {
+            progress: Some(Arc::new(hear)),
+            waiting: None,
+        }
+    }
+
+    /// Also reports what the work is waiting for.
+    #[must_use]
+    pub fn on_waiting(mut self, hear: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.waiting = Some(Arc::new(hear));
+        self
+    }
+
+    pub(crate) fn waiting(&self, reason: &str) {
+        if let Some(hear) = &self.waiting {
+            hear(reason);
+        }
     }
 
     /// A count from zero on.
     pub(crate) fn counter(&self) -> Counter {
         Counter {
-            hear: self.0.clone(),
+            hear: self.progress.clone(),
             ..Counter::default()
         }
     }

@@ -1,49 +1,72 @@
 //! Making and opening repositories.
 
+use crate::cipher::Cipher;
 use crate::error::{Error, explain};
 use crate::folder::Folder;
+use crate::kind::Kind;
 use crate::place::{Place, Way};
 use crate::progress::Report;
 use crate::rest::Rest;
 use crate::s3::S3;
 use crate::sftp::Sftp;
-use crate::storage::{Files, FirstError, Storage};
+use crate::storage::{Files, Storage};
+use rustic_core::repofile::ConfigFile;
 use rustic_core::{
-    ConfigOptions, Credentials, KeyOptions, OpenStatus, Repository, RepositoryBackends, RepositoryOptions,
-    RusticError,
+    ConfigOptions, Credentials, Id, KeyOptions, OpenStatus, Repository, RepositoryBackends,
+    RepositoryOptions, RusticResult,
 };
+use serde::Serialize;
 use std::sync::Arc;
+use std::time::Duration;
 
-/// Size of the files that hold the data. About six of them are in memory while a backup is made.
-const PACK: &str = "8 MiB";
+/// Size of the files that hold the data, in bytes. About six of them are in memory while a backup is made.
+const PACK_SIZE: u32 = 8 << 20;
 
 /// A repository that is open.
 pub struct Opened {
     pub(crate) repository: Repository<OpenStatus>,
-    pub(crate) at: At,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) cipher: Cipher,
+    pub(crate) report: Report,
+    /// Limits every wait for a lock.
+    pub(crate) max_lock_wait: Duration,
 }
 
-/// The place of a repository, and what went wrong there.
-#[derive(Clone)]
-pub(crate) struct At {
-    place: String,
-    trouble: FirstError,
-}
-
-impl At {
-    /// The reason of a failure: that of the repository's files, if they had one.
-    pub fn failed(&self, error: &RusticError) -> Error {
-        reason(&self.place, &self.trouble, error)
+impl Opened {
+    fn new(repository: Repository<OpenStatus>, (storage, report): Prepared) -> Result<Self, Error> {
+        let cipher = Cipher::new(&repository.key())?;
+        // In a repository that restic made, rustic would write packs of 32 MiB and more: too large for a board's memory and for a slow line.
+        let config = ConfigFile {
+            datapack_size: Some(PACK_SIZE),
+            datapack_growfactor: Some(0),
+            datapack_size_limit: Some(PACK_SIZE),
+            treepack_size_limit: Some(PACK_SIZE),
+            ..repository.config().clone()
+        };
+        storage.overlay().config = Some(cipher.seal_json(&config)?.into());
+        Ok(Self {
+            repository,
+            storage,
+            cipher,
+            report,
+            max_lock_wait: Duration::MAX,
+        })
     }
-}
 
-fn reason(place: &str, trouble: &FirstError, error: &RusticError) -> Error {
-    match trouble.first() {
-        Some(reason) => Error::Storage {
-            place: place.to_owned(),
-            reason,
-        },
-        None => Error::Failed(format!("the backup repository at {place}: {}", explain(error))),
+    /// Another handle, for the calls of `rustic_core` that consume theirs or write packs. It derives no key, so it is cheap.
+    pub(crate) fn reopen(&self) -> Result<Repository<OpenStatus>, Error> {
+        let key = Credentials::Masterkey(self.repository.key());
+        self.checked(unopened(&self.storage, &self.report)?.open(&key))
+    }
+
+    /// Converts an error of `rustic_core`.
+    pub(crate) fn checked<T>(&self, result: RusticResult<T>) -> Result<T, Error> {
+        result.map_err(|error| self.storage.failed(&error))
+    }
+
+    /// Writes an index file or a snapshot file.
+    pub(crate) fn add_json(&self, kind: Kind, content: &impl Serialize) -> Result<Id, Error> {
+        self.storage.add(kind, self.cipher.seal_json(content)?)
     }
 }
 
@@ -55,22 +78,15 @@ pub fn create(place: &Place, key: &str) -> Result<Opened, Error> {
     create_prepared(prepare(place, Report::default())?, key)
 }
 
-pub(crate) fn create_prepared((new, place, trouble): Prepared, key: &str) -> Result<Opened, Error> {
-    match new.config_id() {
-        Err(error) => return Err(reason(&place, &trouble, &error)),
-        Ok(Some(_)) => return Err(Error::Exists(place)),
-        Ok(None) => {}
+pub(crate) fn create_prepared((storage, report): Prepared, key: &str) -> Result<Opened, Error> {
+    if !storage.list(Kind::Config)?.is_empty() {
+        return Err(Error::Exists(storage.name.clone()));
     }
     let mut config = ConfigOptions::default().set_datapack_growfactor(0);
-    config.set_datapack_size = PACK.parse().ok();
-    let made = new.init(&Credentials::password(key), &KeyOptions::default(), &config);
-    match made {
-        Ok(repository) => Ok(Opened {
-            repository,
-            at: At { place, trouble },
-        }),
-        Err(error) => Err(reason(&place, &trouble, &error)),
-    }
+    config.set_datapack_size = PACK_SIZE.to_string().parse().ok();
+    let made =
+        unopened(&storage, &report)?.init(&Credentials::password(key), &KeyOptions::default(), &config);
+    Opened::new(made.map_err(|error| storage.failed(&error))?, (storage, report))
 }
 
 /// Opens a repository; `report` gets the progress of its work.
@@ -81,32 +97,28 @@ pub fn open(place: &Place, key: &str, report: Report) -> Result<Opened, Error> {
     open_prepared(prepare(place, report)?, key)
 }
 
-pub(crate) fn open_prepared((there, place, trouble): Prepared, key: &str) -> Result<Opened, Error> {
-    match there.config_id() {
-        Err(error) => return Err(reason(&place, &trouble, &error)),
-        Ok(None) => return Err(Error::NoRepository(place)),
-        Ok(Some(_)) => {}
+pub(crate) fn open_prepared((storage, report): Prepared, key: &str) -> Result<Opened, Error> {
+    let place = storage.name.clone();
+    if storage.list(Kind::Config)?.is_empty() {
+        return Err(Error::NoRepository(place));
     }
-    match there.open(&Credentials::password(key)) {
-        Ok(repository) => Ok(Opened {
-            repository,
-            at: At { place, trouble },
-        }),
+    match unopened(&storage, &report)?.open(&Credentials::password(key)) {
+        Ok(repository) => Opened::new(repository, (storage, report)),
         Err(error) if error.is_incorrect_password() => Err(Error::WrongKey(place)),
         Err(error) if explain(&error).contains("Config version") => Err(Error::Newer(place)),
-        Err(error) => Err(reason(&place, &trouble, &error)),
+        Err(error) => Err(storage.failed(&error)),
     }
 }
 
-/// A repository that is not open yet, its name, and what went wrong there.
-pub(crate) type Prepared = (Repository<()>, String, FirstError);
+/// The files of a repository that is not open yet, and the receiver of its progress.
+pub(crate) type Prepared = (Arc<Storage>, Report);
 
-fn prepare(place: &Place, report: Report) -> Result<Prepared, Error> {
+pub(crate) fn prepare(place: &Place, report: Report) -> Result<Prepared, Error> {
     let files = files(place).map_err(|error| Error::Storage {
         place: place.name.clone(),
         reason: error.to_string(),
     })?;
-    prepare_files(files, &place.name, report)
+    Ok(prepare_files(files, &place.name, report))
 }
 
 /// The files of a place.
@@ -122,22 +134,21 @@ pub(crate) fn files(place: &Place) -> std::io::Result<Box<dyn Files>> {
     })
 }
 
-pub(crate) fn prepare_files(files: Box<dyn Files>, name: &str, report: Report) -> Result<Prepared, Error> {
-    let trouble = FirstError::default();
-    let storage = Storage::new(files, name, trouble.clone());
-    let backends = RepositoryBackends::new(Arc::new(storage), None);
+pub(crate) fn prepare_files(files: Box<dyn Files>, name: &str, report: Report) -> Prepared {
+    (Arc::new(Storage::new(files, name)), report)
+}
+
+fn unopened(storage: &Arc<Storage>, report: &Report) -> Result<Repository<()>, Error> {
+    let backends = RepositoryBackends::new(storage.clone(), None);
     // A cache would wear the board's card.
     let options = RepositoryOptions::default().no_cache(true);
-    let repository = Repository::new_with_progress(&options, &backends, report)
-        .map_err(|error| reason(name, &trouble, &error))?;
-    Ok((repository, name.to_owned(), trouble))
+    Repository::new_with_progress(&options, &backends, report.clone()).map_err(|error| storage.failed(&error))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::place::Access;
-    use rustic_core::repofile::ConfigFile;
     use std::path::Path;
 
     fn at(folder: &Path) -> Place {
@@ -176,7 +187,8 @@ mod tests {
             version: 3,
             ..ConfigFile::default()
         };
-        let (new, name, _) = prepare(&place, Report::default()).unwrap();
+        let (storage, report) = prepare(&place, Report::default()).unwrap();
+        let (new, name) = (unopened(&storage, &report).unwrap(), place.name.clone());
         let key = Credentials::password("key");
         // Written, but it can't be used.
         assert!(

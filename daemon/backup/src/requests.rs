@@ -3,23 +3,31 @@
 use crate::tries::{Failure, Tries};
 use bytes::Bytes;
 use lookup::Lookup;
-use reqwest::header::{CONTENT_LENGTH, RANGE};
-use reqwest::{Client, RequestBuilder, StatusCode};
+use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION, RANGE};
+use reqwest::{Body, Client, Request, RequestBuilder, Response, StatusCode};
 use rustic_core::BytesList;
 use std::io::{Error, ErrorKind, Result};
 use std::path::Path;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// For a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// For the next bytes of an answer: a slow disk may have to take a whole file first.
-const READ_TIMEOUT: Duration = Duration::from_secs(120);
+/// A request fails when no byte has moved for this long. A slow disk may have to write a whole file before the server answers.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// An upload's progress is measured in pieces of this size.
+const PIECE: usize = 16 << 10;
+/// Socket buffers hide this much of an upload's progress, in MiB. Each MiB in them gets another idle timeout to drain.
+const MAX_BUFFERED_MIB: u32 = 4;
+/// Redirects that an upload follows.
+const MAX_REDIRECTS: usize = 5;
 
 /// Makes requests.
 #[derive(Debug)]
 pub(crate) struct Requests {
     client: Client,
     tries: Tries,
+    idle_timeout: Duration,
 }
 
 impl Requests {
@@ -32,7 +40,6 @@ impl Requests {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut client = Client::builder()
             .connect_timeout(CONNECT_TIMEOUT)
-            .read_timeout(READ_TIMEOUT)
             .dns_resolver(Lookup)
             .user_agent(concat!("bramble/", env!("CARGO_PKG_VERSION")));
         if let Some(socket) = socket {
@@ -42,6 +49,7 @@ impl Requests {
         Ok(Self {
             client: client.build().map_err(Error::other)?,
             tries: Tries::new()?,
+            idle_timeout: IDLE_TIMEOUT,
         })
     }
 
@@ -53,6 +61,7 @@ impl Requests {
     pub fn ask(
         &self,
         part: Option<(u32, u32)>,
+        upload: Option<&Bytes>,
         request: impl Fn(&Client) -> RequestBuilder,
         refused: impl Fn(StatusCode, &str) -> Failure,
     ) -> Result<(Option<u64>, Bytes)> {
@@ -65,14 +74,29 @@ impl Requests {
             if let Some(range) = &range {
                 request = request.header(RANGE, range);
             }
-            let answer = request.send().await.map_err(unanswered)?;
-            let status = answer.status();
-            if !status.is_success() {
-                return Err(refused(status, &answer.text().await.unwrap_or_default()));
+            let request = request.build().map_err(unanswered)?;
+            let progress = watch::Sender::new(0);
+            let exchange = async {
+                let mut answer = self.send(request, upload, &progress).await?;
+                let status = answer.status();
+                let length = answer.headers().get(CONTENT_LENGTH);
+                let length: Option<u64> = length.and_then(|length| length.to_str().ok()?.parse().ok());
+                let mut body = Vec::new();
+                progress.send_replace(0);
+                while let Some(piece) = answer.chunk().await.map_err(unanswered)? {
+                    body.extend_from_slice(&piece);
+                    progress.send_replace(0);
+                }
+                match status.is_success() {
+                    true => Ok((length, Bytes::from(body))),
+                    false => Err(refused(status, &String::from_utf8_lossy(&body))),
+                }
+            };
+            // reqwest's own read timeout also runs while a request is being sent, so it would cut off slow uploads.
+            tokio::select! {
+                answered = exchange => answered,
+                failure = stalled(progress.subscribe(), self.idle_timeout) => Err(failure),
             }
-            let length = answer.headers().get(CONTENT_LENGTH);
-            let length: Option<u64> = length.and_then(|length| length.to_str().ok()?.parse().ok());
-            Ok((length, answer.bytes().await.map_err(unanswered)?))
         })?;
         match part {
             Some((_, wanted)) if body.len() as u64 != u64::from(wanted) => Err(Error::new(
@@ -80,6 +104,60 @@ impl Requests {
                 "the server sent another part than was asked for",
             )),
             _ => Ok((length, body)),
+        }
+    }
+
+    /// Sends a request. `progress` gets the number of bytes of the upload that the connection has taken.
+    async fn send(
+        &self,
+        mut request: Request,
+        upload: Option<&Bytes>,
+        progress: &watch::Sender<usize>,
+    ) -> std::result::Result<Response, Failure> {
+        let Some(upload) = upload else {
+            return self.client.execute(request).await.map_err(unanswered);
+        };
+        request.headers_mut().insert(CONTENT_LENGTH, upload.len().into());
+        // reqwest does not follow redirects with a body that is a stream.
+        for _ in 0..MAX_REDIRECTS {
+            let mut attempt = Request::new(request.method().clone(), request.url().clone());
+            *attempt.headers_mut() = request.headers().clone();
+            *attempt.body_mut() = Some(in_pieces(upload.clone(), progress.clone()));
+            let answer = self.client.execute(attempt).await.map_err(unanswered)?;
+            let location = answer
+                .headers()
+                .get(LOCATION)
+                .filter(|_| answer.status().is_redirection());
+            let Some(url) = location.and_then(|location| request.url().join(location.to_str().ok()?).ok())
+            else {
+                return Ok(answer);
+            };
+            if url.origin() != request.url().origin() {
+                request.headers_mut().remove(AUTHORIZATION);
+            }
+            *request.url_mut() = url;
+        }
+        Err(Failure(Error::other("the server redirects in a loop"), false))
+    }
+}
+
+fn in_pieces(upload: Bytes, progress: watch::Sender<usize>) -> Body {
+    let pieces = (0..upload.len()).step_by(PIECE).map(move |start| {
+        let end = upload.len().min(start + PIECE);
+        progress.send_replace(end);
+        Ok::<_, Error>(upload.slice(start..end))
+    });
+    Body::wrap_stream(futures::stream::iter(pieces))
+}
+
+/// Completes once a request has made no progress for too long.
+async fn stalled(mut uploaded: watch::Receiver<usize>, idle_timeout: Duration) -> Failure {
+    loop {
+        let mib = u32::try_from(*uploaded.borrow_and_update() >> 20).unwrap_or(u32::MAX);
+        let limit = idle_timeout * (1 + mib.min(MAX_BUFFERED_MIB));
+        if !matches!(tokio::time::timeout(limit, uploaded.changed()).await, Ok(Ok(()))) {
+            let text = format!("the server has been silent for {} s", limit.as_secs());
+            return Failure(Error::new(ErrorKind::TimedOut, text), true);
         }
     }
 }
@@ -101,6 +179,8 @@ pub(crate) fn kind(status: StatusCode) -> ErrorKind {
     match status {
         StatusCode::NOT_FOUND => ErrorKind::NotFound,
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => ErrorKind::PermissionDenied,
+        StatusCode::RANGE_NOT_SATISFIABLE | StatusCode::UNPROCESSABLE_ENTITY => ErrorKind::UnexpectedEof,
+        StatusCode::INSUFFICIENT_STORAGE => ErrorKind::StorageFull,
         _ => ErrorKind::Other,
     }
 }
@@ -110,5 +190,68 @@ pub(crate) fn body(content: &BytesList) -> Bytes {
     match content.slice() {
         [one] => one.clone(),
         pieces => pieces.concat().into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::with_server;
+    use axum::response::Redirect;
+    use axum::routing::post;
+    use futures::StreamExt as _;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    fn upload(url: &str, bytes: usize) -> Bytes {
+        let mut requests = Requests::new(None).unwrap();
+        requests.idle_timeout = Duration::from_secs(1);
+        let refused = |status: StatusCode, _: &str| Failure(Error::other(status.to_string()), false);
+        let content = Bytes::from(vec![7; bytes]);
+        let answer = requests.ask(None, Some(&content), |client| client.post(url), refused);
+        answer.unwrap().1
+    }
+
+    /// Reads 4 MiB a second, and answers with the number of bytes.
+    async fn read_slowly(request: axum::extract::Request) -> String {
+        let (mut body, mut read) = (request.into_body().into_data_stream(), 0);
+        let start = tokio::time::Instant::now();
+        while let Some(Ok(piece)) = body.next().await {
+            read += piece.len();
+            tokio::time::sleep_until(start + Duration::from_micros(read as u64 / 4)).await;
+        }
+        read.to_string()
+    }
+
+    #[test]
+    fn a_slow_upload_outlasts_the_idle_timeout() {
+        let attempts = Arc::new(AtomicUsize::new(0));
+        let counted = attempts.clone();
+        let router = axum::Router::new().fallback(move |request| {
+            counted.fetch_add(1, Relaxed);
+            read_slowly(request)
+        });
+        with_server(router, |url| assert_eq!(upload(url, 26_000_000), "26000000"));
+        assert_eq!(attempts.load(Relaxed), 1);
+    }
+
+    #[test]
+    fn a_silent_server_is_asked_again() {
+        let attempts = Arc::new(AtomicUsize::new(0));
+        let router = axum::Router::new().fallback(move |request| async move {
+            if attempts.fetch_add(1, Relaxed) == 0 {
+                tokio::time::sleep(Duration::from_secs(3)).await;
+                return "too late".to_owned();
+            }
+            read_slowly(request).await
+        });
+        with_server(router, |url| assert_eq!(upload(url, 10), "10"));
+    }
+
+    #[test]
+    fn an_upload_follows_a_redirect() {
+        let router = axum::Router::new().route("/new", post(read_slowly));
+        let router = router.fallback(async |_: Bytes| Redirect::permanent("/new"));
+        with_server(router, |url| assert_eq!(upload(url, 10), "10"));
     }
 }

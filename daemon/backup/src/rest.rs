@@ -1,12 +1,13 @@
 //! A client of restic's REST protocol: other boards serve it ([`crate::server`]), and so do `rest-server` and `rclone serve restic`.
 
+use crate::kind::Kind;
 use crate::requests::{Requests, body, kind};
 use crate::storage::Files;
 use crate::tries::Failure;
 use bytes::Bytes;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, Method, StatusCode, Url};
-use rustic_core::{BytesList, FileType, Id};
+use rustic_core::{BytesList, Id};
 use serde::Deserialize;
 use std::io::{Error, ErrorKind, Result};
 use std::path::Path;
@@ -49,15 +50,11 @@ impl Rest {
         let url = self.base.join(path);
         let url = url.map_err(|error| Error::new(ErrorKind::InvalidInput, error))?;
         let request = |client: &Client| {
-            let request = client
+            client
                 .request(method.clone(), url.clone())
-                .header(ACCEPT, VERSION);
-            match &body {
-                Some(body) => request.body(body.clone()),
-                None => request,
-            }
+                .header(ACCEPT, VERSION)
         };
-        self.requests.ask(part, request, refused)
+        self.requests.ask(part, body.as_ref(), request, refused)
     }
 }
 
@@ -69,9 +66,9 @@ fn refused(status: StatusCode, text: &str) -> Failure {
     Failure(Error::new(kind(status), format!("{status}: {text}")), again)
 }
 
-fn path(kind: FileType, id: &Id) -> String {
+fn path(kind: Kind, id: &Id) -> String {
     match kind {
-        FileType::Config => "config".to_owned(),
+        Kind::Config => "config".to_owned(),
         _ => format!("{}/{}", kind.dirname(), &*id.to_hex()),
     }
 }
@@ -81,8 +78,8 @@ impl Files for Rest {
         self.ask(&Method::POST, "?create=true", None, None).map(drop)
     }
 
-    fn list(&self, kind: FileType) -> Result<Vec<(Id, u32)>> {
-        if kind == FileType::Config {
+    fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
+        if kind == Kind::Config {
             return match self.ask(&Method::HEAD, "config", None, None) {
                 Ok((length, _)) => {
                     let length = u32::try_from(length.unwrap_or_default()).unwrap_or_default();
@@ -100,12 +97,12 @@ impl Files for Rest {
         Ok(known.collect())
     }
 
-    fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
+    fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
         let (_, content) = self.ask(&Method::GET, &path(kind, id), part, None)?;
         Ok(content)
     }
 
-    fn write(&self, kind: FileType, id: &Id, content: BytesList) -> Result<()> {
+    fn write(&self, kind: Kind, id: &Id, content: BytesList) -> Result<()> {
         let content = body(&content);
         let written = self.ask(&Method::POST, &path(kind, id), None, Some(content.clone()));
         match written {
@@ -118,7 +115,7 @@ impl Files for Rest {
         }
     }
 
-    fn remove(&self, kind: FileType, id: &Id) -> Result<()> {
+    fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
         match self.ask(&Method::DELETE, &path(kind, id), None, None) {
             // The answer to the try before was lost.
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
@@ -148,12 +145,12 @@ mod tests {
             let (files, id) = (Rest::new(&format!("{url}/"), None).unwrap(), Id::default());
             let write = |content: &'static str| {
                 let content = BytesList::from(Bytes::from(content));
-                files.write(FileType::Config, &id, content)
+                files.write(Kind::Config, &id, content)
             };
             write("data").unwrap();
             // Of a repository that another board has made at the same moment.
             assert!(write("date").is_err());
-            files.remove(FileType::Key, &id).unwrap();
+            files.remove(Kind::Key, &id).unwrap();
         });
     }
 }

@@ -3,18 +3,25 @@
 //! `rustic_core` has a restore of its own. It reads 20 files of the repository at a time, more than small boards have memory for, ends
 //! the process if one can't be read, and only logs owners and attributes that can't be set.
 
+use crate::damage::LOST_SUFFIX;
+use crate::empty_tree::{self, EMPTY_TREE};
 use crate::error::{Error, explain};
+use crate::lock::Lock;
 use crate::metadata;
 use crate::problems::Problems;
-use crate::progress::Report;
-use crate::repository::{At, Opened};
+use crate::progress::{Counter, Report};
+use crate::repository::Opened;
+use crate::snapshots::DAMAGED;
+use crate::storage::Storage;
 use rustic_core::repofile::{Metadata, Node, NodeType, SnapshotFile};
-use rustic_core::{IndexedFullStatus, LsOptions, Repository, RusticProgress as _};
+use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _};
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek as _, SeekFrom, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 /// So many zeros in a row are left out: the file has a hole there.
 const HOLE: usize = 4096;
@@ -25,11 +32,25 @@ const NO_RESERVE: u64 = u64::MAX;
 /// Bytes that are written between two looks at that.
 const CHECK_INTERVAL: u64 = 16 << 20;
 
+/// Lost files that a restore lists by name.
+const MAX_LOST: usize = 200;
+
 /// A snapshot that is open.
 pub struct Content {
     repository: Repository<IndexedFullStatus>,
-    at: At,
+    storage: Arc<Storage>,
     snapshot: SnapshotFile,
+    _lock: Lock,
+}
+
+/// The outcome of a restore.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Restored {
+    /// Properties that could not be set, such as attributes that the file system does not know.
+    pub problems: Vec<String>,
+    /// Files and folders that were left out, because the repository is damaged.
+    pub lost: Vec<String>,
 }
 
 impl Opened {
@@ -38,17 +59,15 @@ impl Opened {
     /// # Errors
     /// If there is none, or the repository can't be read.
     pub fn content(self, id: &str) -> Result<Content, Error> {
-        let Self { repository, at } = self;
-        let snapshots = repository.get_snapshots(&[id]);
-        let snapshot = snapshots
-            .map_err(|error| at.failed(&error))?
-            .pop()
-            .ok_or_else(|| Error::Failed(format!("there is no snapshot {id}")))?;
-        let repository = repository.to_indexed().map_err(|error| at.failed(&error))?;
+        let lock = self.lock_for_reading()?;
+        let snapshot = self.checked(self.repository.get_snapshots(&[id]))?.pop();
+        let snapshot = snapshot.ok_or_else(|| Error::Failed(format!("there is no snapshot {id}")))?;
+        self.patch_index_in_memory()?;
         Ok(Content {
-            repository,
-            at,
+            repository: self.checked(self.reopen()?.to_indexed())?,
+            storage: self.storage,
             snapshot,
+            _lock: lock,
         })
     }
 }
@@ -60,7 +79,7 @@ impl Content {
             text if text.contains("not found in tree") || text.contains("not a directory") => {
                 Error::Failed(format!("the snapshot has no {path}"))
             }
-            _ => self.at.failed(&error),
+            _ => self.storage.failed(&error),
         })
     }
 
@@ -77,71 +96,126 @@ impl Content {
         }
         self.repository
             .dump(&node, out)
-            .map_err(|error| self.at.failed(&error))
+            .map_err(|error| self.storage.failed(&error))
     }
 
-    /// Writes all that is below a path of the snapshot into a folder that is empty. Everything is on its disk when this returns. Returns
-    /// what could not be set of files that are there, such as attributes that the file system does not know. `alone`: the folder's file system
-    /// is that volume's alone.
+    /// Writes all that is below a path of the snapshot into an empty folder, except for damaged files. Everything is on its disk when this
+    /// returns. `alone`: the folder's file system is that volume's alone.
     ///
     /// # Errors
-    /// If anything can't be read or written: then the folder has a part.
+    /// If the repository is out of reach, or the folder can't be written: then the folder has a part.
     pub fn restore(
         &self,
         path: &str,
         folder: &Path,
         alone: bool,
         report: &Report,
-    ) -> Result<Vec<String>, Error> {
-        let top = self.node(path)?;
-        let options = LsOptions::default();
-        let nodes = self.repository.ls(&top, &options);
-        let nodes = nodes.map_err(|error| self.at.failed(&error))?;
-        let counter = report.counter();
-        counter.set_length(
-            self.snapshot
-                .summary
-                .as_ref()
-                .map_or(0, |all| all.total_bytes_processed),
-        );
-        let mut linked: HashMap<(u64, u64), PathBuf> = HashMap::new();
-        let (mut folders, problems) = (Vec::new(), Problems::default());
-        let mut room = Room::of(folder, if alone { NO_RESERVE } else { RESERVE });
-        for node in nodes {
-            let (below, node) = node.map_err(|error| self.at.failed(&error))?;
-            let place = folder.join(checked(&below)?);
-            let failed = |error: io::Error| Error::Failed(format!("writing {}: {error}", place.display()));
-            if node.is_dir() {
-                // What is in it comes later, and changes its times.
-                fs::create_dir(&place).map_err(failed)?;
-                folders.push((place, node.meta));
-                continue;
-            }
-            let key = (node.meta.device_id, node.meta.inode);
-            if node.is_file() && node.meta.links > 1 && key.0 != 0 {
-                if let Some(first) = linked.get(&key) {
-                    fs::hard_link(first, &place).map_err(failed)?;
-                    continue;
+    ) -> Result<Restored, Error> {
+        let top = self.children(&self.node(path)?)?;
+        let top = top.ok_or_else(|| {
+            Error::Failed(format!(
+                "the backup of {path} is damaged: none of its files can be read"
+            ))
+        })?;
+        let mut writer = Writer {
+            content: self,
+            room: Room::of(folder, if alone { NO_RESERVE } else { RESERVE }),
+            counter: report.counter(),
+            linked: HashMap::new(),
+            problems: Problems::default(),
+            lost: Problems::up_to(MAX_LOST),
+        };
+        let summary = self.snapshot.summary.as_ref();
+        writer
+            .counter
+            .set_length(summary.map_or(0, |all| all.total_bytes_processed));
+        let mut open = vec![(PathBuf::new(), None, top.into_iter())];
+        while let Some((parent, meta, nodes)) = open.last_mut() {
+            let Some(node) = nodes.next() else {
+                // Last, as the entries change the folder's times.
+                if let Some(meta) = meta {
+                    set(&folder.join(parent), meta, false, &writer.problems)?;
                 }
-                linked.insert(key, place.clone());
+                open.pop();
+                continue;
+            };
+            let below = parent.join(checked(Path::new(&node.name()))?);
+            if let Some(children) = writer.add(&node, &below, &folder.join(&below))? {
+                open.push((below, Some(node.meta), children.into_iter()));
             }
-            match &node.node_type {
-                NodeType::File => self.write(&node, &place, &mut room)?,
-                other => metadata::create_special(&place, other).map_err(failed)?,
-            }
-            counter.inc(node.meta.size);
-            set(&place, &node.meta, node.is_symlink(), &problems)?;
         }
-        for (place, meta) in folders.iter().rev() {
-            set(place, meta, false, &problems)?;
-        }
-        metadata::sync(folder)
-            .map_err(|error| Error::Failed(format!("writing {}: {error}", folder.display())))?;
-        Ok(problems.lines())
+        metadata::sync(folder).map_err(|error| writing(folder, &error))?;
+        Ok(Restored {
+            problems: writer.problems.lines(),
+            lost: writer.lost.lines(),
+        })
     }
 
-    fn write(&self, node: &Node, place: &Path, room: &mut Room<'_>) -> Result<(), Error> {
-        let failed = |error: io::Error| Error::Failed(format!("writing {}: {error}", place.display()));
+    /// The entries of a folder, or `None` if they are lost.
+    fn children(&self, folder: &Node) -> Result<Option<Vec<Node>>, Error> {
+        let Some(tree) = folder.subtree.filter(|tree| **tree != empty_tree::id()) else {
+            return Ok(Some(Vec::new()));
+        };
+        match self.repository.get_tree(&tree) {
+            Ok(tree) => Ok(Some(tree.nodes)),
+            Err(_) => self.storage.tolerate().map(|()| None),
+        }
+    }
+}
+
+/// Writes the entries of a snapshot.
+struct Writer<'a> {
+    content: &'a Content,
+    room: Room<'a>,
+    counter: Counter,
+    /// Files with several names, by device and inode.
+    linked: HashMap<(u64, u64), PathBuf>,
+    problems: Problems,
+    lost: Problems,
+}
+
+impl Writer<'_> {
+    /// Writes an entry, or notes that it is lost. Returns the entries of a folder.
+    fn add(&mut self, node: &Node, below: &Path, place: &Path) -> Result<Option<Vec<Node>>, Error> {
+        let failed = |error: io::Error| writing(place, &error);
+        if node.name.ends_with(LOST_SUFFIX) && self.content.snapshot.tags.contains(DAMAGED) {
+            self.lost
+                .note(below.to_string_lossy().trim_end_matches(LOST_SUFFIX).to_owned());
+            return Ok(None);
+        }
+        if node.is_dir() {
+            let children = self.content.children(node)?;
+            match children {
+                Some(_) => fs::create_dir(place).map_err(failed)?,
+                None => self.lost.note(format!("{}/", below.display())),
+            }
+            return Ok(children);
+        }
+        let inode = (node.meta.device_id, node.meta.inode);
+        let has_links = node.is_file() && node.meta.links > 1 && inode.0 != 0;
+        if let Some(first) = self.linked.get(&inode).filter(|_| has_links) {
+            return fs::hard_link(first, place).map(|()| None).map_err(failed);
+        }
+        let is_whole = match &node.node_type {
+            NodeType::File => self.write(node, place)?,
+            other => metadata::create_special(place, other)
+                .map(|()| true)
+                .map_err(failed)?,
+        };
+        self.counter.inc(node.meta.size);
+        if !is_whole {
+            self.lost.note(below.display().to_string());
+            return fs::remove_file(place).map(|()| None).map_err(failed);
+        }
+        if has_links {
+            self.linked.insert(inode, place.to_owned());
+        }
+        set(place, &node.meta, node.is_symlink(), &self.problems).map(|()| None)
+    }
+
+    /// Returns false if a part of the file is lost.
+    fn write(&mut self, node: &Node, place: &Path) -> Result<bool, Error> {
+        let failed = |error: io::Error| writing(place, &error);
         let file = OpenOptions::new()
             .write(true)
             .create_new(true)
@@ -151,17 +225,23 @@ impl Content {
             file: file.map_err(failed)?,
             length: 0,
             failure: None,
-            room,
+            room: &mut self.room,
         };
-        if let Err(error) = self.repository.dump(node, &mut out) {
-            return Err(match out.failure {
-                Some(text) => Error::Failed(format!("writing {}: {text}", place.display())),
-                None => self.at.failed(&error),
-            });
+        if matches!(node.content.as_deref(), Some([only]) if **only == empty_tree::id()) {
+            out.put(EMPTY_TREE).map_err(failed)?;
+        } else if self.content.repository.dump(node, &mut out).is_err() {
+            return match out.failure {
+                Some(text) => Err(writing(place, &text)),
+                None => self.content.storage.tolerate().map(|()| false),
+            };
         }
         // The end may be a hole.
-        out.file.set_len(out.length).map_err(failed)
+        out.file.set_len(out.length).map(|()| true).map_err(failed)
     }
+}
+
+fn writing(place: &Path, error: &dyn std::fmt::Display) -> Error {
+    Error::Failed(format!("writing {}: {error}", place.display()))
 }
 
 fn set(place: &Path, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<(), Error> {
@@ -174,9 +254,9 @@ fn set(place: &Path, meta: &Metadata, is_link: bool, problems: &Problems) -> Res
     })
 }
 
-/// A path of a snapshot, which must not lead out of the folder.
+/// A name in a snapshot, which must not lead out of its folder.
 fn checked(path: &Path) -> Result<&Path, Error> {
-    match path.components().all(|part| matches!(part, Component::Normal(_))) {
+    match path.components().eq([Component::Normal(path.as_os_str())]) {
         true => Ok(path),
         false => Err(Error::Failed(format!(
             "the snapshot has an impossible path: {}",

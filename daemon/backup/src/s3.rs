@@ -4,13 +4,16 @@
 //! more than is needed here: it would add 48 crates to the daemon, instead of 6 for both.
 
 use crate::folder::layout;
+use crate::kind::Kind;
 use crate::place::{Access, BucketLookup, S3Address};
 use crate::requests::{Requests, body, kind};
 use crate::storage::Files;
 use crate::tries::Failure;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
+use md5::{Digest as _, Md5};
 use reqwest::{Client, Method, StatusCode, Url};
-use rustic_core::{BytesList, FileType, Id};
+use rustic_core::{BytesList, Id};
 use rusty_s3::{Bucket, Credentials, S3Action as _, UrlStyle};
 use serde::Deserialize;
 use std::io::{Error, ErrorKind, Result};
@@ -127,19 +130,21 @@ impl S3 {
         part: Option<(u32, u32)>,
         body: Option<&Bytes>,
     ) -> Result<Bytes> {
+        // Buckets with Object Lock refuse uploads without it.
+        let checksum = body.map(|body| BASE64_STANDARD.encode(Md5::digest(body)));
         let ask = |region: &str| -> Result<Bytes> {
             let bucket = self.bucket(region).map_err(Error::other)?;
             let request = |client: &Client| {
                 // Signed for each try: the one before may have taken long.
                 let url = self.sign(&bucket, method, name, query);
                 let request = client.request(method.clone(), url);
-                match body {
-                    Some(body) => request.body(body.clone()),
+                match &checksum {
+                    Some(checksum) => request.header("content-md5", checksum),
                     None => request,
                 }
             };
             let refused = |status, text: &str| self.refused(status, text);
-            let (_, content) = self.requests.ask(part, request, refused)?;
+            let (_, content) = self.requests.ask(part, body, request, refused)?;
             Ok(content)
         };
         let region = self.region();
@@ -173,7 +178,7 @@ impl S3 {
         explain(status, &refusal, &self.bucket)
     }
 
-    fn name(&self, kind: FileType, id: &Id) -> String {
+    fn name(&self, kind: Kind, id: &Id) -> String {
         format!("{}{}", self.folder, layout(kind, id))
     }
 }
@@ -229,14 +234,14 @@ impl Files for S3 {
         Ok(())
     }
 
-    fn list(&self, kind: FileType) -> Result<Vec<(Id, u32)>> {
-        let config = self.name(FileType::Config, &Id::default());
+    fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
+        let config = self.name(Kind::Config, &Id::default());
         let prefix = match kind {
-            FileType::Config => config.clone(),
+            Kind::Config => config.clone(),
             _ => format!("{}{}/", self.folder, kind.dirname()),
         };
         let id = |name: &str| match kind {
-            FileType::Config => (name == config).then(Id::default),
+            Kind::Config => (name == config).then(Id::default),
             _ => name.rsplit('/').next()?.parse().ok(),
         };
         let mut found = Vec::new();
@@ -264,18 +269,18 @@ impl Files for S3 {
         }
     }
 
-    fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
+    fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
         self.ask(&Method::GET, &self.name(kind, id), &[], part, None)
     }
 
-    fn write(&self, kind: FileType, id: &Id, content: BytesList) -> Result<()> {
+    fn write(&self, kind: Kind, id: &Id, content: BytesList) -> Result<()> {
         // An object is there once the server has all of it.
         let content = body(&content);
         self.ask(&Method::PUT, &self.name(kind, id), &[], None, Some(&content))
             .map(drop)
     }
 
-    fn remove(&self, kind: FileType, id: &Id) -> Result<()> {
+    fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
         self.ask(&Method::DELETE, &self.name(kind, id), &[], None, None)
             .map(drop)
     }
@@ -355,24 +360,43 @@ mod tests {
         (StatusCode::OK, text)
     }
 
+    fn bucket_at(url: &str) -> (S3Address, Access) {
+        let address = S3Address {
+            server: url.to_owned(),
+            bucket: "home".to_owned(),
+            folder: "all".to_owned(),
+        };
+        let access = Access {
+            access_key: "id".to_owned(),
+            secret_key: "pa55".to_owned(),
+            ..Access::default()
+        };
+        (address, access)
+    }
+
     #[test]
     fn a_list_in_parts_comes_from_the_region_that_the_server_tells() {
         with_server(axum::Router::new().fallback(answer), |url| {
-            let address = S3Address {
-                server: url.to_owned(),
-                bucket: "home".to_owned(),
-                folder: "all".to_owned(),
-            };
-            let access = Access {
-                access_key: "id".to_owned(),
-                secret_key: "pa55".to_owned(),
-                ..Access::default()
-            };
+            let (address, access) = bucket_at(url);
             let files = S3::new(&address, &access).unwrap();
-            let listed = files.list(FileType::Snapshot).unwrap();
+            let listed = files.list(Kind::Snapshot).unwrap();
             let wanted = ["ab", "cd"].map(|id| (id.repeat(32).parse::<Id>().unwrap(), 7_u32));
             assert_eq!(listed, wanted);
             assert!(S3::new(&address, &Access::default()).is_err());
+        });
+    }
+
+    #[test]
+    fn uploads_have_the_checksum_that_object_lock_requires() {
+        let locked_bucket = async |request: Request| match request.headers().get("content-md5") {
+            Some(sum) if sum == "kAFQmDzST7DWlj99KOF/cg==" => StatusCode::OK,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        with_server(axum::Router::new().fallback(locked_bucket), |url| {
+            let (address, access) = bucket_at(url);
+            let files = S3::new(&address, &access).unwrap();
+            let content = Bytes::from("abc").into();
+            files.write(Kind::Key, &Id::default(), content).unwrap();
         });
     }
 }

@@ -1,15 +1,17 @@
 //! Saving a folder as a snapshot.
 
 use crate::error::Error;
+use crate::kind::Kind;
+use crate::lock::{LONG_WAIT, Mode};
 use crate::problems::Problems;
 use crate::repository::Opened;
 use crate::snapshots::{COMMAND, INCOMPLETE, order};
 use crate::source::Source;
-use rustic_core::{BackupOptions, SnapshotOptions};
+use rustic_core::{BackupOptions, IndexedIdsStatus, Repository, SnapshotOptions};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// A folder to be saved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,7 +24,9 @@ pub struct Saving {
     pub entries: Vec<String>,
     /// The board's name.
     pub host: String,
-    /// Id of a snapshot that this one takes the place of.
+    /// Marks the snapshot as incomplete if files change while they are read.
+    pub needs_one_moment: bool,
+    /// Id of an earlier pass that this one replaces. Containers may be paused, so this pass does not wait for locks.
     pub instead_of: Option<String>,
 }
 
@@ -30,8 +34,8 @@ pub struct Saving {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct Saved {
-    /// The snapshot's id; none if it is incomplete.
-    pub id: Option<String>,
+    /// The snapshot's id.
+    pub id: String,
     /// Files that are in the snapshot.
     pub files: u64,
     /// Their size in bytes.
@@ -42,11 +46,6 @@ pub struct Saved {
     pub problems: Vec<String>,
     /// True if files were changed meanwhile: then those in the snapshot are of different moments.
     pub changed: bool,
-}
-
-/// True if a snapshot has everything, by what a job said of it ([`Saved`]): then it has taken the place of the one before.
-pub fn is_whole(saved: &Value) -> bool {
-    saved["Id"].is_string()
 }
 
 /// Tells a folder from another one that takes its place.
@@ -62,48 +61,42 @@ impl Opened {
     /// # Errors
     /// If the repository can't be written: then there is no new snapshot.
     pub fn save(self, saving: &Saving) -> Result<Saved, Error> {
-        // Another board may be removing one just now. Then `rustic_core` takes the last one by time.
-        let known = self.snapshots().unwrap_or_default();
-        let Self { repository, at } = self;
-        let failed = |error: Box<rustic_core::RusticError>| at.failed(&error);
+        let wait = saving.instead_of.as_ref().map_or(LONG_WAIT, |_| Duration::ZERO);
+        let _lock = self.lock(Mode::Shared, wait)?;
+        let options = self.options(&saving.name)?;
         let there = identity(&saving.folder);
         let problems = Problems::default();
         let source = Source::new(&saving.folder, &saving.entries, problems.clone())?;
-        let repository = repository.to_indexed_ids().map_err(failed)?;
-        let mut options = BackupOptions::default().as_path(PathBuf::from(&saving.name));
-        // A volume may have come from another board.
-        options.parent_opts.group_by = "paths".parse().ok();
-        options.parent_opts.parents = order::parents(&known, &saving.name);
+        let repository = self.indexed_for_saving()?;
         let new = SnapshotOptions::default()
             .host(saving.host.clone())
             .command(COMMAND.to_owned());
-        let new = new.to_snapshot().map_err(failed)?;
+        let new = self.checked(new.to_snapshot())?;
+        // A snapshot that got its mark afterwards would pass for whole after a power cut.
+        self.storage.overlay().drops_snapshots = true;
         let folder = [saving.folder.clone()];
-        let mut snapshot = repository
-            .archive(&options, &source, new, &folder)
-            .map_err(failed)?;
+        let mut snapshot = self.checked(repository.archive(&options, &source, new, &folder))?;
         let changed = source.has_changed();
         let mut problems = problems.lines();
         if identity(&saving.folder) != there {
             // To the reader its programs had removed the files that it did not find.
             problems.push("it was removed, moved or replaced while it was saved".to_owned());
         }
-        if !problems.is_empty() {
-            let unmarked = snapshot.id;
+        if !problems.is_empty() || (changed && saving.needs_one_moment) {
             snapshot.tags.add(INCOMPLETE.to_owned());
-            repository
-                .save_snapshots(vec![snapshot.clone()])
-                .map_err(failed)?;
-            repository.delete_snapshots(&[unmarked]).map_err(failed)?;
         }
+        if source.has_twin_of_empty_tree() {
+            self.store_empty_tree_twice()?;
+        }
+        let id = self.add_snapshot(snapshot.clone())?;
         let before = saving.instead_of.as_ref().and_then(|id| id.parse().ok());
-        // A whole one is worth more than a later one that is not.
+        // The earlier pass may have the files that this one could not read.
         if let Some(before) = before.filter(|_| problems.is_empty()) {
-            repository.delete_snapshots(&[before]).map_err(failed)?;
+            self.storage.discard(Kind::Snapshot, &before)?;
         }
         let summary = snapshot.summary.unwrap_or_default();
         Ok(Saved {
-            id: problems.is_empty().then(|| snapshot.id.to_hex().to_string()),
+            id: id.to_hex().to_string(),
             files: summary.total_files_processed,
             bytes: summary.total_bytes_processed,
             added: summary.data_added_packed,
@@ -111,26 +104,25 @@ impl Opened {
             changed,
         })
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+    fn options(&self, path: &str) -> Result<BackupOptions, Error> {
+        let mut known = self.snapshots()?;
+        // rustic would refer to the parent's unchanged trees even if they are missing.
+        known.retain(|snapshot| !snapshot.damaged);
+        let mut options = BackupOptions::default().as_path(PathBuf::from(path));
+        // A volume may have come from another board.
+        options.parent_opts.group_by = "paths".parse().ok();
+        options.parent_opts.parents = order::parents(&known, path);
+        options.parent_opts.force = options.parent_opts.parents.is_empty();
+        Ok(options)
+    }
 
-    #[test]
-    fn a_snapshot_without_some_files_takes_no_other_one_s_place() {
-        let saved = |id: Option<&str>| {
-            let saved = Saved {
-                id: id.map(str::to_owned),
-                files: 1,
-                bytes: 1,
-                added: 1,
-                problems: Vec::new(),
-                changed: false,
-            };
-            is_whole(&serde_json::to_value(saved).unwrap())
-        };
-        assert!(saved(Some("ab")));
-        assert!(!saved(None));
+    fn indexed_for_saving(&self) -> Result<Repository<IndexedIdsStatus>, Error> {
+        if let Ok(repository) = self.reopen()?.to_indexed_ids() {
+            return Ok(repository);
+        }
+        self.storage.tolerate()?;
+        self.patch_index_in_memory()?;
+        self.checked(self.reopen()?.to_indexed_ids())
     }
 }

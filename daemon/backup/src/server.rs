@@ -1,11 +1,13 @@
 //! A server of restic's REST protocol for a repository in a folder of this board: other boards write their backups through it.
 
-use crate::folder::{Folder, NewFile, kind};
+use crate::folder::{Folder, NewFile};
+use crate::kind::Kind;
+use crate::storage::is_damage;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use http::{HeaderMap, Method, Request, Response, StatusCode, header};
-use rustic_core::{FileType, Id};
+use rustic_core::Id;
 use serde_json::json;
 use std::io::{Error, ErrorKind, Result, Write as _};
 use tokio::sync::Semaphore;
@@ -33,6 +35,8 @@ pub async fn answer(folder: Folder, file: &str, request: Request<Body>) -> Respo
                 ErrorKind::AlreadyExists => StatusCode::CONFLICT,
                 ErrorKind::InvalidInput => StatusCode::BAD_REQUEST,
                 ErrorKind::StorageFull => StatusCode::INSUFFICIENT_STORAGE,
+                // The client tells a damaged file from a failure of the server by this.
+                _ if is_damage(&error) => StatusCode::UNPROCESSABLE_ENTITY,
                 _ => StatusCode::INTERNAL_SERVER_ERROR,
             };
             let text = json!({ "message": error.to_string() }).to_string();
@@ -52,17 +56,17 @@ pub async fn answer(folder: Folder, file: &str, request: Request<Body>) -> Respo
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Target {
     Repository,
-    All(FileType),
-    One(FileType, Id),
+    All(Kind),
+    One(Kind, Id),
 }
 
 fn target(path: &str) -> Option<Target> {
     match path.split_once('/') {
         None if path.is_empty() => Some(Target::Repository),
-        None if path == "config" => Some(Target::One(FileType::Config, Id::default())),
+        None if path == "config" => Some(Target::One(Kind::Config, Id::default())),
         None => None,
         Some((name, file)) => {
-            let kind = kind(name).filter(|kind| *kind != FileType::Config)?;
+            let kind = Kind::named(name).filter(|kind| *kind != Kind::Config)?;
             match file {
                 "" => Some(Target::All(kind)),
                 _ => Some(Target::One(kind, file.parse().ok()?)),
@@ -185,14 +189,11 @@ mod tests {
     fn a_path_never_leaves_the_repository() {
         let id = "ab".repeat(32);
         assert_eq!(target(""), Some(Target::Repository));
-        assert_eq!(
-            target("config"),
-            Some(Target::One(FileType::Config, Id::default()))
-        );
-        assert_eq!(target("data/"), Some(Target::All(FileType::Pack)));
+        assert_eq!(target("config"), Some(Target::One(Kind::Config, Id::default())));
+        assert_eq!(target("data/"), Some(Target::All(Kind::Pack)));
         assert_eq!(
             target(&format!("keys/{id}")),
-            Some(Target::One(FileType::Key, id.parse().unwrap()))
+            Some(Target::One(Kind::Key, id.parse().unwrap()))
         );
         for wrong in [
             "etc",

@@ -3,6 +3,7 @@
 //! `russh-sftp` speaks the protocol over the input and output of the board's own ssh, so the daemon needs no encryption for it.
 
 use crate::folder::{RESERVE, check_unused, layout};
+use crate::kind::Kind;
 use crate::place::{Access, SftpAddress};
 use crate::ssh::{Connection, Ssh};
 use crate::storage::Files;
@@ -14,7 +15,7 @@ use russh_sftp::client::error::Error as SftpError;
 use russh_sftp::client::{Config, RawSftpSession};
 use russh_sftp::extensions::{FSYNC, HardlinkExtension, STATVFS};
 use russh_sftp::protocol::{File, FileAttributes, OpenFlags, Packet, Status, StatusCode};
-use rustic_core::{ALL_FILE_TYPES, BytesList, FileType, Id};
+use rustic_core::{BytesList, Id};
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::io::{Error, ErrorKind, Result};
@@ -28,8 +29,8 @@ const PIECE: usize = 32 << 10;
 const IN_FLIGHT: usize = 64;
 /// Folders that are listed at a time.
 const LISTS: usize = 16;
-/// For an answer, in seconds: a slow disk may have to write a whole file first.
-const TIMEOUT: u64 = 120;
+/// For an answer, in seconds: on a slow line a request queues behind all that are in flight. ssh detects a dead line sooner.
+const TIMEOUT: u64 = 900;
 /// OpenSSH's name for renaming over a file that is there.
 const REPLACE: &str = "posix-rename@openssh.com";
 
@@ -104,7 +105,7 @@ impl Sftp {
         }
     }
 
-    fn path(&self, kind: FileType, id: &Id) -> String {
+    fn path(&self, kind: Kind, id: &Id) -> String {
         format!("{}/{}", self.folder, layout(kind, id))
     }
 }
@@ -161,7 +162,7 @@ impl Session {
             self.make_folder(&path[..end]).await?;
         }
         self.make_folder(path).await?;
-        for kind in ALL_FILE_TYPES {
+        for kind in Kind::FOLDERS {
             self.make_folder(&format!("{path}/{}", kind.dirname())).await?;
         }
         Ok(())
@@ -198,8 +199,8 @@ impl Session {
     }
 
     /// Files of a kind, which are in `top` or, if there are many, in folders below it.
-    async fn files(&self, top: &str, kind: FileType) -> Asked<Vec<File>> {
-        if kind != FileType::Pack {
+    async fn files(&self, top: &str, kind: Kind) -> Asked<Vec<File>> {
+        if kind != Kind::Pack {
             return self.files_in(top).await;
         }
         let parts = self.entries(top).await?.into_iter().map(|part| part.filename);
@@ -374,8 +375,8 @@ impl Files for Sftp {
         self.work(async |session: &Session| session.make_folders(&self.folder).await)
     }
 
-    fn list(&self, kind: FileType) -> Result<Vec<(Id, u32)>> {
-        if kind == FileType::Config {
+    fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
+        if kind == Kind::Config {
             let path = self.path(kind, &Id::default());
             return match self.work(async |session: &Session| session.sftp.stat(path.as_str()).await) {
                 Ok(found) => Ok(vec![(Id::default(), size(&found.attrs)?)]),
@@ -395,14 +396,14 @@ impl Files for Sftp {
         Ok(found)
     }
 
-    fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
+    fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
         let path = self.path(kind, id);
         let read = self.work(async |session: &Session| session.read(&path, part).await)?;
         Ok(read.into())
     }
 
-    fn write(&self, kind: FileType, id: &Id, content: BytesList) -> Result<()> {
-        let (path, is_pack) = (self.path(kind, id), kind == FileType::Pack);
+    fn write(&self, kind: Kind, id: &Id, content: BytesList) -> Result<()> {
+        let (path, is_pack) = (self.path(kind, id), kind == Kind::Pack);
         if is_pack && !self.work(async |session: &Session| Ok(session.has_room(&self.folder).await))? {
             return Err(Error::new(ErrorKind::StorageFull, "No space left on device"));
         }
@@ -413,12 +414,14 @@ impl Files for Sftp {
                 // The connection was lost during that try: it may have left nothing, or be done.
                 let _ = session.sftp.remove(left).await;
             }
-            // Only folders for packs are made as they are needed: without the others, the disk is not mounted there.
-            session.write(&unfinished, &path, content.slice(), is_pack).await
+            // If the folder of another kind is missing, the disk is not mounted there.
+            session
+                .write(&unfinished, &path, content.slice(), kind.has_lazy_folder())
+                .await
         })
     }
 
-    fn remove(&self, kind: FileType, id: &Id) -> Result<()> {
+    fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
         let path = self.path(kind, id);
         match self.work(async |session: &Session| session.sftp.remove(path.as_str()).await) {
             // The answer to the try before was lost.

@@ -1,17 +1,21 @@
-//! Snapshots of a repository: listing them, and removing old ones.
+//! Snapshots of a repository: listing them, and choosing those that are old.
 
 pub(crate) mod order;
 
 use crate::error::Error;
+use crate::kind::Kind;
 use crate::repository::Opened;
+use crate::storage::Listing;
 use rustic_core::jiff::Timestamp;
-use rustic_core::repofile::SnapshotFile;
-use rustic_core::{LimitOption, PruneOptions, RusticResult};
+use rustic_core::repofile::{SnapshotFile, SnapshotId};
+use rustic_core::{Id, RusticResult};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The tag of a snapshot for which files could not be read, or whose files are of different moments.
 pub(crate) const INCOMPLETE: &str = "incomplete";
+/// The tag of a snapshot that has lost files to damage of the repository.
+pub(crate) const DAMAGED: &str = "damaged";
 /// The command that is noted in our snapshots.
 pub(crate) const COMMAND: &str = "bramble backup";
 
@@ -31,9 +35,27 @@ pub struct Snapshot {
     pub size: u64,
     /// True if files could not be read, or are of different moments.
     pub incomplete: bool,
+    /// True if the last check has found that files of it are lost.
+    pub damaged: bool,
+    /// True if the snapshot's own file can't be read. Only its id is known then.
+    pub unreadable: bool,
     /// Ids of snapshots that were there before it.
     #[serde(skip)]
     pub(crate) parents: Vec<String>,
+}
+
+impl Snapshot {
+    /// True if it has all files, as far as is known.
+    pub fn is_whole(&self) -> bool {
+        !(self.incomplete || self.damaged || self.unreadable)
+    }
+}
+
+/// False for snapshots of other programs: people may save other computers to the same repository.
+pub(crate) fn is_own(file: &SnapshotFile) -> bool {
+    file.summary
+        .as_ref()
+        .is_some_and(|summary| summary.command == COMMAND)
 }
 
 impl From<&SnapshotFile> for Snapshot {
@@ -46,6 +68,8 @@ impl From<&SnapshotFile> for Snapshot {
             path: file.paths.iter().next().cloned().unwrap_or_default(),
             size: summary.map_or(0, |summary| summary.total_bytes_processed),
             incomplete: file.tags.contains(INCOMPLETE),
+            damaged: file.tags.contains(DAMAGED),
+            unreadable: false,
             parents: file
                 .get_parents()
                 .iter()
@@ -56,68 +80,58 @@ impl From<&SnapshotFile> for Snapshot {
 }
 
 /// Snapshots as they were made, the oldest first.
-fn in_order<'a>(files: impl Iterator<Item = &'a SnapshotFile>) -> Vec<Snapshot> {
+pub(crate) fn in_order<'a>(files: impl Iterator<Item = &'a SnapshotFile>) -> Vec<Snapshot> {
     let mut all: Vec<Snapshot> = files.map(Snapshot::from).collect();
     order::sort(&mut all, &Timestamp::now().to_string());
     all
 }
 
 impl Opened {
-    /// Lists all snapshots, the oldest first.
+    /// Lists all snapshots, the oldest first, after those whose files can't be read.
     ///
     /// # Errors
     /// If the repository can't be read.
     pub fn snapshots(&self) -> Result<Vec<Snapshot>, Error> {
-        let all = self.repository.get_all_snapshots();
-        let all = all.map_err(|error| self.at.failed(&error))?;
-        Ok(in_order(all.iter()))
+        let (files, unreadable) = self.snapshot_files()?;
+        let unreadable = unreadable.iter().map(|(id, _)| Snapshot {
+            id: id.to_hex().to_string(),
+            unreadable: true,
+            ..Snapshot::default()
+        });
+        Ok(unreadable.chain(in_order(files.iter())).collect())
     }
 
-    /// Marks a snapshot as incomplete: its files are of different moments.
-    ///
-    /// # Errors
-    /// If there is no such snapshot, or the repository can't be written.
-    pub fn mark_incomplete(&self, id: &str) -> Result<(), Error> {
-        let failed = |error: Box<rustic_core::RusticError>| self.at.failed(&error);
-        let mut marked = self.repository.get_snapshots(&[id]).map_err(failed)?;
-        let unmarked: Vec<_> = marked.iter().map(|snapshot| snapshot.id).collect();
-        for snapshot in &mut marked {
-            snapshot.tags.add(INCOMPLETE.to_owned());
+    /// The snapshots, and the files that can't be read as snapshots.
+    pub(crate) fn snapshot_files(&self) -> Result<(Vec<SnapshotFile>, Listing), Error> {
+        if let Ok(all) = self.repository.get_all_snapshots() {
+            return Ok((all, Vec::new()));
         }
-        self.repository.save_snapshots(marked).map_err(failed)?;
-        self.repository.delete_snapshots(&unmarked).map_err(failed)
-    }
-
-    /// Removes all of our snapshots but the last of each day for so many days, and what only they had. The number of those removed.
-    ///
-    /// # Errors
-    /// If the repository can't be read or written.
-    pub fn forget(&self, days: usize) -> Result<usize, Error> {
-        let failed = |error: Box<rustic_core::RusticError>| self.at.failed(&error);
-        let all = self.repository.get_all_snapshots().map_err(failed)?;
-        // People may save other computers to the same repository, by other programs.
-        let is_own = |file: &&SnapshotFile| {
-            let summary = file.summary.as_ref();
-            summary.is_some_and(|summary| summary.command == COMMAND)
-        };
-        let old = old(&in_order(all.iter().filter(is_own)), days);
-        let ids: Vec<_> = old.iter().filter_map(|id| id.parse().ok()).collect();
-        if !ids.is_empty() {
-            self.repository.delete_snapshots(&ids).map_err(failed)?;
+        self.storage.tolerate()?;
+        let (mut files, mut failed) = (Vec::new(), BTreeSet::new());
+        for (id, _) in self.storage.list(Kind::Snapshot)? {
+            match self.snapshot_file(id) {
+                Ok(file) => files.push(file),
+                Err(_) => {
+                    self.storage.tolerate()?;
+                    failed.insert(id);
+                }
+            }
         }
-        // Files that nothing needs any more are removed a day later: another board may be using them for its backup just now. So this is
-        // also of use where no snapshot is old: a full disk gets no new ones, and no old ones after them.
-        let options = PruneOptions::default();
-        let pruned = self.prune(&options);
-        // To pack files anew takes room before it gives any.
-        let without_packing = || self.prune(&options.clone().max_repack(LimitOption::Percentage(0)));
-        pruned.or_else(|_| without_packing()).map_err(failed)?;
-        Ok(ids.len())
+        // Another board may have removed one meanwhile.
+        let mut unreadable = self.storage.list(Kind::Snapshot)?;
+        unreadable.retain(|(id, _)| failed.contains(id));
+        Ok((files, unreadable))
     }
 
-    fn prune(&self, options: &PruneOptions) -> RusticResult<()> {
-        let plan = self.repository.prune_plan(options)?;
-        self.repository.prune(options, plan)
+    pub(crate) fn snapshot_file(&self, id: Id) -> RusticResult<SnapshotFile> {
+        let mut file: SnapshotFile = self.repository.get_file(&id.into())?;
+        file.id = id.into();
+        Ok(file)
+    }
+
+    pub(crate) fn add_snapshot(&self, mut file: SnapshotFile) -> Result<Id, Error> {
+        file.id = SnapshotId::default();
+        self.add_json(Kind::Snapshot, &file)
     }
 }
 
@@ -126,7 +140,7 @@ type ByBoard<'a> = BTreeMap<&'a str, &'a Snapshot>;
 
 /// Ids of snapshots that go if each path keeps the last one of each day, for its last `days` days that have any, and the last one of each
 /// board. A whole snapshot is kept rather than a later one that is incomplete. `sorted`: the oldest first.
-fn old(sorted: &[Snapshot], days: usize) -> BTreeSet<String> {
+pub(crate) fn old(sorted: &[Snapshot], days: usize) -> BTreeSet<String> {
     // Days by their dates, the newest first: that of a clock that was ahead may not have the last date.
     let mut by_day: BTreeMap<&str, Vec<(&str, ByBoard<'_>)>> = BTreeMap::new();
     let mut last: BTreeMap<&str, ByBoard<'_>> = BTreeMap::new();
@@ -154,7 +168,7 @@ fn old(sorted: &[Snapshot], days: usize) -> BTreeSet<String> {
 /// Keeps an older snapshot only in the place of an incomplete one.
 fn keep_better<'a>(kept: &mut ByBoard<'a>, older: &'a Snapshot) {
     let newer = kept.entry(&older.host).or_insert(older);
-    if newer.incomplete && !older.incomplete {
+    if !newer.is_whole() && older.is_whole() {
         *newer = older;
     }
 }

@@ -1,5 +1,6 @@
 //! Files to be saved, read by `rustic_core`, which only logs those that can't be read.
 
+use crate::empty_tree::EMPTY_TREE;
 use crate::error::{Error, explain};
 use crate::metadata::sync;
 use crate::problems::Problems;
@@ -16,6 +17,7 @@ use std::io::{ErrorKind, Read, Result, Take};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The kernel's clock for files is no finer.
 const TICK: SignedDuration = SignedDuration::from_millis(50);
@@ -23,6 +25,12 @@ const TICK: SignedDuration = SignedDuration::from_millis(50);
 /// True if a file was changed since the reading has begun, or just before. One of a time to come was changed while the clock was ahead.
 fn is_recent(changed: Timestamp, begun: Timestamp, now: Timestamp) -> bool {
     begun.duration_since(changed) <= TICK && changed <= now
+}
+
+/// True if an entry was removed after its folder was read. `rustic_core` gives the cause only as text.
+fn is_gone(error: &str) -> bool {
+    let mut gone = [Errno::NOENT, Errno::NOTDIR].into_iter();
+    gone.any(|errno| error.contains(&std::io::Error::from(errno).to_string()))
 }
 
 /// Opens a file below a folder; none if it is gone. A program may have put a link or a pipe in its place, or a link in that of a folder above
@@ -52,6 +60,7 @@ pub(crate) struct Source {
     names: Vec<String>,
     begun: Timestamp,
     problems: Problems,
+    has_twin: Arc<AtomicBool>,
 }
 
 impl Source {
@@ -68,11 +77,17 @@ impl Source {
             folder: folder.to_owned(),
             names: names.to_vec(),
             problems,
+            has_twin: Arc::default(),
         })
     }
 }
 
 impl Source {
+    /// True if a file was read that has the same id as an empty folder ([`crate::empty_tree`]).
+    pub fn has_twin_of_empty_tree(&self) -> bool {
+        self.has_twin.load(Relaxed)
+    }
+
     /// True if anything has changed since this was made: then what was read meanwhile is of different moments.
     pub fn has_changed(&self) -> bool {
         let mut paths: Vec<PathBuf> = self.names.iter().map(|name| self.folder.join(name)).collect();
@@ -126,6 +141,7 @@ impl ReadSource for Source {
             names: self.names.clone(),
             begun: self.begun,
             problems: self.problems.clone(),
+            has_twin: self.has_twin.clone(),
         }
     }
 }
@@ -138,9 +154,20 @@ pub(crate) struct Entries {
     names: Vec<String>,
     begun: Timestamp,
     problems: Problems,
+    has_twin: Arc<AtomicBool>,
 }
 
 impl Entries {
+    fn look_for_twin(&self, path: &Path) {
+        let mut content = [0; EMPTY_TREE.len()];
+        if let Ok(Some(mut file)) = open(&self.opened, path)
+            && file.read_exact(&mut content).is_ok()
+            && content == EMPTY_TREE
+        {
+            self.has_twin.store(true, Relaxed);
+        }
+    }
+
     fn is_wanted(&self, path: &Path) -> bool {
         let below = path.strip_prefix(&self.folder).ok();
         let name = below.and_then(|below| below.components().next());
@@ -165,6 +192,9 @@ impl Iterator for Entries {
                         *changed = Some(self.begun);
                     }
                     let below = entry.path.strip_prefix(&self.folder).unwrap_or(&entry.path);
+                    if entry.node.is_file() && entry.node.meta.size == EMPTY_TREE.len() as u64 {
+                        self.look_for_twin(below);
+                    }
                     let open = entry.open.map(|_| Opening {
                         folder: self.opened.clone(),
                         below: below.to_owned(),
@@ -181,8 +211,7 @@ impl Iterator for Entries {
                 Ok(_) => {}
                 Err(error) => {
                     let text = explain(&error);
-                    // Removed by a program that runs on, since its folder was read.
-                    if !text.contains("os error 2") {
+                    if !is_gone(&text) {
                         self.problems.note(text);
                     }
                 }
@@ -260,6 +289,15 @@ mod tests {
             ("2027-06-01T03:04:00Z", false),
         ] {
             assert_eq!(is_recent(at(changed), begun, now), expected, "{changed}");
+        }
+    }
+
+    #[test]
+    fn only_removed_entries_are_left_out_silently() {
+        let text = |errno: Errno| format!("reading a/b: {}", std::io::Error::from(errno));
+        assert!(is_gone(&text(Errno::NOENT)));
+        for errno in [Errno::MFILE, Errno::NFILE, Errno::NOSPC, Errno::IO] {
+            assert!(!is_gone(&text(errno)), "{errno}");
         }
     }
 

@@ -1,23 +1,31 @@
-//! A repository's files, as `rustic_core` asks for them.
+//! A repository's files, for this crate and for `rustic_core`.
 
+use crate::cipher::id_of;
+use crate::error::{Error, explain};
 use crate::folder::Folder;
+use crate::kind::Kind;
+use crate::lock::Lease;
 use bytes::Bytes;
 use rustic_core::{BytesList, ErrorKind, FileType, Id, ReadBackend, RusticError, RusticResult, WriteBackend};
-use std::io::{Result, Write as _};
-use std::sync::{Arc, Mutex, PoisonError};
+use rustix::io::Errno;
+use std::io::{self, Result, Write as _};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Ids of files, with their sizes.
+pub(crate) type Listing = Vec<(Id, u32)>;
 
 /// A repository's files, wherever they are.
 pub(crate) trait Files: Send + Sync + 'static {
     /// Makes the folders of a new repository.
     fn create(&self) -> Result<()>;
     /// Lists the files of a kind with their sizes.
-    fn list(&self, kind: FileType) -> Result<Vec<(Id, u32)>>;
+    fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>>;
     /// Reads a file, or so many bytes of it from an offset.
-    fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes>;
+    fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes>;
     /// Writes a file whole or not at all.
-    fn write(&self, kind: FileType, id: &Id, content: BytesList) -> Result<()>;
+    fn write(&self, kind: Kind, id: &Id, content: BytesList) -> Result<()>;
     /// Removes a file.
-    fn remove(&self, kind: FileType, id: &Id) -> Result<()>;
+    fn remove(&self, kind: Kind, id: &Id) -> Result<()>;
 }
 
 impl Files for Folder {
@@ -25,15 +33,15 @@ impl Files for Folder {
         Self::create(self)
     }
 
-    fn list(&self, kind: FileType) -> Result<Vec<(Id, u32)>> {
+    fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
         Self::list(self, kind)
     }
 
-    fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
+    fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> Result<Bytes> {
         Self::read(self, kind, id, part)
     }
 
-    fn write(&self, kind: FileType, id: &Id, content: BytesList) -> Result<()> {
+    fn write(&self, kind: Kind, id: &Id, content: BytesList) -> Result<()> {
         let mut file = Self::write(self, kind, id)?;
         for piece in content.slice() {
             file.write_all(piece)?;
@@ -41,48 +49,126 @@ impl Files for Folder {
         file.finish()
     }
 
-    fn remove(&self, kind: FileType, id: &Id) -> Result<()> {
+    fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
         Self::remove(self, kind, id)
     }
 }
 
-/// The first failure of a repository's files. `rustic_core` only logs some of its errors, or reports what followed from them.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct FirstError(Arc<Mutex<Option<String>>>);
-
-impl FirstError {
-    fn note(&self, text: &str) {
-        let mut first = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        first.get_or_insert_with(|| text.to_owned());
-    }
-
-    /// The first failure, if there was one.
-    pub fn first(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
-    }
+/// True if a read failed because of the file itself: it is missing, too short, or on a bad sector.
+pub(crate) fn is_damage(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof
+    ) || Errno::from_io_error(error) == Some(Errno::IO)
 }
 
-/// A repository's files for `rustic_core`.
+/// What `rustic_core` sees in place of the real files, where it has no option for what is needed. None of this is written.
+#[derive(Default)]
+pub(crate) struct Overlay {
+    /// Replaces the file `config`.
+    pub config: Option<Bytes>,
+    /// Index files that can't be read.
+    pub hidden_indexes: Vec<Id>,
+    /// An additional index file.
+    pub extra_index: Option<(Id, Bytes)>,
+    /// Snapshot files are dropped: the caller writes the snapshot once it knows its tags.
+    pub drops_snapshots: bool,
+}
+
+/// The files of a named repository.
 pub(crate) struct Storage {
-    files: Box<dyn Files>,
-    name: String,
-    trouble: FirstError,
+    pub files: Box<dyn Files>,
+    pub name: String,
+    pub lease: Lease,
+    overlay: Mutex<Overlay>,
+    /// The first failure of the files. `rustic_core` only logs some of its errors, or reports what followed from them.
+    first_failure: Mutex<Option<String>>,
 }
 
 impl Storage {
-    /// Those of the repository `name`; `trouble` gets the first failure.
-    pub fn new(files: Box<dyn Files>, name: &str, trouble: FirstError) -> Self {
+    pub fn new(files: Box<dyn Files>, name: &str) -> Self {
         Self {
             files,
             name: name.to_owned(),
-            trouble,
+            lease: Lease::default(),
+            overlay: Mutex::default(),
+            first_failure: Mutex::default(),
+        }
+    }
+
+    pub fn overlay(&self) -> MutexGuard<'_, Overlay> {
+        self.overlay.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn first_failure(&self) -> MutexGuard<'_, Option<String>> {
+        self.first_failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn error(&self, reason: impl ToString) -> Error {
+        Error::Storage {
+            place: self.name.clone(),
+            reason: reason.to_string(),
+        }
+    }
+
+    /// The cause of an error of `rustic_core`: the failure of a file, if there was one.
+    pub fn failed(&self, error: &RusticError) -> Error {
+        match self.first_failure().take() {
+            Some(reason) => self.error(reason),
+            None => Error::Failed(format!(
+                "the backup repository at {}: {}",
+                self.name,
+                explain(error)
+            )),
+        }
+    }
+
+    /// Lets the caller go on after an error of `rustic_core` that concerns a single file.
+    ///
+    /// # Errors
+    /// If the whole repository is out of reach.
+    pub fn tolerate(&self) -> std::result::Result<(), Error> {
+        let failure = self.first_failure().take();
+        match failure {
+            Some(reason) if !self.is_reachable() => Err(self.error(reason)),
+            _ => Ok(()),
+        }
+    }
+
+    pub fn is_reachable(&self) -> bool {
+        self.files.read(Kind::Config, &Id::default(), None).is_ok()
+    }
+
+    pub fn list(&self, kind: Kind) -> std::result::Result<Listing, Error> {
+        let listed = self.files.list(kind);
+        listed.map_err(|error| self.error(format!("listing files failed: {error}")))
+    }
+
+    /// Writes a file under the hash of its content.
+    pub fn add(&self, kind: Kind, content: Vec<u8>) -> std::result::Result<Id, Error> {
+        let id = id_of(&content);
+        let written = self
+            .lease
+            .check()
+            .and_then(|()| self.files.write(kind, &id, content.into()));
+        written.map_err(|error| self.error(format!("writing failed: {error}")))?;
+        Ok(id)
+    }
+
+    /// Removes a file, unless it is gone already.
+    pub fn discard(&self, kind: Kind, id: &Id) -> std::result::Result<(), Error> {
+        match self.lease.check().and_then(|()| self.files.remove(kind, id)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(self.error(format!("removing a file failed: {error}")))
+            }
+            _ => Ok(()),
         }
     }
 
     fn checked<T>(&self, what: &str, done: Result<T>) -> RusticResult<T> {
         done.map_err(|error| {
             let text = format!("{what} failed: {error}");
-            self.trouble.note(&text);
+            self.first_failure().get_or_insert_with(|| text.clone());
             RusticError::new(ErrorKind::Backend, text)
         })
     }
@@ -94,11 +180,31 @@ impl ReadBackend for Storage {
     }
 
     fn list_with_size(&self, kind: FileType) -> RusticResult<Vec<(Id, u32)>> {
-        self.checked("listing files", self.files.list(kind))
+        let mut files = self.checked("listing files", self.files.list(kind.into()))?;
+        if kind == FileType::Index {
+            let overlay = self.overlay();
+            files.retain(|(id, _)| !overlay.hidden_indexes.contains(id));
+            files.extend(overlay.extra_index.iter().map(|(id, _)| (*id, 0)));
+        }
+        Ok(files)
     }
 
     fn read_full(&self, kind: FileType, id: &Id) -> RusticResult<Bytes> {
-        self.checked("reading", self.files.read(kind, id, None))
+        let replaced = match (kind, &*self.overlay()) {
+            (FileType::Config, overlay) => overlay.config.clone(),
+            (
+                FileType::Index,
+                Overlay {
+                    extra_index: Some((extra, content)),
+                    ..
+                },
+            ) if extra == id => Some(content.clone()),
+            _ => None,
+        };
+        replaced.map_or_else(
+            || self.checked("reading", self.files.read(kind.into(), id, None)),
+            Ok,
+        )
     }
 
     fn read_partial(
@@ -109,7 +215,10 @@ impl ReadBackend for Storage {
         offset: u32,
         length: u32,
     ) -> RusticResult<Bytes> {
-        self.checked("reading", self.files.read(kind, id, Some((offset, length))))
+        self.checked(
+            "reading",
+            self.files.read(kind.into(), id, Some((offset, length))),
+        )
     }
 
     fn warmup_path(&self, _: FileType, id: &Id) -> String {
@@ -123,10 +232,21 @@ impl WriteBackend for Storage {
     }
 
     fn write_bytes(&self, kind: FileType, id: &Id, _: bool, content: BytesList) -> RusticResult<()> {
-        self.checked("writing", self.files.write(kind, id, content))
+        if kind == FileType::Snapshot && self.overlay().drops_snapshots {
+            return Ok(());
+        }
+        let written = self
+            .lease
+            .check()
+            .and_then(|()| self.files.write(kind.into(), id, content));
+        self.checked("writing", written)
     }
 
     fn remove(&self, kind: FileType, id: &Id, _: bool) -> RusticResult<()> {
-        self.checked("removing a file", self.files.remove(kind, id))
+        let removed = self
+            .lease
+            .check()
+            .and_then(|()| self.files.remove(kind.into(), id));
+        self.checked("removing a file", removed)
     }
 }

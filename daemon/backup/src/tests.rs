@@ -1,15 +1,18 @@
 //! Real repositories in temporary folders: what is saved comes back.
 
+mod damage;
+mod locks;
 mod sftp;
 
 use super::*;
 use crate::folder::Folder;
+use crate::kind::Kind;
 use crate::place::{Access, Place, Way};
 use crate::repository::{open_prepared, prepare_files};
 use crate::storage::Files;
 use bytes::Bytes;
 use rustic_core::jiff::SignedDuration;
-use rustic_core::{BytesList, FileType, Id};
+use rustic_core::{BytesList, Id};
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -18,6 +21,7 @@ use std::io::{Error as IoError, ErrorKind, Result as IoResult, Seek as _, SeekFr
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -55,18 +59,56 @@ impl Board {
             folder: self.path("db"),
             entries: vec!["_data".to_owned()],
             host: "home-1".to_owned(),
+            needs_one_moment: true,
             instead_of: None,
         }
     }
 
     fn open(&self) -> Opened {
-        open(&self.place, KEY, Report::default()).unwrap()
+        let mut opened = open(&self.place, KEY, Report::default()).unwrap();
+        opened.max_lock_wait = std::time::Duration::ZERO;
+        opened
     }
 
-    /// The same on a disk where this happens before each file is written.
-    fn open_with(&self, happens: impl Fn() -> IoResult<()> + Send + Sync + 'static) -> Opened {
+    /// Real restic, on the same repository.
+    fn restic(&self, words: &str) -> Command {
+        let mut command = Command::new("restic");
+        command
+            .args(["--no-cache", "--repo"])
+            .arg(self.path("disk"))
+            .args(words.split(' '));
+        command.env("RESTIC_PASSWORD", KEY);
+        command
+    }
+
+    /// The output of restic; an error if it fails.
+    fn run_restic(&self, words: &str) -> Result<String, String> {
+        let ended = self
+            .restic(words)
+            .output()
+            .expect("apt-get install restic, or cargo lab setup");
+        let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
+        if ended.status.success() {
+            Ok(said)
+        } else {
+            Err(said)
+        }
+    }
+
+    /// The repository's files of a kind, the largest first.
+    fn files(&self, kind: Kind) -> Vec<PathBuf> {
+        let mut files = Folder::new(self.path("disk")).list(kind).unwrap();
+        files.sort_by_key(|(_, size)| std::cmp::Reverse(*size));
+        files
+            .iter()
+            .map(|(id, _)| self.path("disk").join(folder::layout(kind, id)))
+            .collect()
+    }
+
+    /// The same on a disk where this happens before each file is written, locks excepted.
+    fn open_with(&self, happens: impl Fn(Kind) -> IoResult<()> + Send + Sync + 'static) -> Opened {
         let disk = MockDisk(Folder::new(self.path("disk")), happens);
-        let prepared = prepare_files(Box::new(disk), "/mnt/usb", Report::default()).unwrap();
+        let prepared = prepare_files(Box::new(disk), "/mnt/usb", Report::default());
         open_prepared(prepared, KEY).unwrap()
     }
 
@@ -75,7 +117,7 @@ impl Board {
     }
 
     /// Restores the last snapshot into a new folder.
-    fn restore(&self, to: &str) -> Vec<String> {
+    fn restore(&self, to: &str) -> Restored {
         let opened = self.open();
         let last = opened.snapshots().unwrap().pop().unwrap();
         assert_eq!(
@@ -167,7 +209,7 @@ fn everything_that_a_volume_may_have_comes_back() {
 
     let saved = board.save();
     assert_eq!((saved.files, saved.problems), (10, Vec::<String>::new()));
-    assert_eq!(board.restore("back"), Vec::<String>::new());
+    assert_eq!(board.restore("back"), Restored::default());
     assert!(!board.path("back/disk.img").exists());
     assert_eq!(seen(&board.path("back/_data")), seen(&data));
     let mode = fs::metadata(board.path("back/_data")).unwrap().mode();
@@ -181,7 +223,7 @@ fn everything_that_a_volume_may_have_comes_back() {
 
     // Once more, in place of the first: nothing has changed, and hardly anything is added.
     let again = Saving {
-        instead_of: saved.id,
+        instead_of: Some(saved.id),
         ..board.saving()
     };
     assert!(board.open().save(&again).unwrap().added < 4096);
@@ -211,21 +253,23 @@ pub(crate) fn with_server(router: axum::Router, work: impl FnOnce(&str)) {
 /// A disk on which something happens before each file is written.
 struct MockDisk<F>(Folder, F);
 
-impl<F: Fn() -> IoResult<()> + Send + Sync + 'static> Files for MockDisk<F> {
+impl<F: Fn(Kind) -> IoResult<()> + Send + Sync + 'static> Files for MockDisk<F> {
     fn create(&self) -> IoResult<()> {
         self.0.create()
     }
-    fn list(&self, kind: FileType) -> IoResult<Vec<(Id, u32)>> {
+    fn list(&self, kind: Kind) -> IoResult<Vec<(Id, u32)>> {
         self.0.list(kind)
     }
-    fn read(&self, kind: FileType, id: &Id, part: Option<(u32, u32)>) -> IoResult<Bytes> {
+    fn read(&self, kind: Kind, id: &Id, part: Option<(u32, u32)>) -> IoResult<Bytes> {
         self.0.read(kind, id, part)
     }
-    fn write(&self, kind: FileType, id: &Id, content: BytesList) -> IoResult<()> {
-        (self.1)()?;
+    fn write(&self, kind: Kind, id: &Id, content: BytesList) -> IoResult<()> {
+        if kind != Kind::Lock {
+            (self.1)(kind)?;
+        }
         Files::write(&self.0, kind, id, content)
     }
-    fn remove(&self, kind: FileType, id: &Id) -> IoResult<()> {
+    fn remove(&self, kind: Kind, id: &Id) -> IoResult<()> {
         self.0.remove(kind, id)
     }
 }
@@ -241,7 +285,7 @@ fn a_full_disk_is_said_and_older_snapshots_stay() {
     fs::write(board.path("db/_data/large"), noise).unwrap();
     for room in 0..3 {
         let room = AtomicUsize::new(room);
-        let take = move || match room.fetch_update(Relaxed, Relaxed, |room| room.checked_sub(1)) {
+        let take = move |_| match room.fetch_update(Relaxed, Relaxed, |room| room.checked_sub(1)) {
             Ok(_) => Ok(()),
             Err(_) => Err(IoError::new(ErrorKind::StorageFull, "No space left on device")),
         };
@@ -264,27 +308,65 @@ fn files_that_change_while_they_are_saved_are_noticed_and_read_again() {
     let board = Board::new();
     let file = board.path("db/_data/file");
     fs::write(&file, "as it was").unwrap();
-    let slow = board.open_with(move || fs::write(&file, "changed"));
+    let slow = board.open_with(move |_| fs::write(&file, "changed"));
     let first = slow.save(&board.saving()).unwrap();
     assert!(first.changed);
+    let marks = || {
+        Vec::from_iter(
+            board
+                .open()
+                .snapshots()
+                .unwrap()
+                .iter()
+                .map(|snapshot| snapshot.incomplete),
+        )
+    };
+    assert_eq!(marks(), [true], "the power may be cut before the second pass");
     let again = Saving {
-        instead_of: first.id,
+        instead_of: Some(first.id),
         ..board.saving()
     };
     assert!(!board.open().save(&again).unwrap().changed);
+    assert_eq!(marks(), [false]);
     board.restore("back");
     assert_eq!(fs::read(board.path("back/_data/file")).unwrap(), b"changed");
 }
 
+/// Bytes that can't be compressed.
+fn noise(bytes: usize) -> Vec<u8> {
+    let mut noise = vec![0; bytes];
+    ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut noise).unwrap();
+    noise
+}
+
 #[test]
-fn a_snapshot_is_marked_as_incomplete() {
+fn an_interrupted_backup_resumes_with_its_uploads_after_a_prune() {
+    for fails_at in [Kind::Index, Kind::Snapshot] {
+        let board = Board::new();
+        fs::write(board.path("db/_data/film"), noise(2_000_000)).unwrap();
+        let line = move |kind| {
+            if kind == fails_at {
+                Err(IoError::other("the line is down"))
+            } else {
+                Ok(())
+            }
+        };
+        board.open_with(line).save(&board.saving()).unwrap_err();
+        board.open().forget(1).unwrap();
+        assert!(board.save().added < 10_000, "{fails_at:?}");
+        assert_eq!(board.restore("back"), Restored::default());
+    }
+}
+
+#[test]
+fn packs_stay_small_in_a_repository_that_restic_made() {
     let board = Board::new();
-    fs::write(board.path("db/_data/file"), "one").unwrap();
-    let id = board.save().id.unwrap();
-    board.open().mark_incomplete(&id).unwrap();
-    let all = board.open().snapshots().unwrap();
-    let marks: Vec<bool> = all.iter().map(|snapshot| snapshot.incomplete).collect();
-    assert_eq!(marks, [true]);
+    fs::remove_dir_all(board.path("disk")).unwrap();
+    board.run_restic("init").unwrap();
+    fs::write(board.path("db/_data/film"), noise(20 << 20)).unwrap();
+    board.save();
+    // A pack is closed by the blob that fills it, which has up to 8 MiB.
+    assert!(fs::metadata(&board.files(Kind::Pack)[0]).unwrap().len() < 17 << 20);
 }
 
 #[test]
@@ -358,8 +440,8 @@ fn old_snapshots_go_and_what_others_need_stays() {
     board.save();
     fs::write(board.path("db/_data/file"), "two").unwrap();
     board.save();
-    assert_eq!(board.open().forget(3).unwrap(), 1);
-    assert_eq!(board.open().forget(3).unwrap(), 0);
+    assert_eq!(board.open().forget(3).unwrap().removed, 1);
+    assert_eq!(board.open().forget(3).unwrap().removed, 0);
     board.restore("back");
     assert_eq!(fs::read(board.path("back/_data/file")).unwrap(), b"two");
 }
@@ -376,7 +458,7 @@ fn snapshots_of_other_programs_stay() {
     }
     opened.repository.save_snapshots(others).unwrap();
     board.save();
-    assert_eq!(board.open().forget(1).unwrap(), 1);
+    assert_eq!(board.open().forget(1).unwrap().removed, 1);
     assert_eq!(board.open().snapshots().unwrap().len(), 2);
 }
 
@@ -402,6 +484,6 @@ fn a_snapshot_of_a_time_to_come_is_not_the_newest_for_ever() {
     for (folder, removed) in [("first", 2), ("second", 0)] {
         board.restore(folder);
         assert_eq!(fs::read(board.path(folder).join("_data/file")).unwrap(), b"three");
-        assert_eq!(board.open().forget(1).unwrap(), removed);
+        assert_eq!(board.open().forget(1).unwrap().removed, removed);
     }
 }

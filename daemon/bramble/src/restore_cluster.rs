@@ -5,12 +5,13 @@
 //! ```
 //! Until the last step the board is what it was, and the same command may be given again.
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use backend::{CLUSTER_BACKUP, FORMATS_IN_BACKUP, REPLICATED_IN_BACKUP};
 use backup::place::{Access, Location, Place, Way, without_password};
-use backup::{Content, Report};
+use backup::{Report, Snapshot};
 use cli::backup::{S3Options, ask_access, ask_key, replicated_steps, restore_all};
 use statedir::{check_copied, set_aside};
+use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
@@ -38,21 +39,15 @@ pub fn prepare(text: &str, options: &S3Options, without: &[String], state: &Path
     let key = ask_key(&format!("Key of the backups at {text}: "))?;
     let opened = backup::open(&place, &key, Report::default())?;
     let snapshots = opened.snapshots()?;
-    let of_cluster = snapshots
-        .iter()
-        .rev()
-        .find(|one| one.path == CLUSTER_BACKUP && !one.incomplete);
-    let of_cluster = of_cluster
-        .with_context(|| format!("{text} has volumes, but no cluster: see bramble restore --volume"))?;
-    let replicated = replicated_volumes(&opened.content(&of_cluster.id)?)?;
-    // Boards that had them may be there still, with newer files.
-    restore_all(text, &key, access, &[without, &replicated[..]].concat())?;
-
+    drop(opened);
     let folder = state.join(FOLDER);
-    files::remove_folder(&folder)?;
-    std::fs::DirBuilder::new().mode(0o700).create(&folder)?;
-    let content = backup::open(&place, &key, Report::default())?.content(&of_cluster.id)?;
-    content.restore(CLUSTER_BACKUP, &folder, false, &Report::default())?;
+    let of_cluster = restore_newest_intact(&place, &key, &snapshots, &folder)?;
+    let restored = replicated_volumes(&folder).and_then(|replicated| {
+        // Boards that had them may be there still, with newer files.
+        restore_all(text, &key, access, &[without, &replicated[..]].concat()).map(|()| replicated)
+    });
+    // It has the cluster's keys in plain.
+    let replicated = restored.inspect_err(|_| drop(files::remove_folder(&folder)))?;
     let name = set_aside::put_restored(state, &folder)?;
     println!(
         "The cluster is restored as it was at {} on {}.",
@@ -62,22 +57,50 @@ pub fn prepare(text: &str, options: &S3Options, without: &[String], state: &Path
     Ok(name)
 }
 
-/// The names of the cluster's replicated volumes. Refuses a cluster that this release can't read, before anything is restored.
-fn replicated_volumes(content: &Content) -> anyhow::Result<Vec<String>> {
-    if let Some(formats) = saved(content, FORMATS_IN_BACKUP)? {
-        check_copied(&formats).context("the backup is of a newer release, and nothing was restored")?;
+/// Restores the cluster's files into `folder`, from the newest backup that has all of them.
+fn restore_newest_intact<'a>(
+    place: &Place,
+    key: &str,
+    snapshots: &'a [Snapshot],
+    folder: &Path,
+) -> anyhow::Result<&'a Snapshot> {
+    let mut candidates = snapshots
+        .iter()
+        .rev()
+        .filter(|one| one.path == CLUSTER_BACKUP && !one.incomplete)
+        .peekable();
+    ensure!(
+        candidates.peek().is_some(),
+        "{} has no backup of the cluster itself: see bramble restore --volume",
+        place.name
+    );
+    for snapshot in candidates {
+        files::remove_folder(folder)?;
+        std::fs::DirBuilder::new().mode(0o700).create(folder)?;
+        let report = Report::default().on_waiting(|reason| eprintln!("{reason}"));
+        let content = backup::open(place, key, report)?.content(&snapshot.id)?;
+        let reason = match content.restore(CLUSTER_BACKUP, folder, false, &Report::default()) {
+            Ok(restored) if restored.lost.is_empty() => return Ok(snapshot),
+            Ok(restored) => format!("it has lost {}", restored.lost.join(", ")),
+            Err(backup::Error::Failed(reason)) => reason,
+            Err(error) => return Err(error.into()),
+        };
+        eprintln!(
+            "The cluster's backup of {} can't be used: {reason}",
+            snapshot.time
+        );
     }
-    let names = saved(content, REPLICATED_IN_BACKUP)?;
-    let names = names.map(|names| serde_json::from_slice(&names)).transpose()?;
-    Ok(names.unwrap_or_default())
+    bail!("none of the cluster's backups can be restored")
 }
 
-/// One of the cluster's files; none if the backup is of an earlier release, which did not save it.
-fn saved(content: &Content, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-    let mut file = Vec::new();
-    match content.file(&format!("{CLUSTER_BACKUP}/{name}"), &mut file) {
-        Ok(()) => Ok(Some(file)),
-        Err(error @ backup::Error::Storage { .. }) => Err(error.into()),
-        Err(_) => Ok(None),
+/// The names of the cluster's replicated volumes. Refuses a cluster that this release can't read, before any volume is restored.
+fn replicated_volumes(folder: &Path) -> anyhow::Result<Vec<String>> {
+    // Backups of earlier releases lack both files.
+    match std::fs::read(folder.join(FORMATS_IN_BACKUP)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        formats => {
+            check_copied(&formats?).context("the backup is of a newer release, and nothing was restored")?
+        }
     }
+    Ok(files::read_json(&folder.join(REPLICATED_IN_BACKUP))?.unwrap_or_default())
 }

@@ -39,7 +39,10 @@ impl Images {
         let found = self.find(&reference, |found| found.was_pulled_for(None)).await?;
         let Some(found) = found else {
             let registry = self.registry.with(credentials.await?);
-            return self.pull_missing(&registry, &reference, None).await;
+            return match self.pull_missing(&registry, &reference, None).await {
+                Err(error) => Err(Box::pin(self.with_advice(&reference, error)).await),
+                pulled => pulled,
+            };
         };
         if reference.digest.is_some() {
             return Ok(found.image);
@@ -67,6 +70,32 @@ impl Images {
             tracing::info!(image = %reference, %error, "the image that is here is used");
             Ok(found.image)
         })
+    }
+
+    /// Adds advice for a service that is pinned to a lost image. Backups have no images, and one that is built or imported again has another digest.
+    async fn with_advice(&self, pinned: &Reference, error: Error) -> Error {
+        let tagged = Reference {
+            digest: None,
+            ..pinned.clone()
+        };
+        let other = match (&pinned.tag, &pinned.digest) {
+            (Some(_), Some(digest)) => self
+                .in_cluster(&tagged)
+                .await
+                .filter(|other| other.digest != *digest),
+            _ => None,
+        };
+        let name = tagged.familiar();
+        let advised = |text| {
+            format!(
+                "{text}. The cluster has another image {name}; to use it: docker service update --image {name} SERVICE"
+            )
+        };
+        match (error, other) {
+            (Error::Fatal(text), Some(_)) => Error::Fatal(advised(text)),
+            (Error::Temporary(text), Some(_)) => Error::Temporary(advised(text)),
+            (error, _) => error,
+        }
     }
 
     /// The image that boards have by a name, this one among them, copied unless it is here: for a service that may come here and runs on

@@ -99,6 +99,8 @@ fn volumes_of_all_boards_come_back() -> Result<()> {
     bramble(manager, &["restore", "--volume", "photos", "--as", "before"]).ok()?;
     assert_eq!(with_volume(worker, "before", "cat /data/photo")?, "one");
     replaced(worker)?;
+    part("a writer ends", || writer_ends_during_backup(manager, &folder))?;
+    part("damage", || damage_is_named_and_healed(manager, &folder, &key))?;
     after_one_that_hangs(&lab, manager, &folder)?;
     without_its_disk(manager, &folder)
 }
@@ -144,6 +146,66 @@ fn replaced(worker: &Board) -> Result<()> {
     bramble(worker, &replace).ok()?;
     assert_eq!(with_volume(worker, "photos", "cat /data/photo")?, "two");
     Ok(())
+}
+
+/// A container changes two files between the reading of the first and of the second, and exits.
+fn writer_ends_during_backup(board: &Board, folder: &Path) -> Result<()> {
+    let fill = "cd /data; echo old > a; for i in $(seq 10 49); do head -c 1000000 /dev/urandom > m$i; done; echo old > z";
+    with_volume(board, "job", fill)?;
+    let script = "n() { ls /usb/data/*/* | wc -l; }; was=$(n); echo ready; while [ $(n) = $was ]; do sleep 0.02; done; \
+                  echo new > /data/a; echo new > /data/z";
+    let run = format!(
+        "run -d --name job -e constraint:node=={} -v job:/data -v {}:/usb:ro busybox sh -c",
+        board.name(),
+        folder.display()
+    );
+    board.docker(&words_with(&run, script)).ok()?;
+    lab::wait_for("the writer is ready", bramble_e2e::TIMEOUT, || {
+        Ok(Some(()).filter(|()| docker(board, "logs job").is_ok_and(|said| said == "ready")))
+    })?;
+    // "new" counts both passes.
+    contains(&bramble(board, &["backup", "job"]).ok()?, " 40 MB new")?;
+    let file = |name: &str| bramble(board, &["restore", "--volume", "job", "--file", name]).ok();
+    assert_eq!(file("a")?, file("z")?);
+    docker(board, "rm -f job").map(drop)
+}
+
+/// One bit of a pack flips, and a snapshot file is empty.
+fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result<()> {
+    let data = folder.join("data");
+    let packs = || lab::call("find", &[data.as_os_str(), "-size".as_ref(), "+1500k".as_ref()]);
+    let before = packs()?;
+    with_volume(
+        board,
+        "album",
+        "for i in $(seq 20); do head -c 100000 /dev/urandom > /data/photo$i; done",
+    )?;
+    bramble(board, &["backup", "album"]).ok()?;
+    let after = packs()?;
+    let pack = after
+        .lines()
+        .find(|pack| !before.contains(pack))
+        .context("no new pack")?;
+    let mut content = std::fs::read(pack)?;
+    content[1_050_000] ^= 1;
+    std::fs::write(pack, content)?;
+    std::fs::write(folder.join("snapshots").join("ab".repeat(32)), "")?;
+
+    let restore = |more: &[&str]| bramble(board, &[&["restore", "--volume", "album"], more].concat()).fails();
+    let count = |volume: &str| with_volume(board, volume, "ls /data | wc -l");
+    contains(&restore(&["--replace"])?, "the volume stays as it is")?;
+    let said = restore(&["--as", "rest"])?;
+    contains(&said, "lost, as the backup is damaged: photo")?;
+    contains(&said, "snapshots/abab")?;
+    assert_eq!([count("album")?, count("rest")?], ["20", "19"]);
+
+    let said = bramble(board, &["backup", "check"]).fails()?;
+    contains(&said, &format!("{} is damaged", &pack[pack.len() - 64..]))?;
+    contains(&said, "has lost photo")?;
+    contains(&bramble(board, &["backup", "ls"]).ok()?, "damaged")?;
+    bramble(board, &["backup", "album"]).ok()?;
+    bramble(board, &["backup", "check"]).ok()?;
+    restic(folder, key, &["check", "--read-data"]).map(drop)
 }
 
 /// The disk hangs while a backup is made. Once that was ended, the next one can be made.

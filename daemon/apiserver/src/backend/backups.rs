@@ -33,6 +33,10 @@ pub struct BackupRequest {
     pub volume: String,
     /// Lets it take the place of the volume of that name.
     pub replace: bool,
+    /// Lets it do so even if files of the backup are lost.
+    pub partial: bool,
+    /// A check reads back only today's share of the data.
+    pub share: bool,
 }
 
 /// Kinds of work on a backup repository.
@@ -50,6 +54,8 @@ pub enum BackupAction {
     Save,
     /// Saves the cluster itself; on a manager.
     Cluster,
+    /// Looks for damage, and repairs it.
+    Check,
     /// Removes old snapshots.
     Forget,
     /// Restores a volume on this board.

@@ -4,8 +4,8 @@ use super::Repository;
 use super::save::run;
 use crate::Backend;
 use crate::lines::Lines;
-use backup::Saving;
 use backup::job::Work;
+use backup::{Saved, Saving};
 use disk::threads::run_blocking;
 use model::is_being_filled;
 use node::Node;
@@ -68,6 +68,7 @@ impl SavingCluster {
             folder: self.folder.clone(),
             entries: ENTRIES.map(str::to_owned).to_vec(),
             host: self.node.config.hostname.clone(),
+            needs_one_moment: false,
             instead_of: None,
         }));
         let (node, folder, replicated) = (self.node, self.folder.clone(), self.replicated);
@@ -80,7 +81,7 @@ impl SavingCluster {
         });
         let copied = copied.await.map_err(|error| error.to_string())?;
         let saved = match copied {
-            Ok(()) => run(&job, ID, lines).await,
+            Ok(()) => run::<Saved>(&job, ID, lines).await,
             Err(error) => Err(error),
         };
         let folder = self.folder;

@@ -22,12 +22,14 @@ use api::Error;
 use api::backend::Stream;
 use api::backend::backups::{BackupAction, BackupRequest, Backups};
 use async_trait::async_trait;
+use backup::Depth;
 use backup::folder::Folder;
 use backup::job::{Job, Work};
 use backup::place::{Access, Location, Place, Way, without_password};
 use bytes::Bytes;
 use containers::Cluster as _;
 use model::{Node, Secret};
+use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
 /// The name of the secret with the repository's key.
@@ -115,18 +117,24 @@ impl Backups for Backend {
             BackupAction::File => {
                 return process::output(&repository.job(Work::File { snapshot, path })).await;
             }
-            BackupAction::Save | BackupAction::Cluster | BackupAction::Forget | BackupAction::Restore => {}
+            _ => {}
         }
         let Ok(turn) = HEAVY.try_acquire() else {
             let text = "this board works on a backup already: try again when it is done";
             return Err(Error::Conflict(text.to_owned()));
         };
         match request.action {
-            BackupAction::Forget => {
-                let job = repository.job(Work::Forget(request.days));
+            BackupAction::Forget | BackupAction::Check => {
+                let job = repository.job(match (request.action, request.share) {
+                    (BackupAction::Forget, _) => Work::Forget(request.days),
+                    (_, true) => Work::Check(Depth::Share),
+                    (_, false) => Work::Check(Depth::All),
+                });
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
-                    save::run(&job, "", &lines).await.map(drop)
+                    let result: Value = save::run(&job, "", &lines).await?;
+                    // Clients of earlier releases would take "aux" for a volume that was saved.
+                    lines.send(&json!({ "result": result })).await
                 }))
             }
             BackupAction::Restore => {

@@ -90,6 +90,7 @@ impl Users {
         Paused {
             runtime: self.runtime.clone(),
             noted: noted.into_iter().collect(),
+            exempt_writers: 0,
             containers,
         }
     }
@@ -123,11 +124,14 @@ impl Users {
         let writes = |mount: &LocalMount| mount.name == volume && mount.writable;
         // Whoever was paused by a person stays so.
         running.retain(|container| {
-            container.state == LocalState::Running
-                && container.mounts.iter().any(writes)
-                && container_labels(&container.task).get(PAUSE).map(String::as_str) != Some("false")
+            container.state == LocalState::Running && container.mounts.iter().any(writes)
+        });
+        let writers = running.len();
+        running.retain(|container| {
+            container_labels(&container.task).get(PAUSE).map(String::as_str) != Some("false")
         });
         let mut paused = Paused {
+            exempt_writers: writers - running.len(),
             runtime: self.runtime.clone(),
             noted: running.iter().map(|container| container.id.clone()).collect(),
             containers: Vec::new(),
@@ -168,14 +172,11 @@ pub(crate) struct Paused {
     /// Ids that the note has for these containers, and for others that have ended meanwhile.
     noted: Vec<String>,
     containers: Vec<LocalContainer>,
+    /// Writers that go on, because their label says so.
+    pub exempt_writers: usize,
 }
 
 impl Paused {
-    /// True if there are any.
-    pub fn any(&self) -> bool {
-        !self.containers.is_empty()
-    }
-
     /// Lets them go on. If one can't, later backups and the next start of the daemon try it again.
     pub async fn resume(self) {
         self.go_on(&RETRY_SECONDS).await;

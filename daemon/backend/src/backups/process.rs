@@ -6,8 +6,9 @@ use backup::job::Job;
 use bytes::{Bytes, BytesMut};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::task::JoinHandle;
 
 /// The daemon's own program, also after an update has replaced its file.
@@ -15,9 +16,14 @@ const PROGRAM: &str = "/proc/self/exe";
 /// Bytes of an answer that are passed on at once.
 const CHUNK_SIZE: usize = 64 << 10;
 
+/// For a job that is stopped to remove its lock from the repository.
+const GRACE: Duration = Duration::from_secs(5);
+
 /// A job that runs; it ends with this value.
 pub(super) struct Process {
     child: Child,
+    /// The job exits when this is closed.
+    input: ChildStdin,
     pub out: BufReader<ChildStdout>,
     /// The last line of its standard error: the reason of a failure.
     reason: JoinHandle<String>,
@@ -53,11 +59,12 @@ impl Process {
             }
             last
         });
-        let job = serde_json::to_vec(job).map_err(|error| Error::Internal(error.to_string()))?;
+        let mut job = serde_json::to_vec(job).map_err(|error| Error::Internal(error.to_string()))?;
+        job.push(b'\n');
         job_in.write_all(&job).await.map_err(failed)?;
-        drop(job_in);
         Ok(Self {
             child,
+            input: job_in,
             out: BufReader::new(out),
             reason,
         })
@@ -72,7 +79,10 @@ impl Process {
 
     /// Ends it before it is done. Until it is gone it writes, and has the board's memory.
     pub async fn kill(mut self) {
-        if let Err(error) = self.child.kill().await {
+        drop(self.input);
+        if tokio::time::timeout(GRACE, self.child.wait()).await.is_err()
+            && let Err(error) = self.child.kill().await
+        {
             tracing::warn!(%error, "ending a job of backups failed");
         }
     }

@@ -6,6 +6,7 @@ use crate::Backend;
 use crate::lines::Lines;
 use api::Error;
 use api::backend::backups::BackupRequest;
+use backup::Restored;
 use backup::job::{Job, Work};
 use disk::threads::run_blocking;
 use serde_json::json;
@@ -19,6 +20,8 @@ pub(super) struct Restoring {
     name: String,
     /// True if it takes the place of the volume that has its name.
     replace: bool,
+    /// True if it would replace files, which a backup that has lost some must not do unasked.
+    must_be_whole: bool,
     job: Job,
 }
 
@@ -39,8 +42,11 @@ impl Backend {
         }
         let volumes = self.runtime.volumes().clone();
         let (there, wanted, replace) = (volumes.clone(), name.clone(), request.replace);
-        let folder = run_blocking(move || there.begin_restore(&wanted, replace)).await;
-        let folder = folder.map_err(|error| Error::Internal(error.to_string()))?;
+        let folder = run_blocking(move || {
+            let exists = there.with_files().iter().any(|(name, _)| *name == wanted);
+            (there.begin_restore(&wanted, replace), exists)
+        });
+        let (folder, exists) = folder.await.map_err(|error| Error::Internal(error.to_string()))?;
         let folder = folder.map_err(|error| Error::Conflict(error.to_string()))?;
         let job = repository.job(Work::Restore {
             snapshot: request.snapshot.clone(),
@@ -53,6 +59,7 @@ impl Backend {
             folder,
             name,
             replace: request.replace,
+            must_be_whole: exists && !request.partial,
             job,
         })
     }
@@ -66,17 +73,35 @@ impl Restoring {
             folder,
             name,
             replace,
+            must_be_whole,
             job,
         } = self;
-        let restored = run(&job, &name, lines).await;
-        let (is_whole, target) = (restored.is_ok(), name.clone());
-        let put = run_blocking(move || match is_whole {
+        let restored = run::<Restored>(&job, &name, lines).await.and_then(|mut restored| {
+            for path in &mut restored.lost {
+                *path = path.strip_prefix("_data/").unwrap_or(path).to_owned();
+            }
+            match must_be_whole && !restored.lost.is_empty() {
+                true => Err(format!(
+                    "the backup is damaged, so the volume stays as it is. Restore the other files beside it (--as NAME), or in its place \
+                     (--partial). Lost: {}",
+                    restored.lost.join(", ")
+                )),
+                false => Ok(restored),
+            }
+        });
+        let (is_kept, target) = (restored.is_ok(), name.clone());
+        let put = run_blocking(move || match is_kept {
             true => volumes.finish_restore(&folder, &target, replace),
             false => volumes.abandon_restore(&folder),
         });
         let put = put.await.map_err(|error| error.to_string())?;
         let restored = restored?;
         put.map_err(|error| error.to_string())?;
-        lines.send(&json!({ "id": name, "aux": restored })).await
+        lines.send(&json!({ "id": name, "aux": restored })).await?;
+        match restored.lost.is_empty() {
+            true => Ok(()),
+            // Clients of earlier releases don't read the list.
+            false => Err(format!("only in part. Lost: {}", restored.lost.join(", "))),
+        }
     }
 }

@@ -1,15 +1,16 @@
 //! Saving this board's volumes.
 
 use super::pause::Users;
-use super::process::{Process, output};
+use super::process::Process;
 use super::{Repository, VOLUMES};
 use crate::Backend;
 use crate::lines::Lines;
 use api::Error;
 use api::backend::backups::BackupRequest;
 use backup::job::{Job, Work};
-use backup::{Saving, is_whole};
+use backup::{Saved, Saving};
 use disk::threads::run_blocking;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,8 +24,8 @@ const BEFORE: &str = "bramble.backup.pre";
 const AFTER: &str = "bramble.backup.post";
 /// Containers are paused for so long at most: the disk of the backups may be on a board that has just been switched off.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
-/// For the repository's disk or server to take the mark of a snapshot.
-const MARK_TIMEOUT: Duration = Duration::from_secs(600);
+/// Passes after the first one. A container that starts during a pass is paused in the next.
+const MAX_PAUSED_PASSES: usize = 3;
 
 /// Volumes that are to be saved.
 pub(super) struct SavingVolumes {
@@ -80,90 +81,64 @@ impl SavingVolumes {
             folder: folder.to_owned(),
             entries: vec!["_data".to_owned(), "volume.json".to_owned()],
             host: self.host.clone(),
+            needs_one_moment: self.pause,
             instead_of: None,
         };
-        let job = |saving| self.repository.job(Work::Save(saving));
         self.users.resume_left().await;
         let mut problems = self.users.run(BEFORE, volume).await;
-        let saved = run(&job(saving.clone()), volume, lines).await;
-        let saved = match saved {
-            Ok(first) if self.pause && first["Changed"] == true => {
-                let again = Saving {
-                    instead_of: first["Id"].as_str().map(str::to_owned),
-                    ..saving
-                };
-                self.save_paused(volume, first, &job(again), lines).await
-            }
-            saved => saved,
-        };
+        let saved = self.save_one_moment(volume, saving, lines).await;
         problems.extend(self.users.run(AFTER, volume).await);
         let mut saved = saved?;
-        if let Some(all) = saved["Problems"].as_array_mut() {
-            all.extend(problems.into_iter().map(Value::from));
-        }
+        saved.problems.extend(problems);
         lines.send(&json!({ "id": volume, "aux": saved })).await
     }
-}
 
-impl SavingVolumes {
-    /// Saves once more what has changed, while the containers that write to the volume are paused.
-    async fn save_paused(
+    /// Saves the volume. While files change during a pass, saves the changes again with the volume's writers paused. A pass during which
+    /// files changed is marked as incomplete from the start, so a failure or a power cut leaves no backup that only seems whole.
+    async fn save_one_moment(
         &self,
         volume: &str,
-        mut first: Value,
-        again: &Job,
+        mut saving: Saving,
         lines: &Lines,
-    ) -> Result<Value, String> {
-        let paused = match self.users.pause(volume).await {
-            Ok(paused) => paused,
-            Err(error) => {
-                self.mark(&first).await;
-                return Err(error);
+    ) -> Result<Saved, String> {
+        let job = |saving: &Saving| self.repository.job(Work::Save(saving.clone()));
+        let mut saved: Saved = run(&job(&saving), volume, lines).await?;
+        let mut reason = "they kept changing while its containers were paused".to_owned();
+        for _ in 0..MAX_PAUSED_PASSES {
+            if !(saved.changed && saving.needs_one_moment) {
+                break;
             }
-        };
-        if !paused.any() {
+            // Also if there is nothing to pause: the writer may have ended during the pass before.
+            let paused = self.users.pause(volume).await?;
+            saving.needs_one_moment = paused.exempt_writers == 0;
+            saving.instead_of = Some(saved.id.clone());
+            let again = tokio::time::timeout(MAX_PAUSE, run::<Saved>(&job(&saving), volume, lines)).await;
             paused.resume().await;
-            return Ok(first);
-        }
-        let saved = tokio::time::timeout(MAX_PAUSE, run(again, volume, lines)).await;
-        paused.resume().await;
-        if !matches!(&saved, Ok(Ok(again)) if is_whole(again)) {
-            self.mark(&first).await;
-        }
-        saved.unwrap_or_else(|_| {
-            if let Some(problems) = first["Problems"].as_array_mut() {
-                problems.push(Value::from(format!(
-                    "the files in this backup are of different moments: its containers stood still for {} s, and not everything \
-                     that had changed was saved. Have the program write a dump before ({BEFORE})",
+            let Ok(again) = again else {
+                saving.needs_one_moment = true;
+                reason = format!(
+                    "saving the changes took longer than the {} s for which containers are paused",
                     MAX_PAUSE.as_secs()
-                )));
-            }
-            Ok(first)
-        })
-    }
-
-    /// Marks a snapshot that stays, though its files are of different moments.
-    async fn mark(&self, saved: &Value) {
-        // A snapshot without an id was marked when it was made.
-        let Some(id) = saved["Id"].as_str() else {
-            return;
-        };
-        let job = self.repository.job(Work::Mark(id.to_owned()));
-        let error = match tokio::time::timeout(MARK_TIMEOUT, output(&job)).await {
-            Ok(Ok(_)) => return,
-            Ok(Err(error)) => error.to_string(),
-            Err(late) => late.to_string(),
-        };
-        tracing::warn!(
-            snapshot = id,
-            error,
-            "marking a backup with files of different moments failed"
-        );
+                );
+                break;
+            };
+            let again = again?;
+            saved = Saved {
+                added: saved.added + again.added,
+                ..again
+            };
+        }
+        if saved.changed && saving.needs_one_moment {
+            saved.problems.push(format!(
+                "the files in this backup are of different moments: {reason}. Have the program write a dump before ({BEFORE})"
+            ));
+        }
+        Ok(saved)
     }
 }
 
 /// Runs a job, and passes its progress on. Its result.
-pub(super) async fn run(job: &Job, id: &str, lines: &Lines) -> Result<Value, String> {
+pub(super) async fn run<T: DeserializeOwned>(job: &Job, id: &str, lines: &Lines) -> Result<T, String> {
     let mut process = Process::start(job).await.map_err(|error| error.to_string())?;
     let told = tokio::select! {
         told = pass_on(&mut process, id, lines) => told,
@@ -171,7 +146,11 @@ pub(super) async fn run(job: &Job, id: &str, lines: &Lines) -> Result<Value, Str
         () = lines.closed() => Err("whoever asked is gone".to_owned()),
     };
     match told {
-        Ok(result) => process.end().await.map(|()| result),
+        Ok(result) => {
+            process.end().await?;
+            serde_json::from_value(result)
+                .map_err(|error| format!("reading the result of a backup job: {error}"))
+        }
         Err(error) => {
             process.kill().await;
             Err(error)

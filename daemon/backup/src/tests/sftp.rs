@@ -58,7 +58,7 @@ impl Server {
     fn prepare(&self, cluster: &str, server: &str) -> crate::repository::Prepared {
         let (ssh, address) = self.ssh(cluster, server);
         let files = Sftp::by(ssh, &address.folder).unwrap();
-        prepare_files(Box::new(files), NAME, Report::default()).unwrap()
+        prepare_files(Box::new(files), NAME, Report::default())
     }
 
     fn create(&self) -> Result<Opened, Error> {
@@ -116,7 +116,10 @@ fn a_server_takes_backups_by_sftp_also_if_the_connection_breaks() {
     // Removing what is old works there as well.
     let again = server.open(CLUSTER, SERVER).unwrap().save(&board.saving());
     again.unwrap();
-    assert_eq!(server.open(CLUSTER, SERVER).unwrap().forget(1).unwrap(), 1);
+    assert_eq!(
+        server.open(CLUSTER, SERVER).unwrap().forget(1).unwrap().removed,
+        1
+    );
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! `bramble backup` and what it needs to restore: repositories of backups, saved to by all boards.
 
 mod access;
+mod check;
 mod init;
 mod key;
 mod lost;
@@ -36,6 +37,7 @@ Examples:
   bramble backup --schedule 03:00 --keep 14   save all that every night, and keep the backups of 14 days
   bramble backup --schedule off               end that
   bramble backup ls                           list the backups
+  bramble backup check                        read all backups back, and name and repair damage
   bramble backup key                          show their key again
   bramble restore --volume db --as db-old     restore a volume (see bramble restore --help)
 
@@ -57,6 +59,13 @@ It shows the repository's key. Write it down: once all boards are lost, nothing 
 const LS: &str = "\
 Example:
   bramble backup ls";
+
+const CHECK: &str = "\
+Example:
+  bramble backup check
+
+It reads the whole repository back. Damaged files of the repository are named and replaced, and the next backup
+saves again what was in them. Each scheduled backup does the same with a share of the data.";
 
 const KEY: &str = "\
 Example:
@@ -104,6 +113,9 @@ enum Command {
     /// List the backups.
     #[command(after_help = LS)]
     Ls,
+    /// Read all backups back, and name and repair damage.
+    #[command(after_help = CHECK)]
+    Check,
     /// Show the repository's key.
     #[command(after_help = KEY)]
     Key,
@@ -111,8 +123,6 @@ enum Command {
 
 /// For the list of backups, which is read first: a disk that hangs never answers.
 const LIST_TIMEOUT: Duration = Duration::from_secs(600);
-/// Says for a person what a backup lacks that is marked as incomplete.
-const INCOMPLETE: &str = "incomplete: files could not be read, or changed meanwhile";
 
 /// The outcome of work on a repository that answers in one line.
 #[derive(Deserialize)]
@@ -130,9 +140,19 @@ struct Snapshot {
     path: String,
     size: u64,
     incomplete: bool,
+    damaged: bool,
+    unreadable: bool,
 }
 
 impl Snapshot {
+    /// What the backup lacks, if anything.
+    fn defect(&self) -> Option<&'static str> {
+        let damaged = self.damaged.then_some("damaged: files of it are lost");
+        damaged.or(self
+            .incomplete
+            .then_some("incomplete: files could not be read, or changed meanwhile"))
+    }
+
     /// The volume's name; the cluster itself is none.
     fn volume(&self) -> &str {
         self.path.strip_prefix("/volumes/").unwrap_or("(cluster)")
@@ -144,6 +164,7 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     match backup.command {
         Some(Command::Init { place, s3 }) => init::init(&api_client, &place, &s3).await,
         Some(Command::Ls) => list(&api_client).await,
+        Some(Command::Check) => check::run(&api_client).await,
         Some(Command::Key) => {
             let settings = Settings::read(&api_client).await?;
             println!("{}\n{}", settings.key, key::KEEP);
@@ -174,6 +195,12 @@ async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Resul
     let mut answer: Answer<Vec<Snapshot>> = tokio::time::timeout(LIST_TIMEOUT, listed)
         .await
         .context("the disk or the server with the backups has not answered for ten minutes")??;
+    for bad in answer.aux.iter().filter(|one| one.unreadable) {
+        eprintln!(
+            "snapshots/{} can't be read, and is skipped: bramble backup check removes it if it is damaged",
+            bad.id
+        );
+    }
     // People may save other computers to the same repository.
     answer
         .aux
@@ -202,10 +229,9 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
             one.volume(),
             one.host,
             size(one.size),
-            match one.incomplete {
-                true => format!("  {INCOMPLETE}"),
-                false => String::new(),
-            }
+            one.defect()
+                .map(|defect| format!("  {defect}"))
+                .unwrap_or_default()
         );
     }
     let replicated = restore_lost::known(api_client).await.unwrap_or_default();

@@ -1,10 +1,10 @@
 //! `bramble restore --volume`: a volume, or one file of it, comes back from a backup. With `--lost`, [`restore_lost`] does it.
 
-use super::restore_steps::{chosen, restore_at, show, tell_problems, warn_if_incomplete};
+use super::restore_steps::{chosen, restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
 use super::{Snapshot, request, restore_lost, snapshots};
 use crate::api_client::{ApiClient, Upload};
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use http::Method;
 use model::{Node, NodeState, REPLICATED, Volume, VolumeStatus};
@@ -23,7 +23,7 @@ pub struct RestoreVolume {
     /// Restore the last backups of all replicated volumes whose boards are lost.
     #[arg(long, conflicts_with_all = ["volume", "name", "cluster"], group = "from-backup")]
     lost: bool,
-    /// Backup to take, by the beginning of its id [default: the last one].
+    /// Backup to take, by the beginning of its id [default: the last whole one].
     #[arg(long, value_name = "ID", requires = "volume")]
     snapshot: Option<String>,
     /// Name for the restored volume [default: the one that it had].
@@ -32,6 +32,9 @@ pub struct RestoreVolume {
     /// Remove the volume that is there. No container may be running with it.
     #[arg(long, requires = "volume")]
     replace: bool,
+    /// Replace it even if the backup is damaged and lacks files.
+    #[arg(long, requires = "replace")]
+    partial: bool,
     /// Board to restore it on [default: the one that has the volume, else the one that had it].
     #[arg(long, value_name = "BOARD", requires = "volume")]
     board: Option<String>,
@@ -81,7 +84,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
     if let Some(there) = there.filter(|_| arguments.snapshot.is_none()) {
         check_same(there, snapshot, &all)?;
     }
-    warn_if_incomplete(snapshot);
+    warn_of_defects(snapshot, &all);
     if let Some(file) = &arguments.file {
         let path = format!("{}/_data/{}", snapshot.path, file.trim_start_matches('/'));
         let request = request(
@@ -95,6 +98,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
     let node = board(&api_client, arguments, name, &snapshot.host).await?;
     let more = json!({
         "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name, "Replace": arguments.replace,
+        "Partial": arguments.partial,
     });
     let path = format!("/bramble/nodes/{}/backup", node.id);
     let restored = restore_at(&api_client, &path, name, &request(&settings, "restore", more)).await;
@@ -104,7 +108,10 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
         "{name} is on {}, as it was at {}",
         node.description.hostname, snapshot.time
     );
-    tell_problems(&problems);
+    ensure!(
+        tell_problems(&problems),
+        "{name} lacks the files above. bramble backup ls lists other backups"
+    );
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! All volumes of a board come back from their backups, after the cluster itself (`bramble restore --cluster`).
 
-use super::restore_steps::{restore_at, show, tell_problems, warn_if_incomplete};
+use super::restore_steps::{chosen, restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
 use super::{Snapshot, request, snapshots};
 use crate::api_client::ApiClient;
@@ -28,7 +28,7 @@ pub fn restore_all(repository: &str, key: &str, access: Value, without: &[String
                 println!("{name} is there already, and stays as it is");
                 continue;
             }
-            warn_if_incomplete(snapshot);
+            warn_of_defects(snapshot, &all);
             let more = json!({ "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name });
             let request = request(&settings, "restore", more);
             let restored = restore_at(&api_client, "/bramble/board/backup", name, &request).await;
@@ -57,7 +57,9 @@ fn last_of_each<'a>(all: &'a [Snapshot], without: &[String]) -> BTreeMap<&'a str
     // Earlier releases saved those, too, that a command was just filling.
     let of_users = of_volumes.filter(|one| !is_being_filled(one.volume()));
     let wanted = of_users.filter(|one| !without.iter().any(|name| name == one.volume()));
-    wanted.map(|one| (one.volume(), one)).collect()
+    wanted
+        .filter_map(|one| Some((one.volume(), chosen(all, one.volume(), None).ok()?)))
+        .collect()
 }
 
 /// Tells a person how replicated volumes come back after a restore of the cluster. Not by themselves: boards that had them may be there

@@ -9,7 +9,7 @@
 use super::lost::{Known, can_be_opened, container, is_undecided, lost, newer_files, state, useless};
 use super::restore_steps::{chosen, restore_at, tell_problems};
 use super::settings::Settings;
-use super::{INCOMPLETE, Snapshot, request, snapshots};
+use super::{Snapshot, request, snapshots};
 use crate::api_client::{ApiClient, Refused, explain_older_release, status};
 use crate::question::confirm;
 use crate::terminal::show_progress;
@@ -105,12 +105,12 @@ fn announcement(name: &str, backup: &Snapshot) -> String {
         "{name} comes back as it was at {} on {}",
         backup.time, backup.host
     );
-    match backup.incomplete {
-        true => format!(
-            "{text}. That backup is {INCOMPLETE}. Another one can take its place afterwards: bramble restore --volume {name} --replace \
+    match backup.defect() {
+        Some(defect) => format!(
+            "{text}. That backup is {defect}. Another one can take its place afterwards: bramble restore --volume {name} --replace \
              --snapshot ID"
         ),
-        false => text,
+        None => text,
     }
 }
 
@@ -139,7 +139,7 @@ async fn restore(
             found.context("somebody has removed the new volume, or closed it")?
         }
     };
-    let more = json!({ "Snapshot": backup.id, "Path": backup.path, "Volume": new, "Replace": true });
+    let more = json!({ "Snapshot": backup.id, "Path": backup.path, "Volume": new, "Replace": true, "Partial": true });
     let path = format!("/bramble/nodes/{board}/backup");
     let problems = restore_at(api_client, &path, name, &request(settings, "restore", more)).await?;
     if let Err(error) = remove(api_client, &new).await

@@ -1,6 +1,6 @@
 //! Steps that all ways to restore volumes share: choosing a backup, and having a board restore it.
 
-use super::{INCOMPLETE, Snapshot};
+use super::Snapshot;
 use crate::api_client::{ApiClient, Refused, Upload};
 use crate::terminal::{percent, show_progress};
 use anyhow::{Context as _, bail};
@@ -8,24 +8,38 @@ use http::Method;
 use model::Volume;
 use serde_json::Value;
 
-/// Says what a backup lacks before it is restored: it may take the place of better files.
-pub(super) fn warn_if_incomplete(snapshot: &Snapshot) {
-    if snapshot.incomplete {
-        eprintln!(
-            "The backup that was made at {} is {INCOMPLETE}. bramble backup ls lists others",
-            snapshot.time
-        );
+/// Says what the chosen backup lacks, and which later ones were passed over.
+pub(super) fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
+    let of_volume = all
+        .iter()
+        .filter(|one| one.path == snapshot.path && one.host == snapshot.host);
+    for one in of_volume.skip_while(|one| one.id != snapshot.id) {
+        let Some(defect) = one.defect() else { continue };
+        let (id, time) = (one.id.get(..8).unwrap_or_default(), &one.time);
+        match one.id == snapshot.id {
+            true => eprintln!("The backup of {time} is {defect}. bramble backup ls lists others"),
+            false => {
+                eprintln!("A later backup, of {time}, is {defect}. To take it all the same: --snapshot {id}")
+            }
+        }
     }
 }
 
-/// Tells a person what is not as it was.
-pub(super) fn tell_problems(problems: &Value) {
-    for problem in problems.as_array().into_iter().flatten() {
-        eprintln!("not set: {}", problem.as_str().unwrap_or_default());
-    }
+/// Lists what is not as it was. Returns false if files are lost.
+pub(super) fn tell_problems(restored: &Value) -> bool {
+    let list = |name: &str| {
+        restored[name]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str)
+    };
+    list("Problems").for_each(|problem| eprintln!("not set: {problem}"));
+    list("Lost").for_each(|path| eprintln!("lost, as the backup is damaged: {path}"));
+    list("Lost").next().is_none()
 }
 
-/// Has a board restore a volume. Returns what could not be set of its files.
+/// Has a board restore a volume. Returns its report.
 pub(super) async fn restore_at(
     api_client: &ApiClient,
     path: &str,
@@ -38,7 +52,7 @@ pub(super) async fn restore_at(
         if let Some(error) = message["error"].as_str() {
             failure = Some(error.to_owned());
         } else if message["aux"].is_object() {
-            restored = Some(message["aux"]["Problems"].clone());
+            restored = Some(message["aux"].clone());
         } else {
             show_progress(&format!("{name} {}", percent(&message["progressDetail"])));
         }
@@ -46,13 +60,13 @@ pub(super) async fn restore_at(
     let posted = api_client.post(path, Upload::json(request), on_line).await;
     show_progress("");
     posted?;
-    if let Some(failure) = failure {
+    if let Some(failure) = failure.filter(|_| restored.is_none()) {
         bail!("{name} was not restored: {failure}");
     }
     restored.context("the board ended before the volume was restored")
 }
 
-/// The last snapshot of a volume, or the one whose id begins so.
+/// The last whole snapshot of a volume, else its last one; or the one whose id begins so.
 pub(super) fn chosen<'a>(
     all: &'a [Snapshot],
     volume: &str,
@@ -67,7 +81,11 @@ pub(super) fn chosen<'a>(
         .rev()
         .filter(|one| id.is_none_or(|id| one.id.starts_with(id)));
     match (fitting.next(), id, fitting.next()) {
-        (Some(one), None, _) | (Some(one), Some(_), None) => Ok(one),
+        (Some(last), None, _) => Ok(of_volume
+            .iter()
+            .rfind(|one| one.defect().is_none())
+            .unwrap_or(last)),
+        (Some(one), Some(_), None) => Ok(one),
         (None, ..) => bail!(
             "no backup of {volume} has the id {}: see bramble backup ls",
             id.unwrap_or_default()
@@ -108,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_backup_is_taken_unless_one_is_named() {
+    fn the_last_whole_backup_is_taken_unless_one_is_named() {
         let snapshot = |id: &str, path: &str| Snapshot {
             id: id.to_owned(),
             path: path.to_owned(),
@@ -118,9 +136,18 @@ mod tests {
             snapshot("ab1", "/volumes/db"),
             snapshot("ab2", "/volumes/db"),
             snapshot("cd3", "/volumes/web"),
+            Snapshot {
+                incomplete: true,
+                ..snapshot("ef4", "/volumes/db")
+            },
+            Snapshot {
+                damaged: true,
+                ..snapshot("ef5", "/volumes/photos")
+            },
         ];
         let id = |volume: &str, id: Option<&str>| chosen(&all, volume, id).map(|one| one.id.as_str()).ok();
         assert_eq!(id("db", None), Some("ab2"));
+        assert_eq!(id("photos", None), Some("ef5"));
         assert_eq!(id("db", Some("ab1")), Some("ab1"));
         for (volume, wanted) in [("db", Some("ab")), ("db", Some("cd3")), ("x", None)] {
             assert_eq!(id(volume, wanted), None, "{volume} {wanted:?}");

@@ -1,7 +1,7 @@
 //! Saving the volumes of all boards, one board after the other.
 
 use super::settings::Settings;
-use super::{Backup, request, schedule, snapshots};
+use super::{Backup, check, request, schedule, snapshots};
 use crate::api_client::{ApiClient, Upload};
 use crate::terminal::{percent, show_progress, size};
 use anyhow::bail;
@@ -30,6 +30,13 @@ pub(super) async fn run(api_client: &ApiClient, backup: &Backup) -> anyhow::Resu
     let backups = snapshots(api_client, &settings).await?;
     let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
     let mut outcome = Outcome::default();
+    if backup.scheduled {
+        // First, so that this backup saves again what is lost.
+        let damage = check::damage(api_client, &settings, true).await;
+        outcome
+            .failures
+            .extend(damage.unwrap_or_else(|error| vec![format!("checking the backups: {error:#}")]));
+    }
     for node in &nodes {
         let name = &node.description.hostname;
         if node.status.state == NodeState::Down {
@@ -185,6 +192,8 @@ impl Outcome {
                 let problem = problem.as_str().unwrap_or_default();
                 self.failures.push(format!("{board}: {volume}: {problem}"));
             }
+        } else if let Some(holder) = said["result"]["LockedBy"].as_str() {
+            println!("Old backups stay until the next night: the repository is in use by {holder}");
         } else {
             show_progress(&format!("{board}: {volume} {}", percent(&said["progressDetail"])));
         }

@@ -1,0 +1,288 @@
+//! Looking for damage, and repairing the repository so that the next backup saves again what was lost.
+//!
+//! The search takes a shared lock, so backups go on beside it. The exclusive lock is only taken if there is something to repair.
+
+use crate::cipher::id_from;
+use crate::damage::{Loss, Survey};
+use crate::error::Error;
+use crate::folder::layout;
+use crate::kind::Kind;
+use crate::lock::{Mode, SHORT_WAIT};
+use crate::problems::Problems;
+use crate::repository::Opened;
+use crate::snapshots::{Snapshot, in_order};
+use crate::storage::{Listing, is_damage};
+use ring::digest::{Context, SHA256};
+use rustic_core::jiff::Timestamp;
+use rustic_core::repofile::{BlobType, SnapshotFile};
+use rustic_core::{Id, RusticProgress as _};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+/// Bytes that are read at a time: restic's packs have up to 128 MiB.
+const PIECE: u32 = 8 << 20;
+/// Every pack is read back within so many nights.
+const MAX_NIGHTS: u64 = 30;
+/// A night reads about this much at least, so small repositories are read more often.
+const NIGHTLY_BYTES: u64 = 256 << 20;
+/// Damaged files, and damaged snapshots, that are named.
+const MAX_NAMED: usize = 20;
+
+/// How much of the data a check reads back. Snapshots, index and trees are always read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Depth {
+    /// All of it.
+    All,
+    /// Today's share.
+    Share,
+}
+
+/// The outcome of a check.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Checked {
+    /// Bytes of packs that were read back.
+    pub read: u64,
+    /// Bytes of all packs.
+    pub total: u64,
+    /// Damaged files of the repository, and backups that have lost files by them.
+    pub damage: Vec<String>,
+    /// Backups whose lost files were reported and written off earlier.
+    pub written_off: Vec<String>,
+    /// Paths, such as `/volumes/db`, whose last backup has lost files.
+    pub last_damaged: Vec<String>,
+}
+
+/// What is wrong with a file.
+enum Fault {
+    /// It is missing, or its content is wrong.
+    Damaged(String),
+    /// The server does not give it. It may be intact, so it is left alone.
+    Unreadable(String),
+}
+
+/// True if a pack is in the share of this day.
+fn is_due(pack: &Id, total_bytes: u64, day: u64) -> bool {
+    let nights = total_bytes.div_ceil(NIGHTLY_BYTES).clamp(1, MAX_NIGHTS);
+    u64::from(pack.as_u32()) % nights == day % nights
+}
+
+/// Damaged files of the repository.
+#[derive(Default)]
+struct Findings {
+    lines: Vec<String>,
+    packs: BTreeSet<Id>,
+}
+
+impl Findings {
+    fn add(&mut self, kind: Kind, id: Id, fault: Fault) {
+        let name = layout(kind, &id);
+        match fault {
+            Fault::Damaged(reason) => {
+                self.lines.push(format!("{name} is damaged: {reason}"));
+                self.packs.extend(Some(id).filter(|_| kind == Kind::Pack));
+            }
+            Fault::Unreadable(reason) => self.lines.push(format!("{name} can't be read: {reason}")),
+        }
+    }
+}
+
+type Losses = Vec<(SnapshotFile, Loss)>;
+
+impl Opened {
+    /// Reads the repository back, and repairs what it can.
+    ///
+    /// # Errors
+    /// If the repository is out of reach. Damage is no error.
+    pub fn check(&self, depth: Depth) -> Result<Checked, Error> {
+        let mut checked = Checked::default();
+        let lock = self.lock_for_reading()?;
+        let mut findings = self.find_damaged_files(depth, &mut checked)?;
+        let mut losses = match findings.lines.is_empty() {
+            true => self.losses()?.0,
+            false => Vec::new(),
+        };
+        drop(lock);
+        let is_unsettled =
+            |(snapshot, loss): &(SnapshotFile, Loss)| loss.missing > 0 || loss.contradicts(snapshot);
+        let mut unrepaired = None;
+        if !findings.lines.is_empty() || losses.iter().any(is_unsettled) {
+            match self.repair(&findings.packs) {
+                Ok(after) => losses = after,
+                // Only tags are out of date.
+                Err(_) if findings.lines.is_empty() && losses.iter().all(|(_, loss)| loss.missing == 0) => {}
+                Err(error) => unrepaired = Some(format!("the damage was not repaired: {error}")),
+            }
+        }
+        let files = Problems::up_to(MAX_NAMED);
+        findings.lines.drain(..).for_each(|line| files.note(line));
+        checked.damage = files.lines();
+        describe(&losses, &mut checked);
+        checked.damage.extend(unrepaired);
+        Ok(checked)
+    }
+
+    fn find_damaged_files(&self, depth: Depth, checked: &mut Checked) -> Result<Findings, Error> {
+        let (mut findings, mut indexed) = (Findings::default(), BTreeMap::new());
+        let bad_snapshots = self.snapshot_files()?.1;
+        let bad_indexes = self.each_index(|_, file| {
+            indexed.extend(
+                file.packs
+                    .iter()
+                    .map(|pack| (*pack.id, (pack.pack_size(), pack.blob_type()))),
+            );
+            Ok(())
+        })?;
+        for (kind, files) in [(Kind::Snapshot, bad_snapshots), (Kind::Index, bad_indexes)] {
+            for (id, size) in files {
+                let unknown = || Fault::Unreadable("its format is unknown".to_owned());
+                findings.add(kind, id, self.verify(kind, &id, size)?.unwrap_or_else(unknown));
+            }
+        }
+        // After the index: a backup that runs now writes packs before their index.
+        let stored: BTreeMap<Id, u32> = self.storage.list(Kind::Pack)?.into_iter().collect();
+        checked.total = indexed.values().map(|(size, _)| u64::from(*size)).sum();
+        let day = Timestamp::now().as_second().unsigned_abs() / 86_400;
+        indexed.retain(|id, (size, kind)| {
+            depth == Depth::All
+                || *kind == BlobType::Tree
+                || stored.get(id) != Some(size)
+                || is_due(id, checked.total, day)
+        });
+        checked.read = indexed.values().map(|(size, _)| u64::from(*size)).sum();
+        let counter = self.report.counter();
+        counter.set_length(checked.read);
+        for (id, (size, _)) in indexed {
+            if let Some(fault) = self.verify(Kind::Pack, &id, stored.get(&id).copied().unwrap_or(size))? {
+                findings.add(Kind::Pack, id, fault);
+            }
+            counter.inc(size.into());
+        }
+        Ok(findings)
+    }
+
+    /// Compares a file with the hash that is its name. A bad file is read twice: the fault may have been in the cable.
+    fn verify(&self, kind: Kind, id: &Id, size: u32) -> Result<Option<Fault>, Error> {
+        let is_intact = || {
+            let mut hash = Context::new(&SHA256);
+            for offset in (0..size).step_by(PIECE as usize) {
+                hash.update(
+                    &self
+                        .storage
+                        .files
+                        .read(kind, id, Some((offset, PIECE.min(size - offset))))?,
+                );
+            }
+            io::Result::Ok(id_from(&hash.finish()) == *id)
+        };
+        if is_intact().unwrap_or(false) {
+            return Ok(None);
+        }
+        Ok(match is_intact() {
+            Ok(true) => None,
+            Ok(false) => Some(Fault::Damaged(
+                "its content does not match its checksum".to_owned(),
+            )),
+            Err(error) if !self.storage.is_reachable() => {
+                return Err(self.storage.error(format!("reading failed: {error}")));
+            }
+            Err(error) if is_damage(&error) => Some(Fault::Damaged(error.to_string())),
+            Err(error) => Some(Fault::Unreadable(error.to_string())),
+        })
+    }
+
+    /// Removes those of the files that are damaged beyond doubt.
+    pub(crate) fn discard_damaged(&self, kind: Kind, files: &Listing) -> Result<(), Error> {
+        for (id, size) in files {
+            if let Some(Fault::Damaged(_)) = self.verify(kind, id, *size)? {
+                self.storage.discard(kind, id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// All snapshots with their losses, and whether the blob of an empty folder is among the missing ones.
+    fn losses(&self) -> Result<(Losses, bool), Error> {
+        // Before the index: a backup that runs now writes its snapshot last.
+        let snapshots = self.snapshot_files()?.0;
+        let mut survey = Survey::new(self)?;
+        let losses = snapshots
+            .into_iter()
+            .map(|snapshot| survey.loss(&snapshot).map(|loss| (snapshot, loss)));
+        Ok((losses.collect::<Result<_, _>>()?, survey.lacks_empty_tree))
+    }
+
+    fn repair(&self, damaged_packs: &BTreeSet<Id>) -> Result<Losses, Error> {
+        let _lock = self.lock(Mode::Exclusive, SHORT_WAIT)?;
+        self.complete_index()?;
+        self.replace_packs(damaged_packs)?;
+        self.discard_damaged(Kind::Snapshot, &self.snapshot_files()?.1)?;
+        let (mut losses, lacks_empty_tree) = self.losses()?;
+        if lacks_empty_tree {
+            self.store_empty_tree_twice()?;
+            losses = self.losses()?.0;
+        }
+        for (snapshot, loss) in &mut losses {
+            self.record_loss(snapshot, loss)?;
+        }
+        Ok(losses)
+    }
+}
+
+/// Names the snapshots that have lost files, the newest first.
+fn describe(losses: &Losses, checked: &mut Checked) {
+    let by_id = losses
+        .iter()
+        .map(|(file, loss)| (file.id.to_hex().to_string(), loss));
+    let by_id: BTreeMap<String, &Loss> = by_id.collect();
+    let (damage, written_off) = (Problems::up_to(MAX_NAMED), Problems::up_to(MAX_NAMED));
+    let mut paths = BTreeSet::new();
+    for Snapshot { id, path, time, .. } in in_order(losses.iter().map(|(file, _)| file)).into_iter().rev() {
+        let is_last = paths.insert(path.clone());
+        let Some(loss) = by_id.get(&id).filter(|loss| loss.count() > 0) else {
+            continue;
+        };
+        let inside = format!("{}/_data/", path.trim_start_matches('/'));
+        let names: Vec<&str> = loss
+            .names
+            .iter()
+            .map(|name| name.trim_start_matches(&inside))
+            .collect();
+        let more = match loss.count() - names.len() {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let (id, day) = (
+            id.get(..8).unwrap_or_default(),
+            time.get(..10).unwrap_or_default(),
+        );
+        let name = path.trim_start_matches("/volumes/");
+        let line = format!(
+            "backup {id} of {name} ({day}) has lost {}{more}",
+            names.join(", ")
+        );
+        if loss.missing > 0 { &damage } else { &written_off }.note(line);
+        checked.last_damaged.extend(is_last.then_some(path));
+    }
+    checked.damage.extend(damage.lines());
+    checked.written_off = written_off.lines();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cipher::id_of;
+
+    #[test]
+    fn every_pack_is_read_once_in_thirty_nights_and_small_repositories_more_often() {
+        for number in 0..100_u8 {
+            let nights = |total: u64| {
+                (1000..1030)
+                    .filter(|day| is_due(&id_of(&[number]), total, *day))
+                    .count()
+            };
+            assert_eq!((nights(1 << 40), nights(700 << 20), nights(1 << 20)), (1, 10, 30));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! Reading and repairing the index. The headers of packs have all that it says, so nothing is lost with an index file.
+
+use crate::cipher::id_of;
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::repository::Opened;
+use crate::storage::Listing;
+use rustic_core::Id;
+use rustic_core::repofile::{IndexFile, IndexPack};
+use std::collections::BTreeSet;
+
+/// Blobs in one index file: restic keeps those below 8 MiB.
+const MAX_BLOBS: usize = 50_000;
+
+impl Opened {
+    /// Calls `visit` with one index file after the other. Returns the files that can't be read.
+    pub(crate) fn each_index(
+        &self,
+        mut visit: impl FnMut(Id, IndexFile) -> Result<(), Error>,
+    ) -> Result<Listing, Error> {
+        let mut unreadable = Vec::new();
+        for (id, size) in self.storage.list(Kind::Index)? {
+            match self.repository.get_file(&id.into()) {
+                Ok(file) => visit(id, file)?,
+                Err(_) => {
+                    self.storage.tolerate()?;
+                    unreadable.push((id, size));
+                }
+            }
+        }
+        Ok(unreadable)
+    }
+
+    /// Packs that no readable index file lists, and the unreadable index files.
+    fn unindexed(&self) -> Result<(Vec<IndexPack>, Listing), Error> {
+        let mut known = BTreeSet::new();
+        let unreadable = self.each_index(|_, file| {
+            known.extend(
+                file.packs
+                    .iter()
+                    .chain(&file.packs_to_delete)
+                    .map(|pack| *pack.id),
+            );
+            Ok(())
+        })?;
+        let mut packs = Vec::new();
+        for (id, size) in self.storage.list(Kind::Pack)? {
+            if known.contains(&id) {
+                continue;
+            }
+            match self.read_header(id, size) {
+                Some(pack) => packs.push(pack),
+                None if self.storage.is_reachable() => {}
+                None => {
+                    return Err(self
+                        .storage
+                        .error("it went out of reach while its index was rebuilt"));
+                }
+            }
+        }
+        Ok((packs, unreadable))
+    }
+
+    /// Lets this process work with a damaged index, without a change to the repository.
+    pub(crate) fn patch_index_in_memory(&self) -> Result<(), Error> {
+        let (packs, unreadable) = self.unindexed()?;
+        let extra = self.cipher.seal_json(&IndexFile {
+            packs,
+            ..IndexFile::default()
+        })?;
+        let mut overlay = self.storage.overlay();
+        overlay.hidden_indexes = unreadable.into_iter().map(|(id, _)| id).collect();
+        overlay.extra_index = Some((id_of(&extra), extra.into()));
+        Ok(())
+    }
+
+    pub(crate) fn add_to_index(&self, packs: Vec<IndexPack>) -> Result<(), Error> {
+        let (mut file, mut blobs) = (IndexFile::default(), 0);
+        let mut packs = packs.into_iter().peekable();
+        while let Some(pack) = packs.next() {
+            blobs += pack.blobs.len();
+            file.packs.push(pack);
+            if blobs >= MAX_BLOBS || packs.peek().is_none() {
+                self.add_json(Kind::Index, &std::mem::take(&mut file))?;
+                blobs = 0;
+            }
+        }
+        Ok(())
+    }
+
+    /// Indexes the packs of damaged index files and of interrupted backups, and removes damaged index files. Needs the exclusive lock.
+    pub(crate) fn complete_index(&self) -> Result<(), Error> {
+        let (packs, unreadable) = self.unindexed()?;
+        self.add_to_index(packs)?;
+        self.discard_damaged(Kind::Index, &unreadable)
+    }
+
+    /// Replaces damaged packs by packs with their intact blobs. The others leave the index, so the next backup saves them again. Needs the
+    /// exclusive lock.
+    pub(crate) fn replace_packs(&self, damaged: &BTreeSet<Id>) -> Result<(), Error> {
+        let replaced = self.each_index(|id, mut file| {
+            let bad: Vec<IndexPack> = file
+                .packs
+                .extract_if(.., |pack| damaged.contains(&pack.id))
+                .collect();
+            if bad.is_empty() {
+                return Ok(());
+            }
+            for pack in &bad {
+                file.packs.extend(self.salvage(pack)?);
+            }
+            self.add_json(Kind::Index, &file)?;
+            // The packs go first: a crash then leaves entries for missing packs, which the next check finds without reading any data.
+            for pack in &bad {
+                self.storage.discard(Kind::Pack, &pack.id)?;
+            }
+            self.storage.discard(Kind::Index, &id)
+        });
+        replaced.map(drop)
+    }
+}

@@ -1,0 +1,297 @@
+//! restic's locks, which `rustic_core` neither takes nor reads.
+//!
+//! Saving and reading take a shared lock, removing and repairing an exclusive one. A job writes its lock file, then lists the others, and backs
+//! off on a conflict. It replaces the file every five minutes; a lock that is older than 30 minutes is stale. Once its own lock may look
+//! stale to others, a job changes nothing more.
+
+use crate::cipher::{Cipher, id_of};
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::repository::Opened;
+use crate::storage::Storage;
+use rustic_core::Id;
+use rustic_core::jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+use std::io::{self, ErrorKind};
+use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const REFRESH_INTERVAL: Duration = Duration::from_secs(5 * 60);
+const STALE_AFTER: SignedDuration = SignedDuration::from_mins(30);
+/// A job relies on its lock for this long after a refresh. The rest is for clock skew.
+const VALID_FOR: Duration = Duration::from_secs(25 * 60);
+/// Outlasts the lock of a program that has died.
+pub(crate) const LONG_WAIT: Duration = Duration::from_secs(60 * 60);
+/// For work that can be left to the next night.
+pub(crate) const SHORT_WAIT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The user name in Bramble's locks.
+const USER: &str = "bramble";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    Shared,
+    Exclusive,
+}
+
+/// The content of a lock file.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct LockFile {
+    pub time: Timestamp,
+    pub exclusive: bool,
+    pub hostname: String,
+    pub username: String,
+    pub pid: u32,
+    /// The kernel's boot id; only in Bramble's locks.
+    pub boot: String,
+}
+
+impl LockFile {
+    pub fn of_this_process(mode: Mode) -> Self {
+        let kernel = |name: &str| {
+            let value = std::fs::read_to_string(format!("/proc/sys/kernel/{name}"));
+            value.unwrap_or_default().trim().to_owned()
+        };
+        Self {
+            time: Timestamp::now(),
+            exclusive: mode == Mode::Exclusive,
+            hostname: kernel("hostname"),
+            username: USER.to_owned(),
+            pid: std::process::id(),
+            boot: kernel("random/boot_id"),
+        }
+    }
+
+    fn is_brambles(&self) -> bool {
+        !self.boot.is_empty()
+    }
+
+    /// True if its holder is dead. A lock from the future counts too: a board whose clock was a year ahead must not block backups for a year.
+    fn is_stale(&self, own: &Self, is_running: impl Fn(u32) -> bool) -> bool {
+        let is_local = self.is_brambles() && self.hostname == own.hostname;
+        own.time.duration_since(self.time).abs() > STALE_AFTER
+            || (is_local && (self.boot != own.boot || !is_running(self.pid)))
+    }
+
+    fn holder(&self) -> String {
+        match self.is_brambles() {
+            true => format!("a backup job on {}", self.hostname),
+            false => format!(
+                "restic ({}@{}, process {})",
+                self.username, self.hostname, self.pid
+            ),
+        }
+    }
+}
+
+fn is_running(pid: u32) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status"));
+    status.is_ok_and(|status| !status.contains("State:\tZ"))
+}
+
+/// The lock that this process holds on a repository.
+#[derive(Default)]
+pub(crate) struct Lease {
+    /// The current lock file. The mutex is held while the file is replaced.
+    file: Mutex<Option<Id>>,
+    /// When the lock runs out; `None` without a lock.
+    valid_until: Mutex<Option<Instant>>,
+}
+
+impl Lease {
+    fn file(&self) -> MutexGuard<'_, Option<Id>> {
+        self.file.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn set_valid_until(&self, end: Option<Instant>) {
+        *self.valid_until.lock().unwrap_or_else(PoisonError::into_inner) = end;
+    }
+
+    /// Refuses a change of the repository if the lock has run out.
+    pub fn check(&self) -> io::Result<()> {
+        match *self.valid_until.lock().unwrap_or_else(PoisonError::into_inner) {
+            Some(end) if end <= Instant::now() => Err(io::Error::other(
+                "the repository's lock could not be refreshed for 25 minutes, so other programs may have removed data meanwhile",
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Storage {
+    /// Writes a new lock file, and removes the one before.
+    pub(crate) fn write_lock(&self, cipher: &Cipher, mode: Mode) -> io::Result<Id> {
+        let mut current = self.lease.file();
+        self.lease.check()?;
+        let start = Instant::now();
+        let content = cipher
+            .seal_json(&LockFile::of_this_process(mode))
+            .map_err(io::Error::other)?;
+        let id = id_of(&content);
+        self.files.write(Kind::Lock, &id, content.into())?;
+        if let Some(before) = current.replace(id) {
+            // If it stays, it becomes stale.
+            let _ = self.files.remove(Kind::Lock, &before);
+        }
+        // A lock that ran out during the write stays lost.
+        self.lease.check()?;
+        self.lease.set_valid_until(Some(start + VALID_FOR));
+        Ok(id)
+    }
+
+    fn remove_lock(&self) {
+        if let Some(id) = self.lease.file().take() {
+            let _ = self.files.remove(Kind::Lock, &id);
+        }
+    }
+
+    /// Removes the lock while other threads may still be working. They can change nothing afterwards.
+    pub(crate) fn abandon_lock(&self) {
+        self.lease.set_valid_until(Some(Instant::now()));
+        self.remove_lock();
+    }
+}
+
+/// A lock that is refreshed until it is dropped.
+pub(crate) struct Lock {
+    storage: Arc<Storage>,
+    refresher: Option<(SyncSender<()>, JoinHandle<()>)>,
+}
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.refresher.take() {
+            drop(stop);
+            let _ = thread.join();
+        }
+        self.storage.remove_lock();
+        self.storage.lease.set_valid_until(None);
+    }
+}
+
+impl Opened {
+    /// Locks the repository, waiting up to `wait` for conflicting locks.
+    pub(crate) fn lock(&self, mode: Mode, wait: Duration) -> Result<Lock, Error> {
+        // A board of an earlier release serves its disk without the folder for locks.
+        self.acquire(mode, wait, |error| error.kind() == ErrorKind::NotFound)
+    }
+
+    /// A shared lock, or none if the repository can't be written: a restore must work from a read-only or full disk.
+    pub(crate) fn lock_for_reading(&self) -> Result<Lock, Error> {
+        self.acquire(Mode::Shared, LONG_WAIT, |_| true)
+    }
+
+    fn acquire(&self, mode: Mode, wait: Duration, may_skip: fn(&io::Error) -> bool) -> Result<Lock, Error> {
+        let (start, wait) = (Instant::now(), wait.min(self.max_lock_wait));
+        loop {
+            let holder = match self.try_acquire(mode, may_skip) {
+                Ok(Ok(lock)) => return Ok(lock),
+                Ok(Err(holder)) => holder,
+                Err(error) => return Err(self.storage.error(format!("locking failed: {error}"))),
+            };
+            if start.elapsed() >= wait {
+                let place = self.storage.name.clone();
+                return Err(Error::Locked { place, holder });
+            }
+            self.report.waiting(&format!(
+                "waiting for the repository, which is locked by {holder}"
+            ));
+            // Jitter, or two jobs could back off for each other again and again.
+            let jitter = Duration::from_millis(u64::from(Id::random().as_u32() % 1000));
+            std::thread::park_timeout(POLL_INTERVAL + jitter);
+        }
+    }
+
+    /// Returns the lock, or the holder of a conflicting one.
+    fn try_acquire(&self, mode: Mode, may_skip: fn(&io::Error) -> bool) -> io::Result<Result<Lock, String>> {
+        if let Some(holder) = self.conflict(mode, None)? {
+            return Ok(Err(holder));
+        }
+        let mut lock = Lock {
+            storage: self.storage.clone(),
+            refresher: None,
+        };
+        let own = match self.storage.write_lock(&self.cipher, mode) {
+            Err(error) if may_skip(&error) => return Ok(Ok(lock)),
+            written => written?,
+        };
+        if let Some(holder) = self.conflict(mode, Some(own))? {
+            return Ok(Err(holder));
+        }
+        let (stop, stopped) = mpsc::sync_channel(0);
+        let (storage, cipher) = (self.storage.clone(), self.cipher.clone());
+        let thread = std::thread::Builder::new().spawn(move || {
+            while stopped.recv_timeout(REFRESH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                // If this keeps failing, the lease runs out, and the job fails at its next write.
+                let _ = storage.write_lock(&cipher, mode);
+            }
+        })?;
+        lock.refresher = Some((stop, thread));
+        Ok(Ok(lock))
+    }
+
+    /// The holder of a lock that excludes `mode`. Removes stale locks of Bramble on the way: restic would fail on them.
+    fn conflict(&self, mode: Mode, own: Option<Id>) -> io::Result<Option<String>> {
+        let (files, mut seen) = (&self.storage.files, Vec::from_iter(own));
+        // A lock that is refreshed after the listing has another name, so list again until nothing is new.
+        loop {
+            let mut listed = match files.list(Kind::Lock) {
+                Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+                listed => listed?,
+            };
+            listed.retain(|(id, size)| *size > 0 && !seen.contains(id));
+            if listed.is_empty() {
+                return Ok(None);
+            }
+            let this = LockFile::of_this_process(mode);
+            for (id, _) in listed {
+                seen.push(id);
+                let content = match files.read(Kind::Lock, &id, None) {
+                    Err(error) if crate::storage::is_damage(&error) => continue,
+                    read => read?,
+                };
+                let Some(other) = self.cipher.open_json::<LockFile>(&content) else {
+                    continue;
+                };
+                if !other.is_stale(&this, is_running) {
+                    if other.exclusive || this.exclusive {
+                        return Ok(Some(other.holder()));
+                    }
+                } else if other.is_brambles() {
+                    let _ = files.remove(Kind::Lock, &id);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lock_is_stale_when_it_is_old_or_its_job_on_this_board_is_dead() {
+        let own = LockFile::of_this_process(Mode::Shared);
+        let is_stale = |minutes_ago: i64, hostname: &str, boot: &str, pid: u32| {
+            let other = LockFile {
+                time: own.time - SignedDuration::from_mins(minutes_ago),
+                hostname: hostname.to_owned(),
+                boot: boot.to_owned(),
+                pid,
+                ..LockFile::default()
+            };
+            other.is_stale(&own, |pid| pid == 7)
+        };
+        assert!(!is_stale(29, "elsewhere", "b", 8) && !is_stale(-29, "elsewhere", "b", 8));
+        assert!(is_stale(31, "elsewhere", "b", 7) && is_stale(-31, "elsewhere", "", 7));
+        assert!(!is_stale(1, &own.hostname, &own.boot, 7));
+        assert!(is_stale(1, &own.hostname, &own.boot, 8));
+        assert!(is_stale(1, &own.hostname, "before the restart", 7));
+        // restic may run in a container, with process ids of its own.
+        assert!(!is_stale(1, &own.hostname, "", 8));
+    }
+}

@@ -1,0 +1,153 @@
+//! The format of packs: encrypted blobs, an encrypted header that lists them, and the header's length.
+
+use crate::cipher::id_of;
+use crate::error::Error;
+use crate::folder::layout;
+use crate::kind::Kind;
+use crate::repository::Opened;
+use crate::storage::is_damage;
+use bytes::Bytes;
+use rustic_core::Id;
+use rustic_core::jiff::Timestamp;
+use rustic_core::repofile::{BlobType, IndexBlob, IndexPack};
+use serde_json::json;
+use std::io::ErrorKind;
+
+/// Bits of the first byte of a header's entry.
+const TREE: u8 = 1;
+const COMPRESSED: u8 = 2;
+/// restic's limit for a header, in bytes.
+const MAX_HEADER: u32 = 16 << 20;
+
+/// A blob as it is in a pack.
+pub(crate) type SealedBlob = (IndexBlob, Bytes);
+
+/// `rustic_core` does not export the type of a blob's location.
+fn entry(id: Id, kind: BlobType, offset: u32, length: u32, uncompressed: Option<u32>) -> Option<IndexBlob> {
+    let entry = json!({ "id": id, "type": kind, "offset": offset, "length": length, "uncompressed_length": uncompressed });
+    serde_json::from_value(entry).ok()
+}
+
+fn write_header(blobs: &[IndexBlob]) -> Vec<u8> {
+    let mut header = Vec::new();
+    for blob in blobs {
+        let uncompressed = blob.location.uncompressed_length;
+        let kind = if blob.tpe == BlobType::Tree { TREE } else { 0 };
+        header.push(kind | uncompressed.map_or(0, |_| COMPRESSED));
+        header.extend(blob.location.length.to_le_bytes());
+        header.extend(uncompressed.iter().flat_map(|length| length.get().to_le_bytes()));
+        let hex = blob.id.to_hex();
+        header.extend(
+            (0..hex.len())
+                .step_by(2)
+                .filter_map(|at| u8::from_str_radix(&hex[at..at + 2], 16).ok()),
+        );
+    }
+    header
+}
+
+fn parse_header(mut header: &[u8]) -> Option<Vec<IndexBlob>> {
+    fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
+        let (taken, rest) = bytes.split_first_chunk()?;
+        *bytes = rest;
+        Some(*taken)
+    }
+    let (mut blobs, mut offset) = (Vec::new(), 0_u32);
+    while let Some([flags]) = take(&mut header) {
+        let length = u32::from_le_bytes(take(&mut header)?);
+        let uncompressed = match flags & COMPRESSED {
+            0 => None,
+            _ => Some(u32::from_le_bytes(take(&mut header)?)),
+        };
+        let kind = if flags & TREE == 0 {
+            BlobType::Data
+        } else {
+            BlobType::Tree
+        };
+        blobs.push(entry(
+            Id::new(take(&mut header)?),
+            kind,
+            offset,
+            length,
+            uncompressed,
+        )?);
+        offset = offset.checked_add(length)?;
+    }
+    Some(blobs)
+}
+
+fn indexed(id: Id, blobs: Vec<IndexBlob>) -> IndexPack {
+    IndexPack {
+        id: id.into(),
+        blobs,
+        time: Some(Timestamp::now()),
+        size: None,
+    }
+}
+
+fn too_large() -> Error {
+    Error::Failed("a pack of the repository would be larger than 4 GiB".to_owned())
+}
+
+impl Opened {
+    pub(crate) fn seal_blob(&self, kind: BlobType, plain: &[u8]) -> Result<SealedBlob, Error> {
+        let sealed = self.cipher.seal(plain)?;
+        let length = u32::try_from(sealed.len()).ok();
+        let entry = length.and_then(|length| entry(id_of(plain), kind, 0, length, None));
+        Ok((entry.ok_or_else(too_large)?, sealed.into()))
+    }
+
+    /// Writes a pack. The caller adds it to the index.
+    pub(crate) fn add_pack(&self, blobs: Vec<SealedBlob>) -> Result<IndexPack, Error> {
+        let (mut content, mut entries) = (Vec::new(), Vec::new());
+        for (mut entry, sealed) in blobs {
+            entry.location.offset = u32::try_from(content.len()).map_err(|_| too_large())?;
+            content.extend_from_slice(&sealed);
+            entries.push(entry);
+        }
+        let header = self.cipher.seal(&write_header(&entries))?;
+        let length = u32::try_from(header.len()).map_err(|_| too_large())?;
+        content.extend(header);
+        content.extend(length.to_le_bytes());
+        Ok(indexed(self.storage.add(Kind::Pack, content)?, entries))
+    }
+
+    /// Reads a pack's header. Returns `None` if that is damaged.
+    pub(crate) fn read_header(&self, id: Id, size: u32) -> Option<IndexPack> {
+        let read = |offset, length| {
+            self.storage
+                .files
+                .read(Kind::Pack, &id, Some((offset, length)))
+                .ok()
+        };
+        let end = size.checked_sub(4)?;
+        let length = u32::from_le_bytes((*read(end, 4)?).try_into().ok()?);
+        let start = end
+            .checked_sub(length)
+            .filter(|_| (1..=MAX_HEADER).contains(&length))?;
+        let pack = indexed(id, parse_header(&self.cipher.open(&read(start, length)?)?)?);
+        Some(pack).filter(|pack| pack.pack_size() == size)
+    }
+
+    /// Copies the intact blobs of a damaged pack into a new one, if there are any.
+    pub(crate) fn salvage(&self, pack: &IndexPack) -> Result<Option<IndexPack>, Error> {
+        let mut intact = Vec::new();
+        for blob in &pack.blobs {
+            let part = (blob.location.offset, blob.location.length);
+            match self.storage.files.read(Kind::Pack, &pack.id, Some(part)) {
+                Ok(sealed) if self.cipher.open(&sealed).is_some() => intact.push((*blob, sealed)),
+                Ok(_) => {}
+                Err(error) if error.kind() == ErrorKind::NotFound => break,
+                Err(error) if is_damage(&error) => {}
+                Err(error) => {
+                    let name = layout(Kind::Pack, &pack.id);
+                    return Err(self.storage.error(format!("reading {name} failed: {error}")));
+                }
+            }
+        }
+        match intact.is_empty() {
+            true => Ok(None),
+            false => self.add_pack(intact).map(Some),
+        }
+    }
+}

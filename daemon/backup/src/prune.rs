@@ -1,0 +1,105 @@
+//! Removing old snapshots, and the data that only they had.
+
+use crate::cipher::id_of;
+use crate::error::Error;
+use crate::kind::Kind;
+use crate::lock::{Mode, SHORT_WAIT};
+use crate::repository::Opened;
+use crate::snapshots::{DAMAGED, in_order, is_own, old};
+use rustic_core::jiff::Span;
+use rustic_core::repofile::{BlobType, SnapshotFile};
+use rustic_core::{LimitOption, PruneOptions};
+use serde::{Deserialize, Serialize};
+use std::io::ErrorKind;
+
+/// Bounds of the days for which unused packs stay, so that an interrupted backup resumes with what it has uploaded. Between them it is the
+/// days that are kept: packs of those are mostly in use anyway.
+const KEEP_PACK_DAYS: (u8, u8) = (2, 14);
+
+/// The outcome of removing old snapshots.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Forgotten {
+    /// The number of snapshots that were removed.
+    pub removed: usize,
+    /// The holder of a lock, if nothing was done because of that.
+    pub locked_by: Option<String>,
+}
+
+impl Opened {
+    /// Removes all of our snapshots but the last of each day for so many days, and what only they had. Does nothing while the repository is in use.
+    ///
+    /// # Errors
+    /// If the repository can't be read or written.
+    pub fn forget(&self, days: usize) -> Result<Forgotten, Error> {
+        let _lock = match self.lock(Mode::Exclusive, SHORT_WAIT) {
+            Err(Error::Locked { holder, .. }) => {
+                return Ok(Forgotten {
+                    removed: 0,
+                    locked_by: Some(holder),
+                });
+            }
+            lock => lock?,
+        };
+        self.complete_index()?;
+        let mut damaged = self.own_snapshots()?;
+        damaged.retain(|snapshot| snapshot.tags.contains(DAMAGED));
+        self.settle_losses(damaged)?;
+        let old = old(&in_order(self.own_snapshots()?.iter()), days);
+        for id in old.iter().filter_map(|id| id.parse().ok()) {
+            self.storage.discard(Kind::Snapshot, &id)?;
+        }
+        // This is also of use where no snapshot is old: a full disk gets no new ones, and no old ones after them.
+        let has_twin = self.empty_tree_types()?.contains(&BlobType::Data);
+        self.prune(days)?;
+        if has_twin {
+            self.store_empty_tree_twice()?;
+        }
+        Ok(Forgotten {
+            removed: old.len(),
+            locked_by: None,
+        })
+    }
+
+    fn own_snapshots(&self) -> Result<Vec<SnapshotFile>, Error> {
+        let (mut files, unreadable) = self.snapshot_files()?;
+        self.discard_damaged(Kind::Snapshot, &unreadable)?;
+        files.retain(is_own);
+        Ok(files)
+    }
+
+    /// Unused packs are marked, and deleted a day later: boards of earlier releases save without a lock.
+    fn prune(&self, days: usize) -> Result<(), Error> {
+        let days = match self.is_full() {
+            true => 0,
+            false => u8::try_from(days)
+                .unwrap_or(u8::MAX)
+                .clamp(KEEP_PACK_DAYS.0, KEEP_PACK_DAYS.1),
+        };
+        let options = PruneOptions::default().keep_pack(Span::new().days(i64::from(days)));
+        let repository = self.reopen()?;
+        let prune = |options: &PruneOptions| {
+            let plan = self
+                .checked(repository.prune_plan(options))
+                .map_err(|error| match error {
+                    Error::Failed(reason) => {
+                        Error::Failed(format!("{reason}. bramble backup check names and repairs damage"))
+                    }
+                    other => other,
+                })?;
+            self.checked(repository.prune(options, plan))
+        };
+        // To pack files anew takes room before it gives any.
+        prune(&options).or_else(|_| prune(&options.clone().max_repack(LimitOption::Percentage(0))))
+    }
+
+    /// True if the disk takes no more packs. Not every kind of server tells its free space, so this tries.
+    fn is_full(&self) -> bool {
+        const PROBE: &[u8] = b"bramble: is there room?";
+        let (files, id) = (&self.storage.files, id_of(PROBE));
+        let written = files.write(Kind::Pack, &id, PROBE.to_vec().into());
+        // If it stays, the prune marks it like any pack without an index.
+        let removed = written.and_then(|()| files.remove(Kind::Pack, &id));
+        removed.is_err_and(|error| error.kind() == ErrorKind::StorageFull)
+    }
+}
