@@ -1,6 +1,5 @@
 //! Work that a board does by itself, without a request.
 
-mod backup_schedule;
 mod cluster_events;
 mod held_volumes;
 mod image_cleanup;
@@ -26,8 +25,6 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
         "conditions",
         shutdown.clone().run_until_cancelled_owned(checks).map(drop),
     );
-    let backups = backup_schedule::follow(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("scheduled backups", backups);
     let cleanup = image_cleanup::follow(backend.clone(), backend.image_cleanup, shutdown.clone());
     tasks.spawn_optional("unused images", cleanup);
     let of_copies = images_of_copies::follow(backend.clone(), shutdown.clone());

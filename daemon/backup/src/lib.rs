@@ -12,7 +12,6 @@
 //!                                 ├─ s3: in a bucket
 //!                                 └─ sftp ── ssh: on a server that people log in to
 //!  copy ── source, metadata: a folder that another board gets as it is, without a repository
-//!  scheduled: when a backup that failed is tried again
 //! ```
 //! `rustic_core` does the work between: encryption, deduplication, compression. This crate must not know volumes, containers or the
 //! cluster.
@@ -42,7 +41,6 @@ mod rest;
 mod restore;
 mod s3;
 mod save;
-pub mod scheduled;
 pub mod server;
 mod sftp;
 mod snapshots;

@@ -50,9 +50,9 @@ impl Opened {
             self.storage.discard(Kind::Snapshot, &id)?;
         }
         // This is also of use where no snapshot is old: a full disk gets no new ones, and no old ones after them.
-        let has_twin = self.empty_tree_types()?.contains(&BlobType::Data);
+        let has_collision = self.empty_tree_types()?.contains(&BlobType::Data);
         self.prune(days)?;
-        if has_twin {
+        if has_collision {
             self.store_empty_tree_twice()?;
         }
         Ok(Forgotten {

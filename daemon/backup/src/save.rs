@@ -5,7 +5,7 @@ use crate::kind::Kind;
 use crate::lock::{LONG_WAIT, Mode};
 use crate::problems::Problems;
 use crate::repository::Opened;
-use crate::snapshots::{COMMAND, INCOMPLETE, order};
+use crate::snapshots::{COMMAND, INCOMPLETE, TWIN, order};
 use crate::source::Source;
 use rustic_core::{BackupOptions, IndexedIdsStatus, Repository, SnapshotOptions};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,8 @@ pub struct Saving {
     pub entries: Vec<String>,
     /// The board's name.
     pub host: String,
+    /// True if the name means another board's folder: then a restore takes this snapshot only when it is asked for.
+    pub is_twin: bool,
     /// Marks the snapshot as incomplete if files change while they are read.
     pub needs_one_moment: bool,
     /// Id of an earlier pass that this one replaces. Containers may be paused, so this pass does not wait for locks.
@@ -63,7 +65,7 @@ impl Opened {
     pub fn save(self, saving: &Saving) -> Result<Saved, Error> {
         let wait = saving.instead_of.as_ref().map_or(LONG_WAIT, |_| Duration::ZERO);
         let _lock = self.lock(Mode::Shared, wait)?;
-        let options = self.options(&saving.name)?;
+        let options = self.options(saving)?;
         let there = identity(&saving.folder);
         let problems = Problems::default();
         let source = Source::new(&saving.folder, &saving.entries, problems.clone())?;
@@ -85,7 +87,10 @@ impl Opened {
         if !problems.is_empty() || (changed && saving.needs_one_moment) {
             snapshot.tags.add(INCOMPLETE.to_owned());
         }
-        if source.has_twin_of_empty_tree() {
+        if saving.is_twin {
+            snapshot.tags.add(TWIN.to_owned());
+        }
+        if source.collides_with_empty_tree() {
             self.store_empty_tree_twice()?;
         }
         let id = self.add_snapshot(snapshot.clone())?;
@@ -105,10 +110,13 @@ impl Opened {
         })
     }
 
-    fn options(&self, path: &str) -> Result<BackupOptions, Error> {
+    fn options(&self, saving: &Saving) -> Result<BackupOptions, Error> {
+        let path = &saving.name;
         let mut known = self.snapshots()?;
         // rustic would refer to the parent's unchanged trees even if they are missing.
         known.retain(|snapshot| !snapshot.damaged);
+        // With a twin as the parent, all files would be read again.
+        known.retain(|snapshot| snapshot.host == saving.host || !(snapshot.twin || saving.is_twin));
         let mut options = BackupOptions::default().as_path(PathBuf::from(path));
         // A volume may have come from another board.
         options.parent_opts.group_by = "paths".parse().ok();

@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) const INCOMPLETE: &str = "incomplete";
 /// The tag of a snapshot that has lost files to damage of the repository.
 pub(crate) const DAMAGED: &str = "damaged";
+/// The tag of a snapshot of a volume whose primary copy is on another board.
+pub(crate) const TWIN: &str = "twin";
 /// The command that is noted in our snapshots.
 pub(crate) const COMMAND: &str = "bramble backup";
 
@@ -37,6 +39,8 @@ pub struct Snapshot {
     pub incomplete: bool,
     /// True if the last check has found that files of it are lost.
     pub damaged: bool,
+    /// True if the volume's primary copy was on another board.
+    pub twin: bool,
     /// True if the snapshot's own file can't be read. Only its id is known then.
     pub unreadable: bool,
     /// Ids of snapshots that were there before it.
@@ -69,6 +73,7 @@ impl From<&SnapshotFile> for Snapshot {
             size: summary.map_or(0, |summary| summary.total_bytes_processed),
             incomplete: file.tags.contains(INCOMPLETE),
             damaged: file.tags.contains(DAMAGED),
+            twin: file.tags.contains(TWIN),
             unreadable: false,
             parents: file
                 .get_parents()

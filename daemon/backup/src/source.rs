@@ -60,7 +60,7 @@ pub(crate) struct Source {
     names: Vec<String>,
     begun: Timestamp,
     problems: Problems,
-    has_twin: Arc<AtomicBool>,
+    has_collision: Arc<AtomicBool>,
 }
 
 impl Source {
@@ -77,15 +77,15 @@ impl Source {
             folder: folder.to_owned(),
             names: names.to_vec(),
             problems,
-            has_twin: Arc::default(),
+            has_collision: Arc::default(),
         })
     }
 }
 
 impl Source {
     /// True if a file was read that has the same id as an empty folder ([`crate::empty_tree`]).
-    pub fn has_twin_of_empty_tree(&self) -> bool {
-        self.has_twin.load(Relaxed)
+    pub fn collides_with_empty_tree(&self) -> bool {
+        self.has_collision.load(Relaxed)
     }
 
     /// True if anything has changed since this was made: then what was read meanwhile is of different moments.
@@ -141,7 +141,7 @@ impl ReadSource for Source {
             names: self.names.clone(),
             begun: self.begun,
             problems: self.problems.clone(),
-            has_twin: self.has_twin.clone(),
+            has_collision: self.has_collision.clone(),
         }
     }
 }
@@ -154,17 +154,17 @@ pub(crate) struct Entries {
     names: Vec<String>,
     begun: Timestamp,
     problems: Problems,
-    has_twin: Arc<AtomicBool>,
+    has_collision: Arc<AtomicBool>,
 }
 
 impl Entries {
-    fn look_for_twin(&self, path: &Path) {
+    fn look_for_collision(&self, path: &Path) {
         let mut content = [0; EMPTY_TREE.len()];
         if let Ok(Some(mut file)) = open(&self.opened, path)
             && file.read_exact(&mut content).is_ok()
             && content == EMPTY_TREE
         {
-            self.has_twin.store(true, Relaxed);
+            self.has_collision.store(true, Relaxed);
         }
     }
 
@@ -193,7 +193,7 @@ impl Iterator for Entries {
                     }
                     let below = entry.path.strip_prefix(&self.folder).unwrap_or(&entry.path);
                     if entry.node.is_file() && entry.node.meta.size == EMPTY_TREE.len() as u64 {
-                        self.look_for_twin(below);
+                        self.look_for_collision(below);
                     }
                     let open = entry.open.map(|_| Opening {
                         folder: self.opened.clone(),

@@ -59,6 +59,7 @@ impl Board {
             folder: self.path("db"),
             entries: vec!["_data".to_owned()],
             host: "home-1".to_owned(),
+            is_twin: false,
             needs_one_moment: true,
             instead_of: None,
         }

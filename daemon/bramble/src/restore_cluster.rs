@@ -1,7 +1,7 @@
 //! `bramble restore --cluster`: the first board of new cards becomes the manager that a backup has, with all local volumes of the backup.
 //!
 //! ```text
-//!  the key ── volumes ── the membership, among those that are set aside ── the daemon starts anew with it
+//!  the key ── the saved store ── volumes ── the store learns where they are, and is set aside ── the daemon starts anew with it
 //! ```
 //! Until the last step the board is what it was, and the same command may be given again.
 
@@ -43,8 +43,10 @@ pub fn prepare(text: &str, options: &S3Options, without: &[String], state: &Path
     let folder = state.join(FOLDER);
     let of_cluster = restore_newest_intact(&place, &key, &snapshots, &folder)?;
     let restored = replicated_volumes(&folder).and_then(|replicated| {
+        let volumes = node::volumes_of_cluster_copy(&folder)?;
         // Boards that had them may be there still, with newer files.
-        restore_all(text, &key, access, &[without, &replicated[..]].concat()).map(|()| replicated)
+        let restored = restore_all(text, &key, access, &volumes, &[without, &replicated[..]].concat())?;
+        node::note_restored_volumes(&folder, &restored).map(|()| replicated)
     });
     // It has the cluster's keys in plain.
     let replicated = restored.inspect_err(|_| drop(files::remove_folder(&folder)))?;

@@ -72,7 +72,7 @@ pub(crate) struct Refused {
 
 impl Refused {
     /// True if whoever answered has an older release, which does not know the route.
-    fn is_unknown(&self) -> bool {
+    pub fn is_unknown(&self) -> bool {
         self.status == 404 && self.message.contains("page not found")
     }
 

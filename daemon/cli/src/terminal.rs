@@ -1,5 +1,6 @@
 //! Texts for a person at a terminal.
 
+pub(crate) use model::size_in_words as size;
 use rustix::termios::tcgetwinsize;
 use serde_json::Value;
 use std::io::IsTerminal as _;
@@ -7,15 +8,6 @@ use std::os::fd::AsFd;
 
 /// The width of a terminal that does not say.
 const USUAL_WIDTH: usize = 80;
-
-/// Bytes as people read them.
-pub(crate) fn size(bytes: u64) -> String {
-    match bytes {
-        0..1_000_000 => format!("{} kB", bytes.div_ceil(1000)),
-        1_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
-        _ => format!("{} GB", bytes / 1_000_000_000),
-    }
-}
 
 /// The part that is done.
 pub(crate) fn percent(progress: &Value) -> String {

@@ -45,6 +45,7 @@ pub use force_new_cluster::force_new_cluster;
 pub use manager::Manager;
 pub(crate) use manager_context::ManagerContext;
 pub use membership::{LocalNode, Promises, context};
+pub use plan::{after_fire, saved_volumes};
 pub use server::{generation, services};
 pub use transport::{Addresses, RaftTransport, Removed, Superseded};
 

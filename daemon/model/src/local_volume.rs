@@ -215,7 +215,13 @@ impl LocalVolume {
         new.users.append(&mut users);
     }
 
-    /// Makes the files on a board the volume: after a restore, or by a user's choice among twins.
+    /// The same for files from a backup, which may be on another card than the board's copy was.
+    pub fn restore(&mut self, from: Option<&NodeId>, (to, board): (&NodeId, &str), now: Timestamp) {
+        self.hand_over(from, (to, board), now);
+        self.copy_entry(to, board).disk = None;
+    }
+
+    /// Makes the files on a board the volume, by a user's choice among twins.
     pub fn make_primary(&mut self, to: (&NodeId, &str), now: Timestamp) {
         let from = self.primary().map(|primary| primary.node.clone());
         self.hand_over(from.as_ref(), to, now);

@@ -7,9 +7,11 @@
 //! The status names one [`Step`] at a time. The leader has a board perform it, and `plan` chooses the next step by the outcome. Clean-up steps for a
 //! board that is down stay in an operation that has ended, until the board returns.
 
+mod backups;
 mod step;
 
-pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer};
+pub use backups::{Backup, BackupOutput, BackupStatus, BackupStep, Restore, backup_secret};
+pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
 
 use crate::{Meta, NodeId, OperationId, ServiceId};
 use serde::{Deserialize, Serialize};
@@ -77,6 +79,12 @@ pub enum OperationSpec {
     MoveReplicated(MoveReplicated),
     /// Turns a local volume into a replicated one.
     Replicate(Replicate),
+    /// Saves volumes, and the cluster itself.
+    Backup(Backup),
+    /// Reads the whole backup repository back.
+    CheckBackups,
+    /// Restores a volume from a backup.
+    Restore(Restore),
 }
 
 impl OperationSpec {
@@ -86,6 +94,8 @@ impl OperationSpec {
             Self::Move(spec) => &spec.volumes,
             Self::MoveReplicated(spec) => &spec.volumes,
             Self::Replicate(spec) => std::slice::from_ref(&spec.volume),
+            Self::Restore(spec) => std::slice::from_ref(&spec.volume),
+            Self::Backup(_) | Self::CheckBackups => &[],
         }
     }
 }
@@ -150,7 +160,9 @@ pub struct OperationStatus {
     /// The standalone containers that ran when the operation stopped them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<ServiceId>,
-    /// The reason for a failure.
+    /// Of a backup: what was saved so far.
+    pub backup: Option<BackupStatus>,
+    /// The reason for a failure. A restore that is done has one if files are lost.
     pub error: Option<String>,
     /// Results and warnings for the user, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -214,10 +226,24 @@ pub enum Phase {
     Closing,
     /// Tasks go to the new board.
     Switching,
+    /// The backup repository is read back.
+    Checking,
+    /// Boards save their volumes.
+    Saving,
+    /// The leader saves the cluster itself.
+    #[serde(rename = "saving-cluster")]
+    SavingCluster,
+    /// Old backups are removed.
+    Pruning,
+    /// A board writes the files of a backup.
+    Restoring,
 }
 
 impl fmt::Display for Phase {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.pad(&format!("{self:?}").to_lowercase())
+        match self {
+            Self::SavingCluster => out.pad("saving the cluster"),
+            _ => out.pad(&format!("{self:?}").to_lowercase()),
+        }
     }
 }

@@ -98,6 +98,8 @@ pub struct ReplicatedVolume {
     /// The same of earlier times.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub earlier_forks: Vec<u64>,
+    /// Its last complete backup.
+    pub last_backup: Option<crate::VolumeBackup>,
 }
 
 impl ReplicatedVolume {

@@ -5,8 +5,10 @@ use crate::lock;
 use crate::node::Node;
 use crate::quorum::Seal;
 use anyhow::Context as _;
-use model::{NodeId, Timestamp};
+use model::{LocalVolume, NodeId, Timestamp, VolumeBackup};
+use state::{Transaction, View};
 use statedir::{formats, membership, set_aside};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -39,4 +41,47 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
     membership::write(to, &saved)?;
     formats::write_copied(to)?;
     set_aside::write_copied(&node.board.state, to, Timestamp::now())
+}
+
+/// The local volumes of a copy that was restored into `folder`. Blocks.
+///
+/// # Errors
+/// If its store can't be read.
+pub fn volumes_of_cluster_copy(folder: &Path) -> anyhow::Result<Vec<LocalVolume>> {
+    let mut volumes = Vec::new();
+    edit_copy(folder, |view, _| {
+        volumes = manager::saved_volumes(view, Timestamp::now(), &mut rand::rng());
+        Transaction::new()
+    })?;
+    Ok(volumes)
+}
+
+/// Notes in such a copy that this board has the `restored` volumes, and no others. Blocks.
+///
+/// # Errors
+/// If its store can't be written.
+pub fn note_restored_volumes(folder: &Path, restored: &BTreeMap<String, VolumeBackup>) -> anyhow::Result<()> {
+    edit_copy(folder, |view, me| {
+        manager::after_fire(view, me, restored, Timestamp::now(), &mut rand::rng())
+    })
+}
+
+fn edit_copy(folder: &Path, edit: impl FnOnce(&View, &NodeId) -> Transaction) -> anyhow::Result<()> {
+    let seal = Arc::new(Seal(pki::Sealer::load_or_create(&lock::seal_file(folder), None)?));
+    let edited = store::force_new_cluster(&folder.join("raft"), seal, |view| {
+        // A copy has one manager.
+        let (node, id) = view
+            .nodes()
+            .find_map(|node| Some((node, node.membership.raft_id?)))?;
+        let address = node.membership.address?.to_string();
+        Some((
+            store::Member {
+                id,
+                node: node.id.clone(),
+                address,
+            },
+            edit(view, &node.id),
+        ))
+    });
+    edited.map(drop).context("the cluster's backup")
 }

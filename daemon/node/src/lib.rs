@@ -48,7 +48,7 @@ mod status;
 pub mod trust;
 mod uplink;
 
-pub use cluster_copy::write_cluster_copy;
+pub use cluster_copy::{note_restored_volumes, volumes_of_cluster_copy, write_cluster_copy};
 pub use config::{Advertise, Config};
 pub use life::Life;
 pub use node::Node;

@@ -45,7 +45,7 @@ pub use draft::{
     Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, Reason, Reports, StepReport, parts,
     with_unstored,
 };
-pub use local_volumes::{DataWait, data_waits};
+pub use local_volumes::{DataWait, after_fire, data_waits, saved_volumes};
 pub use operations::check_operation;
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;

@@ -38,8 +38,10 @@ impl HeldNames {
                  its files"
             ));
         }
-        self.side(name)
-            .map(|_| format!("waiting for volume {name}, which is being moved"))
+        self.side(name).map(|side| match side {
+            Side::Restoring { .. } => format!("waiting for volume {name}, which is being restored"),
+            _ => format!("waiting for volume {name}, which is being moved"),
+        })
     }
 
     /// This board's side in the transfer of a volume; none if the volume is in none.

@@ -1,6 +1,6 @@
 //! The inventory of this board's volumes, by which the leader places tasks.
 
-use super::{Volumes, anonymous_id, is_empty};
+use super::{Side, Volumes, anonymous_id, is_empty};
 use model::{Contents, InventoryEntry, MAX_INVENTORY, VolumeInventory};
 use std::path::Path;
 
@@ -55,6 +55,14 @@ impl Volumes {
         // The files of these are set aside, and come back if the operation is undone.
         for name in self.shared.held.borrow().set_aside() {
             inventory.volumes.entry(name.clone()).or_default();
+        }
+        // The leader may have committed these restores already. As the youngest copies, they are chosen over no other one.
+        let journals = self.journals().into_values();
+        let staged = journals.filter(|journal| matches!(journal.side, Side::Restoring { staged: Some(_) }));
+        for name in staged.flat_map(|journal| journal.volumes) {
+            let entry = inventory.volumes.entry(name).or_default();
+            (entry.contents, entry.created_at) =
+                (Contents::Files, entry.created_at.or(Some(model::Timestamp::MAX)));
         }
         if inventory.volumes.len() > MAX_INVENTORY {
             inventory.is_complete = false;

@@ -38,6 +38,7 @@ mod moved;
 mod remove;
 mod replicated;
 mod restore;
+mod staged_restore;
 mod transfers;
 mod uses;
 

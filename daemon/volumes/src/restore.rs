@@ -79,17 +79,35 @@ impl Volumes {
     }
 
     fn put_restored(&self, folder: &Path, name: &str, replace: bool) -> Result<(), VolumeError> {
-        let invalid = |text: String| VolumeError::Invalid(format!("restore {name}: {text}"));
-        let broken = |error: std::io::Error| VolumeError::Failed(format!("restore {name}: {error}"));
-        model::check_volume_name(name).map_err(invalid)?;
-        let (place, data) = (self.folder(name), folder.join("_data"));
-        if !data.is_dir() {
-            return Err(invalid("the backup has no files of a volume".to_owned()));
+        self.prepare_restored(folder, name)?;
+        if self.is_replicated(name) {
+            let (place, data) = (self.folder(name), folder.join("_data"));
+            let replaced = replace_unused(&data, &place.join("_data"), &data);
+            return replaced
+                .and_then(|()| sync(&place))
+                .map_err(|error| broken(name, &error));
+        }
+        let _lock = self.lock();
+        // The name of one that is being moved is free for a moment, and may be needed again.
+        if !matches!(
+            self.shared.held.borrow().side(name),
+            Some(super::Side::Arriving { .. })
+        ) {
+            self.check_not_held(name)?;
+        }
+        self.check_replaceable(name, replace)?;
+        self.swap_in(folder, name)
+    }
+
+    /// Gives restored files the metadata of a new volume.
+    pub(super) fn prepare_restored(&self, folder: &Path, name: &str) -> Result<(), VolumeError> {
+        model::check_volume_name(name).map_err(|text| invalid(name, &text))?;
+        if !folder.join("_data").is_dir() {
+            return Err(invalid(name, "the backup has no files of a volume"));
         }
         if self.is_replicated(name) {
             // Its labels are the cluster's.
-            replace_unused(&data, &place.join("_data"), &data).map_err(broken)?;
-            return sync(&place).map_err(broken);
+            return Ok(());
         }
         let saved: Option<Metadata> = files::read_json(&folder.join(metadata::FILE)).ok().flatten();
         let mut labels = saved.and_then(|saved| saved.labels).unwrap_or_default();
@@ -104,34 +122,44 @@ impl Volumes {
             options: None,
             filling: false,
         };
-        files::write_json(&folder.join(metadata::FILE), &metadata).map_err(broken)?;
-        let _lock = self.lock();
-        // The name of one that is being moved is free for a moment, and may be needed again.
-        if !matches!(
-            self.shared.held.borrow().side(name),
-            Some(super::Side::Arriving { .. })
-        ) {
-            self.check_not_held(name)?;
-        }
+        files::write_json(&folder.join(metadata::FILE), &metadata).map_err(|error| broken(name, &error))
+    }
+
+    pub(super) fn check_replaceable(&self, name: &str, replace: bool) -> Result<(), VolumeError> {
         match self.find(name) {
-            Some(_) if !replace => {
-                return Err(invalid("there is a volume of this name".to_owned()));
-            }
-            Some(there) if there.options.is_some() => {
-                return Err(invalid(
-                    "the volume there has its files elsewhere: restore it under another name".to_owned(),
-                ));
-            }
-            // At no moment is there none.
-            Some(_) => replace_unused(folder, &place, &data).map_err(broken)?,
-            None => std::fs::rename(folder, &place).map_err(broken)?,
+            Some(_) if !replace => Err(invalid(name, "there is a volume of this name")),
+            Some(there) if there.options.is_some() => Err(invalid(
+                name,
+                "the volume there has its files elsewhere: restore it under another name",
+            )),
+            _ => Ok(()),
         }
-        sync(&self.shared.volumes).map_err(broken)?;
+    }
+
+    /// Makes the folder the local volume. The files that were there are in the folder afterwards. The caller holds the lock.
+    pub(super) fn swap_in(&self, folder: &Path, name: &str) -> Result<(), VolumeError> {
+        let place = self.folder(name);
+        let swapped = match self.find(name) {
+            // At no moment is there none.
+            Some(_) => replace_unused(folder, &place, &folder.join("_data")),
+            None => std::fs::rename(folder, &place),
+        };
+        swapped
+            .and_then(|()| sync(&self.shared.volumes))
+            .map_err(|error| broken(name, &error))?;
         tracing::info!(volume = name, "volume put in its place");
         self.publish("create", name);
         self.shared.changed.notify_one();
         Ok(())
     }
+}
+
+fn invalid(name: &str, text: &str) -> VolumeError {
+    VolumeError::Invalid(format!("restore {name}: {text}"))
+}
+
+fn broken(name: &str, error: &IoError) -> VolumeError {
+    VolumeError::Failed(format!("restore {name}: {error}"))
 }
 
 /// Gives restored files and those that are there each other's place, unless a container has the old ones: it would go on with them when they are

@@ -43,6 +43,11 @@ pub enum Side {
         /// True once all volumes are in place.
         is_complete: bool,
     },
+    /// It restores the volume from a backup.
+    Restoring {
+        /// The inode of the restored files' folder, once they are complete.
+        staged: Option<u64>,
+    },
 }
 
 /// Reads the journals of a state folder.
@@ -79,7 +84,7 @@ impl Volumes {
         }
     }
 
-    fn write_journal(&self, id: &OperationId, journal: &Journal) -> Result<(), VolumeError> {
+    pub(super) fn write_journal(&self, id: &OperationId, journal: &Journal) -> Result<(), VolumeError> {
         let (path, folder) = (self.journal_path(id)?, self.shared.volumes.with_file_name(FOLDER));
         std::fs::create_dir_all(&folder).map_err(failed)?;
         files::write_json(&path, journal).map_err(failed)?;
@@ -88,7 +93,7 @@ impl Volumes {
         state.map_or(Ok(()), |state| state?.sync_all()).map_err(failed)
     }
 
-    fn hold(&self, id: &OperationId, journal: Journal) {
+    pub(super) fn hold(&self, id: &OperationId, journal: Journal) {
         self.shared
             .held
             .send_modify(|held| drop(held.journals.insert(id.clone(), journal)));
@@ -205,6 +210,10 @@ impl Volumes {
         match (&journal.side, committed) {
             (Side::Leaving { .. }, true) => leaving.confirm()?,
             (Side::Leaving { .. }, false) => leaving.put_back()?,
+            (Side::Restoring { staged }, _) => {
+                let mut names = journal.volumes.iter();
+                names.try_for_each(|name| self.settle_restore(id, name, *staged, committed))?;
+            }
             (Side::Arriving { .. }, true) => {}
             (Side::Arriving { .. }, false) => self.set_aside(&journal).and_then(|()| leaving.confirm())?,
         }

@@ -1,20 +1,20 @@
 //! Backups of volumes: saved by every board to a disk on one of them or to a server, read by restic, restored.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use bramble_e2e::{
-    bramble, contains, docker, insist, leader, manager_and_worker, part, settled, until, words_with,
-};
+use bramble_e2e::{bramble, contains, docker, insist, leader, manager_and_worker, part, until, words_with};
 use lab::{Board, Lab, SshServer, clients, run, run_with};
 use nix::fcntl::OFlag;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use std::fs::OpenOptions;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 /// Runs a script in a container that has a volume, on this board.
-fn with_volume(board: &Board, volume: &str, script: &str) -> Result<String> {
+pub fn with_volume(board: &Board, volume: &str, script: &str) -> Result<String> {
     let here = format!("constraint:node=={}", board.name());
     let mount = format!("{volume}:/data");
     let run = [
@@ -30,7 +30,7 @@ fn restic(folder: &Path, key: &str, words: &[&str]) -> Result<String> {
 }
 
 /// The key that `bramble backup init` shows.
-fn key(said: &str) -> Result<String> {
+pub fn key(said: &str) -> Result<String> {
     let key = said
         .lines()
         .map(str::trim)
@@ -208,7 +208,13 @@ fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result
     restic(folder, key, &["check", "--read-data"]).map(drop)
 }
 
-/// The disk hangs while a backup is made. Once that was ended, the next one can be made.
+/// Ctrl-C, and the command's end.
+pub fn interrupt(command: &mut Child) -> Result<()> {
+    kill(Pid::from_raw(command.id().try_into()?), Signal::SIGINT)?;
+    Ok(command.wait().map(drop)?)
+}
+
+/// The disk hangs while a backup is made. Once that was cancelled, the next one can be made.
 fn after_one_that_hangs(lab: &Lab, board: &Board, folder: &Path) -> Result<()> {
     // Whoever reads the repository's index waits for somebody who writes to the pipe.
     let pipe = folder.join("index").join("ab".repeat(32));
@@ -221,8 +227,7 @@ fn after_one_that_hangs(lab: &Lab, board: &Board, folder: &Path) -> Result<()> {
     let writer = lab.wait_for("the index is read", bramble_e2e::TIMEOUT, || {
         Ok(Some(writing.open(&pipe)?))
     })?;
-    hangs.kill()?;
-    hangs.wait()?;
+    interrupt(&mut hangs)?;
     std::fs::remove_file(&pipe)?;
     lab.wait_for("the next backup", bramble_e2e::TIMEOUT, || {
         Ok(Some(bramble(board, &["backup", "db"]).ok()?))
@@ -368,6 +373,40 @@ fn backups_go_to_a_server_by_ssh(lab: &Lab) -> Result<()> {
     contains(&refused, "the server shows another host key")
 }
 
+/// Creates a service that logs what it finds in its volume, and then writes its own name there.
+pub fn create_with_data(lab: &Lab, board: &Board, name: &str, options: &str) -> Result<()> {
+    let script = format!(
+        "found=$(cat /data/rows || echo nothing); echo {name} > /data/rows; echo \"found $found\"; sleep 1000"
+    );
+    let create = format!(
+        "service create -d --init --name {name} {options} --mount source={name},target=/data busybox sh -c"
+    );
+    insist(lab, board, &words_with(&create, &script))?;
+    until(lab, board, &format!("service logs --raw {name}"), |said| {
+        said.contains("found nothing")
+    })
+    .map(drop)
+}
+
+/// Waits until such a service runs on a board, and checks that it began there with its data.
+pub fn runs_with_data(lab: &Lab, board: &Board, name: &str) -> Result<()> {
+    let list = format!("ps -q -f label=com.docker.swarm.service.name={name} -f status=running");
+    let said = lab.wait_for(
+        &format!("{name} runs on {}", board.name()),
+        bramble_e2e::TIMEOUT,
+        || {
+            let tasks = docker(
+                board,
+                &format!("service ps {name} -f desired-state=running --format {{{{.Node}}}}"),
+            )?;
+            ensure!(tasks == board.name(), "it is on {tasks:?}");
+            let said = docker(board, &format!("logs {}", docker(board, &list)?))?;
+            Ok(Some(said).filter(|said| said.contains("found")))
+        },
+    )?;
+    contains(&said, &format!("found {name}"))
+}
+
 /// All cards are lost. The first board with a new one becomes the cluster again, with its volumes, and the other joins it.
 #[test]
 fn the_cluster_comes_back_on_new_cards() -> Result<()> {
@@ -384,12 +423,16 @@ fn the_cluster_comes_back_on_new_cards() -> Result<()> {
     let disk = tempfile::tempdir()?;
     let folder = disk.path().join("usb");
     let place = folder.to_str().context("the path is not UTF-8")?;
-    let script = "test -e /data/first || date +%s%N > /data/first; cat /data/first; sleep 1000";
-    let create = "service create -d --name db --mount source=db,target=/data busybox sh -c";
-    insist(&lab, board, &words_with(create, script))?;
-    let written = until(&lab, board, "service logs --raw db", |said| {
-        !said.trim().is_empty()
-    })?;
+    create_with_data(&lab, board, "db", "--constraint node.hostname!=board-2")?;
+    create_with_data(&lab, board, "bound", "--constraint node.hostname==board-2")?;
+    // Its node comes back, with another card.
+    let node = docker(board, "info --format {{.Swarm.NodeID}}")?;
+    create_with_data(&lab, board, "large", &format!("--constraint node.id=={node}"))?;
+    // It is saved after the volume of that name.
+    let twin = "service create --name twin --restart-condition none --mode global-job --constraint node.hostname==board-2 \
+                --mount source=db,target=/data busybox sh -c";
+    insist(&lab, board, &words_with(twin, "echo twin > /data/rows"))?;
+    docker(board, "service rm twin")?;
     let cluster = docker(board, "info --format {{.Swarm.Cluster.ID}}")?;
     let key = key(&bramble(board, &["backup", "init", place]).ok()?)?;
     contains(&bramble(board, &["backup"]).ok()?, "cluster saved")?;
@@ -406,7 +449,7 @@ fn the_cluster_comes_back_on_new_cards() -> Result<()> {
         std::fs::write(&typed, key)?;
         let program = lab::cargo::daemon_binary();
         let program = program.to_str().context("the path is not UTF-8")?;
-        let mut command = first.command(&[program, "restore", "--cluster", place])?;
+        let mut command = first.command(&[program, "restore", "--cluster", place, "--without", "large"])?;
         Ok::<_, anyhow::Error>(run_with(&mut command, std::fs::File::open(&typed)?.into()))
     };
     lab.wait_for("the board answers", bramble_e2e::TIMEOUT, || {
@@ -418,13 +461,12 @@ fn the_cluster_comes_back_on_new_cards() -> Result<()> {
         said == cluster
     })?;
     contains(&docker(first, "secret ls")?, "bramble-backup")?;
-    // The service goes on with what it had written, wherever it had run.
-    settled(&lab, first, "db", 1)?;
-    let file = first.state_dir().join("volumes/db/_data/first");
-    assert_eq!(std::fs::read_to_string(file)?.trim(), written.trim());
-    lab.board(2).start()?;
-    until(&lab, first, "node ls", |said| {
-        said.matches(" Ready ").count() == 2
+    runs_with_data(&lab, first, "db")?;
+    until(&lab, first, "service ps --no-trunc large", |said| {
+        said.contains("bramble restore --volume large")
     })?;
-    Ok(())
+    bramble(first, &["restore", "--volume", "large"]).ok()?;
+    runs_with_data(&lab, first, "large")?;
+    lab.board(2).start()?;
+    runs_with_data(&lab, lab.board(2), "bound")
 }

@@ -5,6 +5,7 @@
 mod addresses;
 mod any_board;
 mod backup;
+mod backup_operations;
 mod bad_input;
 mod board;
 mod card;

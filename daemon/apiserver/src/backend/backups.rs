@@ -4,7 +4,7 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{Hidden, Secret};
+use model::{Hidden, OperationId, Secret};
 use serde::Deserialize;
 
 /// Work on a backup repository that a board is asked for.
@@ -21,6 +21,8 @@ pub struct BackupRequest {
     pub action: BackupAction,
     /// Volumes to save; all if there are none.
     pub volumes: Vec<String>,
+    /// Those of them whose primary copy is on another board.
+    pub twins: Vec<String>,
     /// Pauses containers that use the volume while what has changed is saved.
     pub pause: bool,
     /// Days of which a snapshot is kept.
@@ -37,6 +39,10 @@ pub struct BackupRequest {
     pub partial: bool,
     /// A check reads back only today's share of the data.
     pub share: bool,
+    /// The operation whose commit a restored volume waits for; without one it takes its place at once.
+    pub operation: Option<OperationId>,
+    /// Waits for the board's other work on backups, instead of failing.
+    pub queue: bool,
 }
 
 /// Kinds of work on a backup repository.

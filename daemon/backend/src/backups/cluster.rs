@@ -68,6 +68,7 @@ impl SavingCluster {
             folder: self.folder.clone(),
             entries: ENTRIES.map(str::to_owned).to_vec(),
             host: self.node.config.hostname.clone(),
+            is_twin: false,
             needs_one_moment: false,
             instead_of: None,
         }));

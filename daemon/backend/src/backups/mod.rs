@@ -1,6 +1,7 @@
 //! Backups of this board's volumes, and a repository on a disk of this board.
 //!
 //! ```text
+//!  step: the leader asks a board for the work of an operation
 //!  work ─┬─ process: the job itself
 //!        ├─ save: this board's volumes, one after the other ── pause: containers that use them
 //!        ├─ cluster: a manager's store and keys
@@ -12,6 +13,7 @@ mod pause;
 mod process;
 mod restore;
 mod save;
+mod step;
 
 pub use cluster::{CLUSTER, FORMATS, REPLICATED, remove_left_copy};
 pub use pause::resume_left_paused;
@@ -28,12 +30,10 @@ use backup::job::{Job, Work};
 use backup::place::{Access, Location, Place, Way, without_password};
 use bytes::Bytes;
 use containers::Cluster as _;
-use model::{Node, Secret};
+use model::{Node, Secret, backup_secret};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
-/// The name of the secret with the repository's key.
-pub const SECRET: &str = api::roles::BACKUPS;
 /// The path of volumes in snapshots.
 const VOLUMES: &str = "/volumes";
 
@@ -97,7 +97,10 @@ impl Backend {
 impl Backups for Backend {
     async fn settings(&self) -> Result<Option<Secret>, Error> {
         let merged = self.manager()?.merged().await.map_err(super::errors::refused)?;
-        let secret = merged.view.secrets().find(|secret| secret.spec.name == SECRET);
+        let secret = merged
+            .view
+            .secrets()
+            .find(|secret| secret.spec.name == backup_secret::NAME);
         Ok(secret.map(|secret| (**secret).clone()))
     }
 
@@ -119,7 +122,11 @@ impl Backups for Backend {
             }
             _ => {}
         }
-        let Ok(turn) = HEAVY.try_acquire() else {
+        let turn = match request.queue {
+            true => HEAVY.acquire().await.ok(),
+            false => HEAVY.try_acquire().ok(),
+        };
+        let Some(turn) = turn else {
             let text = "this board works on a backup already: try again when it is done";
             return Err(Error::Conflict(text.to_owned()));
         };

@@ -9,6 +9,7 @@ use api::backend::backups::BackupRequest;
 use backup::Restored;
 use backup::job::{Job, Work};
 use disk::threads::run_blocking;
+use model::OperationId;
 use serde_json::json;
 use std::path::PathBuf;
 use volumes::Volumes;
@@ -22,6 +23,8 @@ pub(super) struct Restoring {
     replace: bool,
     /// True if it would replace files, which a backup that has lost some must not do unasked.
     must_be_whole: bool,
+    /// The operation whose commit the files wait for.
+    operation: Option<OperationId>,
     job: Job,
 }
 
@@ -42,11 +45,12 @@ impl Backend {
         }
         let volumes = self.runtime.volumes().clone();
         let (there, wanted, replace) = (volumes.clone(), name.clone(), request.replace);
+        let operation = request.operation.clone();
         let folder = run_blocking(move || {
-            let exists = there.with_files().iter().any(|(name, _)| *name == wanted);
-            (there.begin_restore(&wanted, replace), exists)
+            let held = operation.map_or(Ok(()), |id| there.hold_for_restore(&id, &wanted));
+            held.and_then(|()| there.begin_restore(&wanted, replace))
         });
-        let (folder, exists) = folder.await.map_err(|error| Error::Internal(error.to_string()))?;
+        let folder = folder.await.map_err(|error| Error::Internal(error.to_string()))?;
         let folder = folder.map_err(|error| Error::Conflict(error.to_string()))?;
         let job = repository.job(Work::Restore {
             snapshot: request.snapshot.clone(),
@@ -59,7 +63,8 @@ impl Backend {
             folder,
             name,
             replace: request.replace,
-            must_be_whole: exists && !request.partial,
+            must_be_whole: request.replace && !request.partial,
+            operation: request.operation.clone(),
             job,
         })
     }
@@ -74,6 +79,7 @@ impl Restoring {
             name,
             replace,
             must_be_whole,
+            operation,
             job,
         } = self;
         let restored = run::<Restored>(&job, &name, lines).await.and_then(|mut restored| {
@@ -90,9 +96,10 @@ impl Restoring {
             }
         });
         let (is_kept, target) = (restored.is_ok(), name.clone());
-        let put = run_blocking(move || match is_kept {
-            true => volumes.finish_restore(&folder, &target, replace),
-            false => volumes.abandon_restore(&folder),
+        let put = run_blocking(move || match (is_kept, operation) {
+            (true, Some(id)) => volumes.stage_restore(&id, &folder, &target, replace),
+            (true, None) => volumes.finish_restore(&folder, &target, replace),
+            (false, _) => volumes.abandon_restore(&folder),
         });
         let put = put.await.map_err(|error| error.to_string())?;
         let restored = restored?;

@@ -31,6 +31,7 @@ const MAX_PAUSED_PASSES: usize = 3;
 pub(super) struct SavingVolumes {
     /// Their names and folders.
     volumes: Vec<(String, PathBuf)>,
+    twins: Vec<String>,
     repository: Repository,
     host: String,
     users: Users,
@@ -54,6 +55,7 @@ impl Backend {
         }
         Ok(SavingVolumes {
             volumes,
+            twins: request.twins.clone(),
             repository,
             host: self.node.config.hostname.clone(),
             users: self.users_of_volumes(),
@@ -81,6 +83,7 @@ impl SavingVolumes {
             folder: folder.to_owned(),
             entries: vec!["_data".to_owned(), "volume.json".to_owned()],
             host: self.host.clone(),
+            is_twin: self.twins.iter().any(|twin| twin == volume),
             needs_one_moment: self.pause,
             instead_of: None,
         };

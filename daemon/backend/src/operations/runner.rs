@@ -105,11 +105,25 @@ async fn attempt(
 ) -> Result<StepEvent, Error> {
     // A leader that was cut off must not repeat a step that its successor is past.
     let cluster = manager.merged().await.map_err(refused)?;
+    if let Action::Backup(work) = &step.action {
+        let node = step
+            .node
+            .as_ref()
+            .map(|node| cluster.view.node(node).ok_or_else(unknown_board));
+        let report =
+            |progress| manager.report_step(&request.operation, request.number, StepEvent::Progress(progress));
+        let done = backend.perform_backup_step(
+            node.transpose()?.map(|node| &**node),
+            (&request.operation, work),
+            report,
+        );
+        return Box::pin(done).await.map(StepEvent::Done);
+    }
     let Some(node) = &step.node else {
         return on_leader(manager, &step.action).await.map(StepEvent::Done);
     };
     let node = cluster.view.node(node);
-    let node = node.ok_or_else(|| Error::NotFound("the board is not in the cluster".to_owned()))?;
+    let node = node.ok_or_else(unknown_board)?;
     let mut events = match backend.is_me(node) {
         true => backend.perform(request.clone()).await?,
         false => ask(backend, node, request).await?,
@@ -122,6 +136,10 @@ async fn attempt(
         manager.report_step(&request.operation, request.number, event);
     }
     Err(Error::Unavailable(format!("the connection to {board} broke")))
+}
+
+fn unknown_board() -> Error {
+    Error::NotFound("the board is not in the cluster".to_owned())
 }
 
 async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<Stream<StepEvent>, Error> {

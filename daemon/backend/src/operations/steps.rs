@@ -171,7 +171,7 @@ impl Backend {
                     .cancellable(Box::pin(self.start_containers(&containers)))
                     .await
             }
-            Action::CreateReplicated(..) | Action::RemoveReplicated(_) => {
+            Action::CreateReplicated(..) | Action::RemoveReplicated(_) | Action::Backup(_) => {
                 Err(Error::Invalid("this is a step for the leader".to_owned()))
             }
         }

@@ -1,10 +1,11 @@
 //! `bramble backup` and what it needs to restore: repositories of backups, saved to by all boards.
 
 mod access;
-mod check;
+mod choice;
 mod init;
 mod key;
 mod lost;
+mod older_leader;
 mod restore;
 mod restore_all;
 mod restore_lost;
@@ -43,7 +44,8 @@ Examples:
 
 Programs go on while their volume is saved. If they have changed files meanwhile, they stand still for seconds
 while that is saved: so the files in a backup are of one moment. Backups have restic's format: restic reads
-them with the same key.";
+them with the same key. The managers carry a backup out, so it goes on if this command dies: see
+bramble operation ls. Ctrl-C cancels it.";
 
 const INIT: &str = "\
 Examples:
@@ -91,7 +93,7 @@ pub struct Backup {
     /// Days whose last backup stays. Older ones are removed [default: as before, else 14].
     #[arg(long, value_name = "DAYS", requires = "schedule")]
     keep: Option<usize>,
-    /// Remove old backups afterwards, as the schedule says.
+    /// Check a share of the backups first, and remove old ones afterwards, as the schedule does.
     #[arg(long, hide = true)]
     scheduled: bool,
     /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
@@ -141,6 +143,7 @@ struct Snapshot {
     size: u64,
     incomplete: bool,
     damaged: bool,
+    twin: bool,
     unreadable: bool,
 }
 
@@ -164,7 +167,7 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     match backup.command {
         Some(Command::Init { place, s3 }) => init::init(&api_client, &place, &s3).await,
         Some(Command::Ls) => list(&api_client).await,
-        Some(Command::Check) => check::run(&api_client).await,
+        Some(Command::Check) => run::check(&api_client).await,
         Some(Command::Key) => {
             let settings = Settings::read(&api_client).await?;
             println!("{}\n{}", settings.key, key::KEEP);
@@ -229,9 +232,12 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
             one.volume(),
             one.host,
             size(one.size),
-            one.defect()
-                .map(|defect| format!("  {defect}"))
-                .unwrap_or_default()
+            one.twin
+                .then_some("twin: another board had the volume")
+                .into_iter()
+                .chain(one.defect())
+                .map(|mark| format!("  {mark}"))
+                .collect::<String>()
         );
     }
     let replicated = restore_lost::known(api_client).await.unwrap_or_default();

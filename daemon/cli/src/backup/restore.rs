@@ -1,13 +1,14 @@
 //! `bramble restore --volume`: a volume, or one file of it, comes back from a backup. With `--lost`, [`restore_lost`] does it.
 
-use super::restore_steps::{chosen, restore_at, show, tell_problems, warn_of_defects};
+use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
-use super::{Snapshot, request, restore_lost, snapshots};
+use super::{Snapshot, choice, older_leader, request, restore_lost, snapshots};
 use crate::api_client::{ApiClient, Upload};
+use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use http::Method;
-use model::{Node, NodeState, REPLICATED, Volume, VolumeStatus};
+use model::{Contents, LocalCopy, LocalVolume, Node, NodeState, OperationSpec, REPLICATED, Restore, Volume};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -35,7 +36,7 @@ pub struct RestoreVolume {
     /// Replace it even if the backup is damaged and lacks files.
     #[arg(long, requires = "replace")]
     partial: bool,
-    /// Board to restore it on [default: the one that has the volume, else the one that had it].
+    /// Board to restore it on [default: the one that has the volume, else the one that had it]. Its services follow.
     #[arg(long, value_name = "BOARD", requires = "volume")]
     board: Option<String>,
     /// File of the volume to write to standard output, instead of restoring the volume.
@@ -76,14 +77,19 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
     if arguments.lost {
         return Box::pin(restore_lost::run(&api_client)).await;
     }
-    let volume = arguments.volume.as_deref().unwrap_or_default();
+    let source = arguments.volume.as_deref().unwrap_or_default();
+    let name = arguments.new_name.as_deref().unwrap_or(source);
     let settings = Settings::read(&api_client).await?;
     let all = snapshots(&api_client, &settings).await?;
-    let there = show(&api_client, volume).await?;
-    let snapshot = chosen(&all, volume, arguments.snapshot.as_deref())?;
-    if let Some(there) = there.filter(|_| arguments.snapshot.is_none()) {
-        check_same(there, snapshot, &all)?;
-    }
+    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let volumes: Vec<LocalVolume> = match api_client.json(Method::GET, "/bramble/local-volumes", None).await {
+        Err(error) if older_leader::is_cause_of(&error) => {
+            older_leader::local_volumes(&api_client, &nodes, [source, name]).await?
+        }
+        listed => listed?,
+    };
+    let local = |name: &str| volumes.iter().find(|volume| volume.name == name);
+    let (snapshot, copy) = choose(arguments, &all, local(source), &nodes)?;
     warn_of_defects(snapshot, &all);
     if let Some(file) = &arguments.file {
         let path = format!("{}/_data/{}", snapshot.path, file.trim_start_matches('/'));
@@ -94,52 +100,100 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
         );
         return write_file(&api_client, &request, arguments.output.as_deref()).await;
     }
-    let name = arguments.new_name.as_deref().unwrap_or(volume);
-    let node = board(&api_client, arguments, name, &snapshot.host).await?;
-    let more = json!({
-        "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name, "Replace": arguments.replace,
-        "Partial": arguments.partial,
-    });
-    let path = format!("/bramble/nodes/{}/backup", node.id);
-    let restored = restore_at(&api_client, &path, name, &request(&settings, "restore", more)).await;
-    // The reason may say what to do on that board.
-    let problems = restored.with_context(|| node.description.hostname.clone())?;
+    let replaced = match name == source {
+        true => copy,
+        false => local(name).and_then(LocalVolume::primary),
+    };
+    let home = replaced.or(copy).map_or(&snapshot.host, |copy| &copy.board);
+    let node = board(&api_client, arguments, name, home, &nodes).await?;
+    if let Some(copy) =
+        replaced.filter(|copy| !arguments.replace && copy.node != node.id && !is_lost(copy, &nodes))
+    {
+        // The store may still list a volume that was just removed.
+        ensure!(
+            show(&api_client, name).await?.is_none(),
+            "there is a volume {name} on {}: restore the backup under another name (--as NAME), or in its place (--replace)",
+            copy.board
+        );
+    }
+    let spec = Restore {
+        snapshot: snapshot.id.clone(),
+        source: source.to_owned(),
+        volume: name.to_owned(),
+        node: node.id.clone(),
+        instead_of: replaced.map(|copy| copy.node.clone()),
+        replace: arguments.replace,
+        partial: arguments.partial,
+    };
+    let is_whole = perform(&api_client, &settings, spec).await?;
     println!(
-        "{name} is on {}, as it was at {}",
-        node.description.hostname, snapshot.time
+        "{name} is on {}, as it was at {} on {}",
+        node.description.hostname, snapshot.time, snapshot.host
     );
     ensure!(
-        tell_problems(&problems),
+        is_whole,
         "{name} lacks the files above. bramble backup ls lists other backups"
     );
     Ok(())
 }
 
-/// Refuses to choose the last backup for a person if it may be that of another volume with the same name: several boards have one, or had one.
-fn check_same(there: Volume, last: &Snapshot, all: &[Snapshot]) -> anyhow::Result<()> {
-    // The board that writes a replicated volume saves it, and that may be any.
-    let is_replicated = there.driver == REPLICATED;
-    let VolumeStatus { board, also_on, .. } = status(Some(there));
-    let (name, host) = (last.volume(), &last.host);
-    if !also_on.is_empty() {
-        bail!(
-            "several boards have a volume {name}: {board}, {}. Choose the backup of one of them (bramble backup ls): --snapshot ID",
-            also_on.join(", ")
-        );
+/// Returns false if files are lost.
+async fn perform(api_client: &ApiClient, settings: &Settings, spec: Restore) -> anyhow::Result<bool> {
+    match carry_out(api_client, &OperationSpec::Restore(spec.clone())).await {
+        Err(error) if older_leader::is_cause_of(&error) => {}
+        ended => return Ok(ended?.status.error.is_none()),
     }
-    let has_own = || all.iter().any(|one| one.path == last.path && one.host == board);
-    if !is_replicated && *host != board && has_own() {
-        bail!(
-            "{name} is on {board}, and the last backup of a volume {name} was made on {host}: that may have been another one. Choose a backup \
-             (bramble backup ls): --snapshot ID"
-        );
-    }
-    Ok(())
+    let more = json!({
+        "Snapshot": spec.snapshot, "Path": format!("/volumes/{}", spec.source), "Volume": spec.volume, "Replace": spec.replace,
+        "Partial": spec.partial,
+    });
+    let path = format!("/bramble/nodes/{}/backup", spec.node);
+    Ok(tell_problems(
+        &restore_at(
+            api_client,
+            &path,
+            &spec.volume,
+            &request(settings, "restore", more),
+        )
+        .await?,
+    ))
 }
 
-/// The boards of a volume.
-fn status(volume: Option<Volume>) -> VolumeStatus {
-    volume.and_then(|volume| volume.status).unwrap_or_default()
+fn is_lost(copy: &LocalCopy, nodes: &[Node]) -> bool {
+    let node = nodes.iter().find(|node| node.id == copy.node);
+    copy.contents == Contents::Missing || node.is_none_or(|node| node.status.state == NodeState::Down)
+}
+
+/// The backup to restore, and the copy of the local volume that it is of.
+fn choose<'a>(
+    arguments: &RestoreVolume,
+    all: &'a [Snapshot],
+    volume: Option<&'a LocalVolume>,
+    nodes: &[Node],
+) -> anyhow::Result<(&'a Snapshot, Option<&'a LocalCopy>)> {
+    let name = arguments.volume.as_deref().unwrap_or_default();
+    let primary = volume.and_then(LocalVolume::primary);
+    let copies = primary
+        .into_iter()
+        .chain(volume.iter().flat_map(|volume| &volume.copies));
+    let mut copies = copies.filter(|copy| copy.has_data());
+    if let Some(id) = &arguments.snapshot {
+        let snapshot = choice::by_id(all, name, id)?;
+        return Ok((
+            snapshot,
+            copies.find(|copy| copy.board == snapshot.host).or(primary),
+        ));
+    }
+    // Without other options, the command is the answer to a service that waits for a lost copy, which may be a twin.
+    let is_awaited =
+        |copy: &&LocalCopy| is_lost(copy, nodes) && (!copy.users.is_empty() || primary == Some(copy));
+    let is_plain = !arguments.replace && arguments.new_name.is_none() && arguments.file.is_none();
+    let copy = copies.find(is_awaited).filter(|_| is_plain).or(primary);
+    let snapshot = choice::last(all, name, volume.zip(copy))?;
+    if let Some((volume, copy)) = volume.zip(copy) {
+        choice::check_certain(snapshot, all, volume, copy)?;
+    }
+    Ok((snapshot, copy))
 }
 
 /// Refuses to restore a replicated volume on a board that does not have it open: that would get a local one of the same name. `asked`: the board that
@@ -167,38 +221,31 @@ fn check_open(volume: &Volume, replace: bool, asked: Option<&str>) -> anyhow::Re
     Ok(())
 }
 
-/// The board for the restored volume.
-async fn board(
+/// The board for the restored volume. `home`: the board that has or had the volume.
+async fn board<'a>(
     api_client: &ApiClient,
     arguments: &RestoreVolume,
     name: &str,
-    host: &str,
-) -> anyhow::Result<Node> {
-    let volume = show(api_client, name).await?;
+    home: &str,
+    nodes: &'a [Node],
+) -> anyhow::Result<&'a Node> {
+    let replicated = restore_lost::known(api_client).await.unwrap_or_default();
+    let volume = match replicated.iter().any(|known| known.volume.spec.name == name) {
+        true => show(api_client, name).await?,
+        false => None,
+    };
     if let Some(volume) = &volume {
         check_open(volume, arguments.replace, arguments.board.as_deref())?;
     }
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
-    if let Some(board) = &arguments.board {
-        let named = Node::named(&nodes, board).cloned();
-        return named.with_context(|| format!("the cluster has no board {board}"));
-    }
-    let is_replicated = volume.as_ref().is_some_and(|volume| volume.driver == REPLICATED);
-    let mut there = status(volume);
-    if !is_replicated && there.also_on.iter().any(|board| board == host) {
-        host.clone_into(&mut there.board);
+    let writer = volume.and_then(|volume| volume.status).map(|status| status.board);
+    if let Some(board) = writer.as_ref().or(arguments.board.as_ref()) {
+        return Node::named(nodes, board).with_context(|| format!("the cluster has no board {board}"));
     }
     let info: Value = api_client.json(Method::GET, "/info", None).await?;
     let here = info["Name"].as_str().unwrap_or_default();
-    let named = [there.board.as_str(), host, here]
-        .iter()
-        .find_map(|name| Node::named(&nodes, name));
-    let board = named.context("this board is in no cluster")?;
-    // A replicated volume is soon open on another board, if there is one with its files.
-    if !is_replicated {
-        check_answers(board)?;
-    }
-    Ok(board.clone())
+    let board = Node::named(nodes, home).or_else(|| Node::named(nodes, here));
+    let board = board.context("this board is in no cluster")?;
+    check_answers(board).map(|()| board)
 }
 
 /// Refuses a board that is down and that nobody has named: if it is lost, it is of no use to wait for it.
@@ -262,6 +309,7 @@ async fn write_whole(
 mod tests {
     use super::*;
     use clap::{Arg, Command};
+    use model::VolumeStatus;
     use std::future::{pending, ready};
 
     #[test]
@@ -273,42 +321,6 @@ mod tests {
             let read = command.clone().try_get_matches_from(line.split(' '));
             assert_eq!(read.is_ok(), is_taken, "{line}");
         }
-    }
-
-    /// Two boards had different volumes of one name, and one of them is out of the cluster.
-    #[test]
-    fn the_last_backup_of_a_removed_board_is_not_taken_for_that_of_the_volume() {
-        let snapshot = |host: &str, path: &str| Snapshot {
-            host: host.to_owned(),
-            path: path.to_owned(),
-            ..Snapshot::default()
-        };
-        let checked = |driver: &str, also_on: &[&str], hosts: &[&str]| {
-            let status = VolumeStatus {
-                board: "home-1".to_owned(),
-                also_on: also_on.iter().map(|board| (*board).to_owned()).collect(),
-                ..VolumeStatus::default()
-            };
-            let there = Volume {
-                driver: driver.to_owned(),
-                status: Some(status),
-                ..Volume::default()
-            };
-            let mut all = vec![snapshot("home-1", "/volumes/web")];
-            all.extend(hosts.iter().map(|host| snapshot(host, "/volumes/db")));
-            let checked = check_same(there, all.last().unwrap(), &all);
-            checked.map_or_else(|error| error.to_string(), |()| String::new())
-        };
-        let text = checked("local", &[], &["home-1", "home-2"]);
-        assert!(
-            text.contains("was made on home-2") && text.contains("--snapshot ID"),
-            "{text}"
-        );
-        assert_eq!(checked("local", &[], &["home-2", "home-1"]), "");
-        // It came from there.
-        assert_eq!(checked("local", &[], &["home-2"]), "");
-        assert_eq!(checked(REPLICATED, &[], &["home-1", "home-2"]), "");
-        assert!(checked("local", &["home-2"], &["home-2", "home-1"]).starts_with("several boards"));
     }
 
     #[tokio::test]

@@ -1,20 +1,27 @@
 //! All volumes of a board come back from their backups, after the cluster itself (`bramble restore --cluster`).
 
-use super::restore_steps::{chosen, restore_at, show, tell_problems, warn_of_defects};
+use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
-use super::{Snapshot, request, snapshots};
+use super::{Snapshot, choice, request, snapshots};
 use crate::api_client::ApiClient;
 use crate::socket;
-use model::is_being_filled;
+use model::{LocalVolume, VolumeBackup, is_being_filled};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Restores the last backup of each volume on this board, which may be in no cluster. Those that it has stay, and those in `without` are left out.
-/// `access`: what the repository's server asks for beside the key ([`super::ask_access`]).
+/// Restores the last backup of each volume on this board, which may be in no cluster, and returns the volumes that it has then. Those that it has
+/// stay, and those in `without` are left out. `access`: what the repository's server asks for beside the key ([`super::ask_access`]). `volumes`:
+/// those that the saved cluster had.
 ///
 /// # Errors
 /// If one can't be restored.
-pub fn restore_all(repository: &str, key: &str, access: Value, without: &[String]) -> anyhow::Result<()> {
+pub fn restore_all(
+    repository: &str,
+    key: &str,
+    access: Value,
+    volumes: &[LocalVolume],
+    without: &[String],
+) -> anyhow::Result<BTreeMap<String, VolumeBackup>> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -23,43 +30,88 @@ pub fn restore_all(repository: &str, key: &str, access: Value, without: &[String
         let mut settings = Settings::new(repository.to_owned(), key.to_owned());
         settings.access = access;
         let all = snapshots(&api_client, &settings).await?;
-        for (name, snapshot) in last_of_each(&all, without) {
-            if show(&api_client, name).await?.is_some() {
-                println!("{name} is there already, and stays as it is");
-                continue;
+        let mut restored = BTreeMap::new();
+        for (name, snapshot) in last_of_each(&all, volumes, without) {
+            match show(&api_client, name).await? {
+                Some(_) => println!("{name} is there already, and stays as it is"),
+                None => restore(&api_client, &settings, snapshot, &all).await?,
             }
-            warn_of_defects(snapshot, &all);
-            let more = json!({ "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name });
-            let request = request(&settings, "restore", more);
-            let restored = restore_at(&api_client, "/bramble/board/backup", name, &request).await;
-            let problems = restored.map_err(|error| {
-                anyhow::anyhow!(
-                    "{error:#}. To leave it out and restore it on another board later, add --without {name}"
-                )
-            })?;
-            println!("{name} is restored, as it was at {}", snapshot.time);
-            let is_others = |one: &Snapshot| one.path == snapshot.path && one.host != snapshot.host;
-            if all.iter().any(is_others) {
-                println!(
-                    "It is that of {}. Backups of other boards' {name}: bramble backup ls",
-                    snapshot.host
-                );
-            }
-            tell_problems(&problems);
+            let (time, snapshot) = (snapshot.time.parse().unwrap_or_default(), snapshot.id.clone());
+            restored.insert(name.to_owned(), VolumeBackup { time, snapshot });
         }
-        Ok(())
+        for volume in volumes.iter().filter(|volume| !volume.is_folder() && volume.primary().is_some()) {
+            let name = &volume.name;
+            if !restored.contains_key(name) {
+                println!("{name} is not restored, and its services wait for it: docker service ps says how they go on");
+            }
+        }
+        Ok(restored)
     })
 }
 
-/// The last snapshot of each volume, by the volumes' names, but for those in `without`.
-fn last_of_each<'a>(all: &'a [Snapshot], without: &[String]) -> BTreeMap<&'a str, &'a Snapshot> {
-    let of_volumes = all.iter().filter(|one| one.path.starts_with("/volumes/"));
+async fn restore(
+    api_client: &ApiClient,
+    settings: &Settings,
+    snapshot: &Snapshot,
+    all: &[Snapshot],
+) -> anyhow::Result<()> {
+    let name = snapshot.volume();
+    warn_of_defects(snapshot, all);
+    let more = json!({ "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name });
+    let restored = restore_at(
+        api_client,
+        "/bramble/board/backup",
+        name,
+        &request(settings, "restore", more),
+    )
+    .await;
+    let problems = restored.map_err(|error| {
+        anyhow::anyhow!(
+            "{error:#}. To leave it out and restore it on another board later, add --without {name}"
+        )
+    })?;
+    println!("{name} is restored, as it was at {}", snapshot.time);
+    if all
+        .iter()
+        .any(|one| one.path == snapshot.path && one.host != snapshot.host)
+    {
+        println!(
+            "It is that of {}. Backups of other boards' {name}: bramble backup ls",
+            snapshot.host
+        );
+    }
+    tell_problems(&problems);
+    Ok(())
+}
+
+/// The snapshot to restore of each volume, by the volumes' names, but for those in `without`.
+fn last_of_each<'a>(
+    all: &'a [Snapshot],
+    volumes: &[LocalVolume],
+    without: &[String],
+) -> BTreeMap<&'a str, &'a Snapshot> {
+    let names: BTreeSet<&str> = all
+        .iter()
+        .filter(|one| one.path.starts_with("/volumes/"))
+        .map(Snapshot::volume)
+        .collect();
     // Earlier releases saved those, too, that a command was just filling.
-    let of_users = of_volumes.filter(|one| !is_being_filled(one.volume()));
-    let wanted = of_users.filter(|one| !without.iter().any(|name| name == one.volume()));
-    wanted
-        .filter_map(|one| Some((one.volume(), chosen(all, one.volume(), None).ok()?)))
-        .collect()
+    let wanted = names
+        .into_iter()
+        .filter(|name| !is_being_filled(name) && !without.iter().any(|other| other == name));
+    let last = |name: &'a str| {
+        let volume = volumes.iter().find(|volume| volume.name == name);
+        Some((
+            name,
+            choice::last(
+                all,
+                name,
+                volume.and_then(|volume| Some((volume, volume.primary()?))),
+            )
+            .ok()?,
+        ))
+    };
+    wanted.filter_map(last).collect()
 }
 
 /// Tells a person how replicated volumes come back after a restore of the cluster. Not by themselves: boards that had them may be there
@@ -95,7 +147,7 @@ mod tests {
         ];
         let ids = |without: &[&str]| {
             let without: Vec<String> = without.iter().map(|name| (*name).to_owned()).collect();
-            let last = last_of_each(&all, &without).into_values();
+            let last = last_of_each(&all, &[], &without).into_values();
             last.map(|one| one.id.as_str()).collect::<String>()
         };
         assert_eq!(ids(&[]), "cb");

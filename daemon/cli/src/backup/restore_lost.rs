@@ -7,9 +7,9 @@
 //! the command leaves it alone. Of two commands at a time the second one fails: the board with the new volume restores one backup at a time.
 
 use super::lost::{Known, can_be_opened, container, is_undecided, lost, newer_files, state, useless};
-use super::restore_steps::{chosen, restore_at, tell_problems};
+use super::restore_steps::{restore_at, tell_problems};
 use super::settings::Settings;
-use super::{Snapshot, request, snapshots};
+use super::{Snapshot, choice, request, snapshots};
 use crate::api_client::{ApiClient, Refused, explain_older_release, status};
 use crate::question::confirm;
 use crate::terminal::show_progress;
@@ -88,7 +88,7 @@ fn last_backups<'a>(
     let mut found = Vec::new();
     for volume in lost {
         let name = &volume.spec.name;
-        match chosen(backups, name, None) {
+        match choice::last(backups, name, None) {
             Ok(backup) => {
                 println!("{}", announcement(name, backup));
                 found.push((*volume, backup));

@@ -1,4 +1,4 @@
-//! Steps that all ways to restore volumes share: choosing a backup, and having a board restore it.
+//! Steps that all ways to restore volumes share: warnings, and having a board restore a backup without an operation.
 
 use super::Snapshot;
 use crate::api_client::{ApiClient, Refused, Upload};
@@ -66,34 +66,6 @@ pub(super) async fn restore_at(
     restored.context("the board ended before the volume was restored")
 }
 
-/// The last whole snapshot of a volume, else its last one; or the one whose id begins so.
-pub(super) fn chosen<'a>(
-    all: &'a [Snapshot],
-    volume: &str,
-    id: Option<&str>,
-) -> anyhow::Result<&'a Snapshot> {
-    let of_volume: Vec<&Snapshot> = all.iter().filter(|one| one.volume() == volume).collect();
-    if of_volume.is_empty() {
-        bail!("there is no backup of a volume {volume}: see bramble backup ls");
-    }
-    let mut fitting = of_volume
-        .iter()
-        .rev()
-        .filter(|one| id.is_none_or(|id| one.id.starts_with(id)));
-    match (fitting.next(), id, fitting.next()) {
-        (Some(last), None, _) => Ok(of_volume
-            .iter()
-            .rfind(|one| one.defect().is_none())
-            .unwrap_or(last)),
-        (Some(one), Some(_), None) => Ok(one),
-        (None, ..) => bail!(
-            "no backup of {volume} has the id {}: see bramble backup ls",
-            id.unwrap_or_default()
-        ),
-        (Some(_), Some(id), Some(_)) => bail!("several backups of {volume} have an id that begins with {id}"),
-    }
-}
-
 /// A volume, if it is there. While nobody can say that, one of the same name must not be made on another board.
 pub(super) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<Volume>> {
     let path = format!("/volumes/{name}");
@@ -123,34 +95,5 @@ mod tests {
         assert!(matches!(refused(404), Ok(None)));
         assert!(refused(503).is_err() && unless_missing::<()>(Err(anyhow::anyhow!("no answer"))).is_err());
         assert!(matches!(unless_missing(Ok(7)), Ok(Some(7))));
-    }
-
-    #[test]
-    fn the_last_whole_backup_is_taken_unless_one_is_named() {
-        let snapshot = |id: &str, path: &str| Snapshot {
-            id: id.to_owned(),
-            path: path.to_owned(),
-            ..Snapshot::default()
-        };
-        let all = [
-            snapshot("ab1", "/volumes/db"),
-            snapshot("ab2", "/volumes/db"),
-            snapshot("cd3", "/volumes/web"),
-            Snapshot {
-                incomplete: true,
-                ..snapshot("ef4", "/volumes/db")
-            },
-            Snapshot {
-                damaged: true,
-                ..snapshot("ef5", "/volumes/photos")
-            },
-        ];
-        let id = |volume: &str, id: Option<&str>| chosen(&all, volume, id).map(|one| one.id.as_str()).ok();
-        assert_eq!(id("db", None), Some("ab2"));
-        assert_eq!(id("photos", None), Some("ef5"));
-        assert_eq!(id("db", Some("ab1")), Some("ab1"));
-        for (volume, wanted) in [("db", Some("ab")), ("db", Some("cd3")), ("x", None)] {
-            assert_eq!(id(volume, wanted), None, "{volume} {wanted:?}");
-        }
     }
 }

@@ -4,18 +4,8 @@ use super::settings::Settings;
 use crate::api_client::ApiClient;
 use anyhow::{Context as _, bail};
 use model::Labels;
+use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
 use std::path::Path;
-
-/// The label with the schedule.
-const SCHEDULE: &str = "bramble.backup.schedule";
-/// The label with the number of days that are kept.
-const KEEP: &str = "bramble.backup.keep";
-/// The label with the time of the last scheduled backup.
-const LAST: &str = "bramble.backup.last";
-/// The label with the reason why the last scheduled backup failed.
-const FAILED: &str = "bramble.backup.failed";
-/// The label of a scheduled backup from its beginning to its end.
-const UNFINISHED: &str = "bramble.backup.unfinished";
 
 /// Days that a first schedule keeps.
 const DEFAULT_DAYS: usize = 14;
@@ -42,7 +32,7 @@ pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<usize>)
 ///
 /// Without `keep`, it keeps as many days as the schedule before: with fewer, the next backup would remove old ones that nobody has given up.
 fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
-    for label in [SCHEDULE, LAST, FAILED, UNFINISHED] {
+    for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED] {
         labels.remove(label);
     }
     if let Some(schedule) = schedule {
@@ -54,12 +44,6 @@ fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usi
             .entry(KEEP.to_owned())
             .or_insert_with(|| DEFAULT_DAYS.to_string());
     }
-}
-
-/// Days that are kept, if there is a schedule.
-pub(super) fn kept_days(settings: &Settings) -> Option<usize> {
-    let labels = &settings.labels;
-    labels.get(SCHEDULE).and(labels.get(KEEP))?.parse().ok()
 }
 
 /// The name of the time zone that a link leads to. That of the image leads to another link.
@@ -109,9 +93,7 @@ pub(super) fn describe(settings: &Settings) -> String {
     match (label(LAST), label(FAILED)) {
         (Some(last), Some(reason)) => text + &format!("\nThe last one, at {last}, failed: {reason}"),
         (Some(last), None) if label(UNFINISHED).is_some() => {
-            text + &format!(
-                "\nThe last one, at {last}, has not reported its end: it goes on, or another board leads by now"
-            )
+            text + &format!("\nThe last one, at {last}, is under way: see bramble operation ls")
         }
         (Some(last), None) => text + &format!("; the last one was at {last}"),
         (None, _) => text,
@@ -123,13 +105,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_backup_that_was_cut_off_is_not_shown_as_made() {
+    fn a_backup_that_has_not_ended_is_not_shown_as_made() {
         let mut settings = Settings::new(String::new(), String::new());
         let schedule = (SCHEDULE, "CRON_TZ=UTC 0 3 * * *");
         for (label, value) in [schedule, (LAST, "2026-12-01T03:00:00Z"), (UNFINISHED, "true")] {
             settings.labels.insert(label.to_owned(), value.to_owned());
         }
-        assert!(describe(&settings).contains("has not reported its end"));
+        assert!(describe(&settings).contains("is under way"));
     }
 
     #[test]
@@ -138,7 +120,12 @@ mod tests {
         let mut kept = |schedule: Option<&str>, keep: Option<usize>| {
             let schedule = schedule.map(str::to_owned);
             change_labels(&mut settings.labels, schedule, keep);
-            kept_days(&settings)
+            settings
+                .labels
+                .get(SCHEDULE)
+                .and(settings.labels.get(KEEP))?
+                .parse::<usize>()
+                .ok()
         };
         assert_eq!(kept(Some("@daily"), None), Some(14));
         assert_eq!(kept(Some("@daily"), Some(60)), Some(60));

@@ -4,14 +4,11 @@ use crate::api_client::{ApiClient, status};
 use anyhow::Context as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::Method;
+use model::backup_secret::{NAME as SECRET, REPOSITORY};
 use model::{Hidden, Labels, Secret};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// The secret's name.
-const SECRET: &str = "bramble-backup";
-/// The label with the repository's place.
-const REPOSITORY: &str = "bramble.backup.repository";
 /// Before each try to give the cluster its old secret back: the managers may be choosing another leader.
 const RETRY_SECONDS: [u64; 4] = [0, 2, 5, 10];
 
@@ -91,6 +88,9 @@ pub(super) async fn keep(api_client: &ApiClient, settings: &Settings) -> anyhow:
         .as_ref()
         .map(|before| before.labels.clone())
         .unwrap_or_default();
+    if labels.get(REPOSITORY) != Some(&settings.repository) {
+        labels.remove(model::backup_secret::DAMAGED);
+    }
     labels.insert(REPOSITORY.to_owned(), settings.repository.clone());
     let old = before.as_ref().map(|before| spec(before, &before.labels));
     let remove = async || match &before {

@@ -1,34 +1,46 @@
 //! Conditions of backups. The leader notes the state of scheduled backups in labels of the secret with the repository's key.
 
 use super::Inputs;
-use model::{Condition, ConditionKind, Secret, Subject, Timestamp, first_names};
-use std::collections::BTreeSet;
+use model::{
+    Condition, ConditionKind, Contents, LocalVolume, Secret, Subject, Timestamp, backup_secret, first_names,
+    is_being_filled,
+};
 use syntax::Schedule;
 
-const SECRET: &str = "bramble-backup";
 /// The time by which a scheduled backup may begin late, in seconds.
 const START_GRACE: i64 = 600;
 /// The time after which a backup that has not ended was broken off, in seconds.
 const DURATION_LIMIT: i64 = 24 * 3600;
 
-pub(super) fn conditions(inputs: &Inputs<'_>) -> Option<Condition> {
-    let found = match inputs.view.secrets().find(|secret| secret.spec.name == SECRET) {
-        Some(secret) => of_schedule(inputs, secret),
-        None => not_set_up(inputs),
-    };
-    Some(found?.about(Subject::backups()))
+pub(super) fn conditions(inputs: &Inputs<'_>) -> impl Iterator<Item = Condition> {
+    let secret = inputs
+        .view
+        .secrets()
+        .find(|secret| secret.spec.name == backup_secret::NAME);
+    let found = [
+        secret.and_then(|secret| of_schedule(inputs, secret)),
+        secret.and_then(|secret| of_damage(secret)),
+        of_unsaved_volumes(inputs, secret.is_some()),
+    ];
+    found
+        .into_iter()
+        .flatten()
+        .map(|condition| condition.about(Subject::backups()))
+}
+
+fn of_damage(secret: &Secret) -> Option<Condition> {
+    let damage = secret.spec.labels.as_ref()?.get(backup_secret::DAMAGED)?;
+    let condition = Condition::new(
+        ConditionKind::BackupDamaged,
+        format!("the last check found damage: {damage}"),
+    );
+    Some(condition.advise("run bramble backup, then bramble backup check; replace the disk if damage recurs"))
 }
 
 fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
-    let label = |name: &str| {
-        secret
-            .spec
-            .labels
-            .as_ref()?
-            .get(&format!("bramble.backup.{name}"))
-    };
-    let last: Option<Timestamp> = label("last").and_then(|last| last.parse().ok());
-    if let Some(reason) = label("failed") {
+    let label = |name: &str| secret.spec.labels.as_ref()?.get(name);
+    let last: Option<Timestamp> = label(backup_secret::LAST).and_then(|last| last.parse().ok());
+    if let Some(reason) = label(backup_secret::FAILED) {
         let failed = Condition::new(
             ConditionKind::BackupFailed,
             format!("the last scheduled backup failed: {reason}"),
@@ -39,9 +51,9 @@ fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
                 .advise("remove the cause, then run bramble backup"),
         );
     }
-    let schedule = Schedule::parse(label("schedule")?).ok()?;
+    let schedule = Schedule::parse(label(backup_secret::SCHEDULE)?).ok()?;
     let began = last.unwrap_or(secret.meta.updated_at);
-    let (due, limit) = match label("unfinished") {
+    let (due, limit) = match label(backup_secret::UNFINISHED) {
         Some(_) => (began, DURATION_LIMIT),
         None => (schedule.after(began)?, START_GRACE),
     };
@@ -51,18 +63,42 @@ fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
     })
 }
 
-fn not_set_up(inputs: &Inputs<'_>) -> Option<Condition> {
-    let local = inputs
+fn of_unsaved_volumes(inputs: &Inputs<'_>, is_set_up: bool) -> Option<Condition> {
+    let local = plan::with_unstored::<LocalVolume>(inputs.view, &inputs.reports.unstored);
+    let has_files = |volume: &LocalVolume| {
+        !volume.is_folder()
+            && volume
+                .primary()
+                .is_some_and(|copy| copy.contents == Contents::Files)
+    };
+    let local = local
+        .values()
+        .filter(|volume| has_files(volume) && volume.last_backup.is_none());
+    let replicated = inputs
         .view
-        .nodes()
-        .flat_map(|node| node.description.volumes.iter().flatten());
-    let replicated = inputs.view.volumes().map(|volume| &volume.spec.name);
-    let names = Vec::from_iter(local.chain(replicated).cloned().collect::<BTreeSet<_>>());
+        .volumes()
+        .filter(|volume| volume.last_backup.is_none() && !is_being_filled(&volume.spec.name));
+    let names = local
+        .map(|volume| &volume.name)
+        .chain(replicated.map(|volume| &volume.spec.name));
+    let mut names: Vec<String> = names.cloned().collect();
+    names.sort();
+    let (text, advice) = match is_set_up {
+        false => (
+            "these volumes have no backup",
+            "bramble backup init sets backups up",
+        ),
+        // Earlier releases did not record their backups.
+        true => (
+            "no whole backup is recorded of these volumes",
+            "run bramble backup",
+        ),
+    };
     (!names.is_empty()).then(|| {
         Condition::new(
             ConditionKind::NoBackup,
-            format!("these volumes have no backup: {}", first_names(&names)),
+            format!("{text}: {}", first_names(&names)),
         )
-        .advise("bramble backup init sets backups up")
+        .advise(advice)
     })
 }

@@ -355,4 +355,8 @@ fn a_failed_or_overdue_backup_is_a_warning() {
         kinds(json!({ "bramble.backup.failed": "no disk" }), 4 * 3600),
         [BackupFailed]
     );
+    assert_eq!(
+        kinds(json!({ "bramble.backup.damaged": "a pack" }), 4 * 3600),
+        [BackupDamaged]
+    );
 }

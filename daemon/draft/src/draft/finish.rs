@@ -34,6 +34,7 @@ impl Draft<'_> {
         }
         let mut unstored = Transaction::new();
         self.finish_later_kinds(&mut changes, &mut unstored);
+        self.finish_backup_secret(&mut changes);
         self.finish_networks(&mut changes);
         self.finish_nodes(&mut changes);
         self.finish_volumes(&mut changes);

@@ -3,6 +3,7 @@
 //! Rules read and write here only. Statuses reported by nodes are already in the tasks; whether one of them goes to the
 //! store is decided once, at the end, by `finish`.
 
+mod backup_settings;
 mod edits;
 mod finish;
 mod later_kinds;
@@ -41,6 +42,8 @@ pub struct Draft<'a> {
     volumes: BTreeMap<VolumeId, Arc<ReplicatedVolume>>,
     local_volumes: Table<LocalVolume>,
     operations: Table<Operation>,
+    /// The secret of backups, once its labels were changed.
+    backup_secret: Option<model::Secret>,
     tasks: BTreeMap<TaskId, Arc<Task>>,
     by_service: BTreeMap<ServiceId, BTreeSet<TaskId>>,
     /// Made in this plan, by service.
@@ -99,6 +102,7 @@ impl<'a> Draft<'a> {
                 .collect(),
             local_volumes: with_unstored::<LocalVolume>(view, &reports.unstored),
             operations: with_unstored::<Operation>(view, &reports.unstored),
+            backup_secret: None,
             tasks: BTreeMap::new(),
             by_service: BTreeMap::new(),
             new_tasks: BTreeMap::new(),

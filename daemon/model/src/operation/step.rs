@@ -1,6 +1,8 @@
 //! Steps of operations. Every step is idempotent: a new leader asks for the current one again.
 
-use crate::{Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, VolumeId};
+use crate::{
+    BackupOutput, BackupStep, Labels, NodeId, OperationId, ReplicatedVolumeSpec, ServiceId, VolumeId,
+};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 
@@ -54,6 +56,8 @@ pub enum Action {
     CreateReplicated(VolumeId, ReplicatedVolumeSpec),
     /// Removes a replicated volume, if it exists.
     RemoveReplicated(VolumeId),
+    /// Works on the backup repository.
+    Backup(BackupStep),
 }
 
 /// Volumes whose files are copied.
@@ -136,6 +140,15 @@ impl Progress {
     }
 }
 
+/// Bytes as people read them.
+pub fn size_in_words(bytes: u64) -> String {
+    match bytes {
+        0..1_000_000 => format!("{} kB", bytes.div_ceil(1000)),
+        1_000_000..10_000_000_000 => format!("{} MB", bytes / 1_000_000),
+        _ => format!("{} GB", bytes / 1_000_000_000),
+    }
+}
+
 /// The result of a step that succeeded. Each action fills in its own fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -146,6 +159,8 @@ pub struct StepOutput {
     pub labels: Labels,
     /// Of [`Action::Stop`]: the standalone containers that ran.
     pub stopped: Vec<ServiceId>,
+    /// Of [`Action::Backup`].
+    pub backup: BackupOutput,
     /// Lines for the user, which are added to the operation's notes.
     pub notes: Vec<String>,
 }

@@ -9,10 +9,12 @@
 
 mod binding;
 mod copies;
+mod fire;
 mod users;
 mod waiting;
 
 pub(crate) use binding::{Anchor, Binding, is_misplaced};
+pub use fire::{after_fire, saved_volumes};
 pub(crate) use users::{Sharing, sharing, user};
 pub(crate) use waiting::wait;
 pub use waiting::{DataWait, data_waits};

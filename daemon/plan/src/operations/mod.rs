@@ -4,10 +4,13 @@
 //! operation can be undone at any moment; after it, only clean-up steps remain.
 
 pub(crate) mod automatic;
+mod backup_schedule;
+mod backups;
 mod followers;
 mod moves;
 mod replicate;
 mod replicated_moves;
+mod restores;
 
 use crate::{Reason, Reports};
 use draft::Draft;
@@ -45,6 +48,9 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Move(spec) => moves::next(draft, operation, &spec, outcome),
         OperationSpec::MoveReplicated(spec) => replicated_moves::next(draft, operation, &spec, outcome),
         OperationSpec::Replicate(spec) => replicate::next(draft, operation, &spec, outcome),
+        OperationSpec::Backup(spec) => backups::next(draft, operation, &spec, outcome),
+        OperationSpec::CheckBackups => backups::next_of_check(draft, operation, outcome),
+        OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
     }
 }
 
@@ -54,6 +60,11 @@ fn undo(draft: &mut Draft<'_>, operation: &Operation) -> Vec<Step> {
         OperationSpec::Move(spec) => moves::undo(draft, operation.status.phase, spec),
         OperationSpec::MoveReplicated(spec) => replicated_moves::undo(draft, spec),
         OperationSpec::Replicate(spec) => replicate::undo(operation, spec),
+        OperationSpec::Backup(_) | OperationSpec::CheckBackups => {
+            backup_schedule::record_failure(draft, operation);
+            Vec::new()
+        }
+        OperationSpec::Restore(_) => restores::settle(operation, false),
     }
 }
 
@@ -79,6 +90,11 @@ pub fn check_operation(
         OperationSpec::Move(spec) => moves::check(&draft, spec).map(|()| moves::title(&draft, spec)),
         OperationSpec::MoveReplicated(spec) => replicated_moves::check(&draft, spec),
         OperationSpec::Replicate(spec) => replicate::check(&draft, spec),
+        OperationSpec::Backup(spec) => backups::check(&draft, spec),
+        OperationSpec::CheckBackups => {
+            backups::check_set_up(&draft).map(|()| "check of the backups".to_owned())
+        }
+        OperationSpec::Restore(spec) => restores::check(&draft, spec),
     }
 }
 
@@ -94,6 +110,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         draft.set_operation(operation);
     }
     automatic::apply(draft);
+    backup_schedule::apply(draft);
     let ended = draft.operations().filter(|operation| is_history(operation));
     let mut ended: Vec<_> = ended.map(|one| (one.meta.updated_at, one.id.clone())).collect();
     ended.sort();

@@ -110,6 +110,10 @@ fn perform(simulated: &mut SimulatedCluster, operation: &Operation) -> bool {
     else {
         return false;
     };
+    // Tests of backups answer these themselves.
+    if matches!(step.action, Action::Backup(_)) {
+        return false;
+    }
     if status.state == OperationState::Running && simulated.disks.stalled == Some(status.phase) {
         return false;
     }

@@ -1,0 +1,157 @@
+//! Which backup is restored. Several boards may have volumes of one name, so the last backup of that name may be that of a twin. Pure.
+
+use super::Snapshot;
+use anyhow::{Context as _, bail, ensure};
+use model::{LocalCopy, LocalVolume};
+
+/// The backups of a volume, the oldest first.
+fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> anyhow::Result<Vec<&'a Snapshot>> {
+    let found: Vec<&Snapshot> = all.iter().filter(|one| one.volume() == name).collect();
+    ensure!(
+        !found.is_empty(),
+        "there is no backup of a volume {name}: see bramble backup ls"
+    );
+    Ok(found)
+}
+
+/// The backup whose id begins so.
+pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Result<&'a Snapshot> {
+    let mut fitting = of_volume(all, name)?
+        .into_iter()
+        .filter(|one| one.id.starts_with(id));
+    match (fitting.next(), fitting.next()) {
+        (Some(one), None) => Ok(one),
+        (None, _) => bail!("no backup of {name} has the id {id}: see bramble backup ls"),
+        (Some(_), Some(_)) => bail!("several backups of {name} have an id that begins with {id}"),
+    }
+}
+
+/// The last whole backup, else the last one. `copy`: the copy of the local volume that is meant, if the cluster knows one.
+pub(super) fn last<'a>(
+    all: &'a [Snapshot],
+    name: &str,
+    copy: Option<(&LocalVolume, &LocalCopy)>,
+) -> anyhow::Result<&'a Snapshot> {
+    let mut found = of_volume(all, name)?;
+    match copy {
+        Some((volume, copy))
+            if volume.primary() == Some(copy) && found.iter().any(|one| is_of_primary(one, volume, copy)) =>
+        {
+            found.retain(|one| is_of_primary(one, volume, copy));
+        }
+        Some((_, copy)) => found.retain(|one| one.host == copy.board),
+        None if found.iter().any(|one| !one.twin) => found.retain(|one| !one.twin),
+        None => {}
+    }
+    let whole = found.iter().rfind(|one| one.defect().is_none());
+    whole.or(found.last()).copied().with_context(|| {
+        format!("all backups of {name} are of other boards' volumes of that name. To take one all the same (bramble backup ls): --snapshot ID")
+    })
+}
+
+fn is_of_primary(snapshot: &Snapshot, volume: &LocalVolume, primary: &LocalCopy) -> bool {
+    let is_recorded = volume
+        .last_backup
+        .as_ref()
+        .is_some_and(|backup| backup.snapshot == snapshot.id);
+    // Earlier releases don't mark the backups of twins. If its board has no twin, the volume is there or has come from there.
+    let mut twins = volume
+        .copies
+        .iter()
+        .filter(|other| other.node != primary.node && !other.is_superseded);
+    is_recorded || !(snapshot.twin || twins.any(|twin| twin.board == snapshot.host))
+}
+
+/// Refuses to guess if the last backup may be that of a removed board's twin.
+pub(super) fn check_certain(
+    last: &Snapshot,
+    all: &[Snapshot],
+    volume: &LocalVolume,
+    copy: &LocalCopy,
+) -> anyhow::Result<()> {
+    let (name, host, board) = (&volume.name, &last.host, &copy.board);
+    let has_own = all
+        .iter()
+        .any(|one| one.path == last.path && one.host == *board && !one.twin);
+    let has_record = volume.last_backup.is_some();
+    ensure!(
+        host == board || has_record || !has_own,
+        "{name} is on {board}, and the last backup of a volume {name} was made on {host}: that may have been another one. Choose a backup \
+         (bramble backup ls): --snapshot ID"
+    );
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Contents, VolumeBackup};
+
+    /// Each word is an id, whose first letter is the board. `t` marks a twin, `i` an incomplete backup.
+    fn snapshots(ids: &str) -> Vec<Snapshot> {
+        let snapshot = |id: &str| Snapshot {
+            id: id.to_owned(),
+            host: id[..1].to_owned(),
+            path: "/volumes/db".to_owned(),
+            twin: id.contains('t'),
+            incomplete: id.contains('i'),
+            ..Snapshot::default()
+        };
+        ids.split(' ').map(snapshot).collect()
+    }
+
+    /// With a copy on each board, of which the first is the primary one.
+    fn volume(boards: &[&str]) -> LocalVolume {
+        let mut volume = LocalVolume {
+            chosen: Some(boards[0].into()),
+            ..LocalVolume::default()
+        };
+        for board in boards {
+            volume.copy_entry(&(*board).into(), board).contents = Contents::Files;
+        }
+        volume
+    }
+
+    #[test]
+    fn the_last_whole_backup_is_taken_unless_one_is_named() {
+        let all = snapshots("a1 a2 a3i b1t");
+        assert_eq!(last(&all, "db", None).unwrap().id, "a2");
+        assert_eq!(last(&all[2..], "db", None).unwrap().id, "a3i");
+        assert_eq!(by_id(&all, "db", "a1").unwrap().id, "a1");
+        assert!(
+            by_id(&all, "db", "a").is_err()
+                && by_id(&all, "db", "c").is_err()
+                && last(&all, "web", None).is_err()
+        );
+    }
+
+    #[test]
+    fn a_twins_backup_is_not_taken_for_the_volumes() {
+        let chosen = |ids: &str, boards: &[&str], meant: &str| {
+            let (all, volume) = (snapshots(ids), volume(boards));
+            let copy = volume.copy_on(&meant.into()).unwrap();
+            last(&all, "db", Some((&volume, copy)))
+                .ok()
+                .map(|one| one.id.clone())
+        };
+        assert_eq!(chosen("a1 b1t", &["a"], "a").unwrap(), "a1");
+        assert_eq!(
+            chosen("a1 b1", &["a", "b"], "a").unwrap(),
+            "a1",
+            "saved by an earlier release"
+        );
+        assert_eq!(chosen("b1t a1", &["a", "b"], "b").unwrap(), "b1t");
+        assert_eq!(chosen("b1", &["a"], "a").unwrap(), "b1", "it has moved since");
+        assert_eq!(chosen("b1", &["a", "b"], "a"), None);
+    }
+
+    #[test]
+    fn the_last_backup_of_a_removed_board_is_only_taken_if_the_store_knows_better() {
+        let (all, mut volume) = (snapshots("a1 b1"), volume(&["a"]));
+        let is_certain =
+            |volume: &LocalVolume| check_certain(&all[1], &all, volume, &volume.copies[0]).is_ok();
+        assert!(!is_certain(&volume));
+        volume.last_backup = Some(VolumeBackup::default());
+        assert!(is_certain(&volume));
+    }
+}

@@ -1,0 +1,103 @@
+//! Backups while the leader has a release without operations, as in the middle of an update: the command asks the boards itself.
+
+use super::request;
+use super::restore_steps::show;
+use super::settings::Settings;
+use crate::api_client::{ApiClient, Refused, Upload};
+use anyhow::ensure;
+use http::Method;
+use model::{Backup, Contents, LocalVolume, Node};
+use serde_json::{Value, json};
+
+pub(super) fn is_cause_of(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Refused>().is_some_and(Refused::is_unknown)
+}
+
+/// The local volumes of these names, as the boards report them.
+pub(super) async fn local_volumes(
+    api_client: &ApiClient,
+    nodes: &[Node],
+    names: [&str; 2],
+) -> anyhow::Result<Vec<LocalVolume>> {
+    let mut all = Vec::new();
+    for name in names {
+        let shown = show(api_client, name)
+            .await?
+            .filter(|volume| volume.driver != model::REPLICATED);
+        let Some(status) = shown.and_then(|volume| volume.status) else {
+            continue;
+        };
+        let mut volume = LocalVolume {
+            name: name.to_owned(),
+            ..LocalVolume::default()
+        };
+        for node in [&status.board]
+            .into_iter()
+            .chain(&status.also_on)
+            .filter_map(|board| Node::named(nodes, board))
+        {
+            volume.chosen.get_or_insert_with(|| node.id.clone());
+            volume.copy_entry(&node.id, &node.description.hostname).contents = Contents::Files;
+        }
+        all.push(volume);
+    }
+    Ok(all)
+}
+
+pub(super) async fn back_up(
+    api_client: &ApiClient,
+    settings: &Settings,
+    spec: &Backup,
+) -> anyhow::Result<()> {
+    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let leads = |node: &&Node| node.manager_status.as_ref().is_some_and(|status| status.leader);
+    let leader = nodes.iter().find(leads).filter(|_| spec.volumes.is_empty());
+    let steps = nodes
+        .iter()
+        .map(|node| (node, "save"))
+        .chain(leader.map(|node| (node, "cluster")));
+    let (mut failures, mut unsaved) = (Vec::new(), spec.volumes.clone());
+    for (node, action) in steps {
+        let board = &node.description.hostname;
+        let on_line = |line: &[u8]| {
+            let line: Value = serde_json::from_slice(line).unwrap_or_default();
+            let volume = line["id"].as_str().unwrap_or_default();
+            let problems = line["aux"]["Problems"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .chain([&line["error"]]);
+            failures.extend(
+                problems
+                    .filter_map(Value::as_str)
+                    .map(|problem| format!("{board}: {volume}: {problem}")),
+            );
+            if line["aux"].is_object() {
+                println!("{board}: {volume} saved");
+                unsaved.retain(|name| name != volume);
+            }
+        };
+        let upload = Upload::json(&request(
+            settings,
+            action,
+            json!({ "Volumes": spec.volumes, "Pause": !spec.live }),
+        ));
+        if let Err(error) = api_client
+            .post(&format!("/bramble/nodes/{}/backup", node.id), upload, on_line)
+            .await
+        {
+            failures.push(format!("{board}: {error:#}"));
+        }
+    }
+    failures.extend(
+        unsaved
+            .iter()
+            .map(|name| format!("no board has saved a volume {name}")),
+    );
+    ensure!(
+        failures.is_empty(),
+        "not everything was saved:\n  {}",
+        failures.join("\n  ")
+    );
+    Ok(())
+}

@@ -1,0 +1,140 @@
+//! Scheduled backups: when the leader starts one, and what it notes of them in the labels of the secret of backups.
+
+use super::backups;
+use crate::Reason;
+use draft::Draft;
+use draft::time::{after, wait};
+use jiff::SignedDuration;
+use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::{Backup, Operation, OperationSpec};
+use std::time::Duration;
+use syntax::Schedule;
+
+/// Before a backup that failed is retried: a server that was off, or a disk that was taken away, may be back.
+const BACKOFF: [SignedDuration; 2] = [SignedDuration::from_hours(1), SignedDuration::from_hours(3)];
+/// An hour later the next backup is due, and a disk may hang for ever.
+const MAX_DURATION: SignedDuration = SignedDuration::from_hours(23);
+/// The clock may be set meanwhile, so the schedule is looked at this often.
+const CHECK_INTERVAL: Duration = Duration::from_secs(300);
+/// Characters of a failure's reason that a label keeps.
+const MAX_REASON: usize = 1000;
+
+/// The days that are kept, if there is a schedule.
+pub(super) fn kept_days(draft: &Draft<'_>) -> Option<usize> {
+    draft
+        .backup_label(SCHEDULE)
+        .and(draft.backup_label(KEEP))?
+        .parse()
+        .ok()
+}
+
+/// Starts the scheduled backup if it is due.
+pub(super) fn apply(draft: &mut Draft<'_>) {
+    let schedule = draft
+        .backup_label(SCHEDULE)
+        .and_then(|text| Schedule::parse(text).ok());
+    let (Some(schedule), Some(secret)) = (schedule, draft.backup_secret()) else {
+        return;
+    };
+    let is_scheduled = |one: &Operation| one.is_automatic && matches!(one.spec, OperationSpec::Backup(_));
+    if draft
+        .operations()
+        .any(|one| is_scheduled(one) && !one.status.state.has_ended())
+    {
+        return;
+    }
+    let (now, changed) = (draft.now, secret.meta.updated_at);
+    // Before the first backup, the labels were last changed when the schedule was set. Boards may be off at its time, every night.
+    let last = draft
+        .backup_label(LAST)
+        .and_then(|last| last.parse().ok())
+        .unwrap_or(changed);
+    let backoff = failures(draft)
+        .checked_sub(1)
+        .and_then(|retry| BACKOFF.get(retry));
+    let retry_at = backoff.map(|backoff| wait(changed, *backoff, now));
+    if schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
+        draft.set_backup_label(LAST, Some(&now.to_string()));
+        draft.set_backup_label(FAILURES, None);
+        return begin(draft, "begins, as its time has come");
+    }
+    // A leader of an earlier release began it, or one that could not store the operation.
+    if draft.backup_label(UNFINISHED).is_some() {
+        return begin(draft, "begins again, as it was interrupted");
+    }
+    if retry_at == Some(None) {
+        return begin(draft, "is retried");
+    }
+    let look = after(now, CHECK_INTERVAL.try_into().unwrap_or_default());
+    for time in [Some(look), schedule.after(now), retry_at.flatten()]
+        .into_iter()
+        .flatten()
+    {
+        draft.wake(time);
+    }
+}
+
+fn failures(draft: &Draft<'_>) -> usize {
+    draft
+        .backup_label(FAILURES)
+        .and_then(|count| count.parse().ok())
+        .unwrap_or_default()
+}
+
+fn begin(draft: &mut Draft<'_>, message: &str) {
+    let spec = Backup {
+        nightly: true,
+        ..Backup::default()
+    };
+    let title = backups::check(draft, &spec).unwrap_or_default();
+    let mut operation = Operation::new(
+        draft.new_operation_id(),
+        OperationSpec::Backup(spec),
+        title.clone(),
+        draft.now,
+    );
+    operation.is_automatic = true;
+    draft.set_operation(operation);
+    draft.set_backup_label(UNFINISHED, Some("true"));
+    draft.add_reason(Reason::Operation {
+        title,
+        message: message.to_owned(),
+    });
+}
+
+/// Fails a scheduled backup whose time is over.
+pub(super) fn check_duration(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), String> {
+    if operation.is_automatic {
+        let end = draft.deadline(operation.meta.created_at, MAX_DURATION);
+        draft.wake(
+            end.ok_or("it had not ended after 23 hours. What it has uploaded counts for the next one")?,
+        );
+    }
+    Ok(())
+}
+
+/// Notes that everything was saved, by the schedule or by a user.
+pub(super) fn record_success(draft: &mut Draft<'_>, operation: &Operation) {
+    draft.set_backup_label(FAILED, None);
+    draft.set_backup_label(FAILURES, None);
+    if operation.is_automatic {
+        draft.set_backup_label(UNFINISHED, None);
+    }
+}
+
+/// Notes that a backup has failed or was cancelled.
+pub(super) fn record_failure(draft: &mut Draft<'_>, operation: &Operation) {
+    if !operation.is_automatic {
+        return;
+    }
+    let error = operation.status.error.as_deref();
+    let reason: String = error
+        .unwrap_or("a user cancelled it")
+        .chars()
+        .take(MAX_REASON)
+        .collect();
+    let failures = error.map(|_| (failures(draft) + 1).to_string());
+    draft.set_backup_label(FAILED, Some(&reason));
+    draft.set_backup_label(FAILURES, failures.as_deref());
+    draft.set_backup_label(UNFINISHED, None);
+}

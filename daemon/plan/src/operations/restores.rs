@@ -1,0 +1,89 @@
+//! Restores of volumes.
+//!
+//! ```text
+//!  restoring: the board holds the name, and writes the files beside the volume → commit: they are the volume → settle: they take its place
+//! ```
+//! A replicated volume, and a board of an earlier release, get their files within the first step.
+
+use super::{Next, Outcome, backups, capable, present};
+use draft::Draft;
+use model::{Action, BackupStep, Contents, LocalCopy, Operation, Phase, Restore, Step};
+
+/// Returns the title.
+pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
+    backups::check_set_up(draft)?;
+    model::check_volume_name(&spec.source)?;
+    if spec.snapshot.len() != 64 || !spec.snapshot.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        return Err("the id of a snapshot has 64 hexadecimal digits".to_owned());
+    }
+    let (name, board) = (&spec.volume, draft.node_name(&present(draft, &spec.node)?.id));
+    // Whether a volume is in the way is up to the board: the store may still list one that was just removed.
+    match draft.volume_named(name) {
+        Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => {
+            Err(format!("{name} is a replicated volume, and not open on {board}"))
+        }
+        _ => Ok(format!("restore {name} on {board}")),
+    }
+}
+
+/// The copy whose users get the restored files.
+fn replaced_copy<'d>(draft: &'d Draft<'_>, spec: &Restore) -> Option<&'d LocalCopy> {
+    let volume = draft.local_volume(&spec.volume)?;
+    let named = spec.instead_of.as_ref().and_then(|node| volume.copy_on(node));
+    named.filter(|copy| copy.has_data()).or_else(|| volume.primary())
+}
+
+pub(super) fn next(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: &Restore,
+    outcome: Option<Outcome>,
+) -> Result<Next, String> {
+    let output = match (operation.status.phase, outcome.transpose()?) {
+        (Phase::Pending, _) => return Ok(Next::Phase(Phase::Restoring, Some(step(draft, spec)))),
+        (_, None) => return Ok(Next::Wait),
+        (_, Some(output)) => output.backup,
+    };
+    if !output.failures.is_empty() {
+        // The operation takes effect all the same.
+        operation.status.error = Some(format!("{} lacks files, as its backup is damaged", spec.volume));
+    }
+    if draft.volume_named(&spec.volume).is_none() {
+        let from = replaced_copy(draft, spec).map(|copy| copy.node.clone());
+        let (board, now) = (draft.node_name(&spec.node), draft.now);
+        draft.edit_local_volume(&spec.volume, |_, volume| {
+            volume.restore(from.as_ref(), (&spec.node, &board), now)
+        });
+    }
+    Ok(Next::Finish(settle(operation, true)))
+}
+
+fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
+    let staged = draft.volume_named(&spec.volume).is_none() && capable(draft, &spec.node).is_ok();
+    let mut restore = spec.clone();
+    // An empty namesake of a volume that is elsewhere is not worth a question.
+    let there = draft
+        .local_volume(&spec.volume)
+        .and_then(|volume| volume.copy_on(&spec.node));
+    if !spec.replace
+        && there.is_some_and(|copy| copy.contents == Contents::Empty)
+        && replaced_copy(draft, spec).is_some()
+    {
+        (restore.replace, restore.partial) = (true, true);
+    }
+    Step::on(
+        &spec.node,
+        Action::Backup(BackupStep::Restore { restore, staged }),
+    )
+}
+
+/// The step that puts staged files in place, or discards them.
+pub(super) fn settle(operation: &Operation, committed: bool) -> Vec<Step> {
+    match operation.status.step.as_ref().map(|step| &step.action) {
+        Some(Action::Backup(BackupStep::Restore {
+            restore,
+            staged: true,
+        })) => vec![Step::on(&restore.node, Action::Settle { committed })],
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,293 @@
+//! Backups and restores as operations, with the test in the part of the boards, and the store after a fire.
+
+use crate::simulated::{SimulatedCluster, node_id, spec};
+use bramble_plan::{Reports, StepReport, after_fire, check_operation};
+use jiff::SignedDuration;
+use model::backup_secret::{DAMAGED, FAILED, KEEP, SCHEDULE, UNFINISHED};
+use model::*;
+use state::Transaction;
+use std::collections::BTreeMap;
+
+/// Three boards, with backups set up. The service `db` has its volume on board 2, and board 3 has a twin.
+fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
+    let mut simulated = SimulatedCluster::new(3, 1);
+    let mut secret = Secret {
+        id: "s".into(),
+        meta: Meta::new(simulated.now),
+        ..Secret::default()
+    };
+    secret.spec.name = backup_secret::NAME.to_owned();
+    secret.spec.labels = Some(
+        labels
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect(),
+    );
+    simulated.commit(Transaction::new().create(secret));
+    spec::create(
+        &mut simulated,
+        "db",
+        &[
+            "image=ok",
+            "replicas=1",
+            "mount=db",
+            "constraint=node.hostname==board-2",
+        ],
+    );
+    simulated.pass(SignedDuration::from_secs(10));
+    simulated.disks.rows.insert((node_id(3), "db".to_owned()), 5);
+    for number in [2, 3] {
+        simulated.edit_node(number, |node| {
+            node.description.volumes = Some(vec!["db".to_owned()])
+        });
+    }
+    simulated.pass(SignedDuration::from_secs(10));
+    simulated
+}
+
+fn label(simulated: &SimulatedCluster, name: &str) -> Option<String> {
+    simulated
+        .view
+        .secrets()
+        .next()?
+        .spec
+        .labels
+        .as_ref()?
+        .get(name)
+        .cloned()
+}
+
+fn open(simulated: &SimulatedCluster) -> Option<Operation> {
+    let found = simulated
+        .view
+        .operations()
+        .find(|one| !one.status.state.has_ended());
+    found.map(|one| (**one).clone())
+}
+
+fn start(simulated: &mut SimulatedCluster, spec: OperationSpec) -> Result<OperationId, String> {
+    let title = check_operation(
+        &simulated.view,
+        &simulated.reports,
+        &spec,
+        simulated.now,
+        &mut simulated.rng,
+    )?;
+    let id = OperationId::generate(&mut simulated.rng);
+    simulated.commit(Transaction::new().create(Operation::new(id.clone(), spec, title, simulated.now)));
+    simulated.settle();
+    Ok(id)
+}
+
+/// Answers the steps of the open operation until it ends. Returns them in words.
+fn perform(
+    simulated: &mut SimulatedCluster,
+    answer: impl Fn(&Step) -> Result<BackupOutput, String>,
+) -> Vec<String> {
+    let mut steps = Vec::new();
+    while let Some((operation, step)) = open(simulated).and_then(|one| Some((one.clone(), one.status.step?)))
+    {
+        let event = match answer(&step) {
+            Ok(backup) => StepEvent::Done(StepOutput {
+                backup,
+                ..StepOutput::default()
+            }),
+            Err(reason) => StepEvent::Failed(reason),
+        };
+        let twins = match &step.action {
+            Action::Backup(BackupStep::Save { twins, .. }) if !twins.is_empty() => " with a twin",
+            _ => "",
+        };
+        steps.push(format!(
+            "{} on {}{twins}",
+            operation.status.phase,
+            step.node.unwrap_or_else(|| "the leader".into())
+        ));
+        let number = operation.status.step_number;
+        simulated
+            .reports
+            .steps
+            .insert(operation.id, StepReport { number, event });
+        simulated.settle();
+    }
+    steps
+}
+
+/// Boards 2 and 3 save `db`, as snapshots named after them.
+fn saves(step: &Step) -> Result<BackupOutput, String> {
+    let node = step.node.iter().filter(|node| **node != node_id(1));
+    let volumes = node
+        .map(|node| ("db".to_owned(), Some(node.to_string())))
+        .collect();
+    Ok(BackupOutput {
+        volumes,
+        ..BackupOutput::default()
+    })
+}
+
+fn volume(simulated: &SimulatedCluster) -> LocalVolume {
+    (**simulated.view.local_volume("db").unwrap()).clone()
+}
+
+/// The cluster at the time of its first scheduled backup.
+fn at_night() -> SimulatedCluster {
+    let mut simulated = cluster(&[(SCHEDULE, "CRON_TZ=UTC 0 9 * * *"), (KEEP, "7")]);
+    assert_eq!(open(&simulated), None);
+    simulated.pass(SignedDuration::from_mins(61));
+    simulated
+}
+
+#[test]
+fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snapshot() {
+    let mut simulated = at_night();
+    assert!(label(&simulated, UNFINISHED).is_some());
+    let steps = perform(&mut simulated, |step| match step.action {
+        Action::Backup(BackupStep::Check { .. }) => Ok(BackupOutput {
+            failures: vec!["a pack is damaged".to_owned()],
+            ..BackupOutput::default()
+        }),
+        _ => saves(step),
+    });
+    let expected = "checking on the leader, saving on n1, saving on n2, saving on n3 with a twin, saving the cluster on the leader, pruning on the leader";
+    assert_eq!(steps.join(", "), expected);
+    assert_eq!(volume(&simulated).last_backup.unwrap().snapshot, "n2");
+    assert_eq!(
+        [UNFINISHED, FAILED].map(|name| label(&simulated, name)),
+        [None, None]
+    );
+    assert_eq!(label(&simulated, DAMAGED).unwrap(), "a pack is damaged");
+    simulated.pass(SignedDuration::from_hours(23));
+    assert_eq!(open(&simulated), None);
+}
+
+#[test]
+fn a_failed_scheduled_backup_is_retried_twice_with_backoff() {
+    let mut simulated = at_night();
+    let fails = |step: &Step| {
+        if step.node == Some(node_id(2)) {
+            Err("the disk is full".to_owned())
+        } else {
+            saves(step)
+        }
+    };
+    for minutes in [60, 180] {
+        assert!(perform(&mut simulated, fails).contains(&"saving the cluster on the leader".to_owned()));
+        assert!(
+            label(&simulated, FAILED)
+                .unwrap()
+                .contains("board-2 were not saved: the disk is full")
+        );
+        simulated.pass(SignedDuration::from_mins(minutes - 1));
+        assert_eq!(open(&simulated), None);
+        simulated.pass(SignedDuration::from_mins(2));
+    }
+    assert!(!perform(&mut simulated, fails).is_empty());
+    simulated.pass(SignedDuration::from_hours(12));
+    assert_eq!((open(&simulated), volume(&simulated).last_backup), (None, None));
+    start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
+    perform(&mut simulated, saves);
+    assert_eq!(label(&simulated, FAILED), None);
+}
+
+#[test]
+fn a_scheduled_backup_that_hangs_is_given_up() {
+    let mut simulated = at_night();
+    simulated.pass(SignedDuration::from_hours(23));
+    assert!(label(&simulated, FAILED).unwrap().contains("23 hours"));
+}
+
+#[test]
+fn a_backup_fails_if_only_a_twin_was_saved() {
+    let mut simulated = cluster(&[]);
+    simulated.board_is(2, NodeState::Down);
+    let id = start(
+        &mut simulated,
+        OperationSpec::Backup(Backup {
+            volumes: vec!["db".to_owned()],
+            ..Backup::default()
+        }),
+    )
+    .unwrap();
+    assert_eq!(perform(&mut simulated, saves), ["saving on n3 with a twin"]);
+    let error = simulated
+        .view
+        .operation(&id)
+        .unwrap()
+        .status
+        .error
+        .clone()
+        .unwrap();
+    assert!(
+        error.contains("db was not saved: board-2 does not answer"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_restore_makes_its_files_the_volume_only_at_its_commit() {
+    let mut simulated = cluster(&[]);
+    let restore = OperationSpec::Restore(Restore {
+        snapshot: "a".repeat(64),
+        source: "db".to_owned(),
+        volume: "db".to_owned(),
+        node: node_id(1),
+        ..Restore::default()
+    });
+    simulated.board_is(2, NodeState::Down);
+    start(&mut simulated, restore.clone()).unwrap();
+    assert!(
+        start(&mut simulated, restore.clone())
+            .unwrap_err()
+            .contains("in use by the operation")
+    );
+    perform(&mut simulated, |_| Err("no room".to_owned()));
+    assert_eq!(volume(&simulated).primary().unwrap().node, node_id(2));
+    start(&mut simulated, restore).unwrap();
+    perform(&mut simulated, |_| Ok(BackupOutput::default()));
+    let volume = volume(&simulated);
+    assert_eq!(volume.primary().unwrap().node, node_id(1));
+    assert!(volume.copy_on(&node_id(2)).unwrap().is_superseded);
+}
+
+#[test]
+fn after_a_fire_a_volume_is_where_it_was_restored_or_missing_also_by_a_store_of_an_earlier_release() {
+    for (me, is_restored, is_earlier) in [
+        (1, true, false),
+        (1, true, true),
+        (3, true, true),
+        (2, false, false),
+        (2, false, true),
+    ] {
+        let mut simulated = cluster(&[]);
+        if is_earlier {
+            let volume = volume(&simulated);
+            simulated.commit(Transaction::new().remove(volume));
+        } else {
+            start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
+        }
+        simulated.reports = Reports::default();
+        let restored = BTreeMap::from_iter(is_restored.then(|| ("db".to_owned(), VolumeBackup::default())));
+        let changes = after_fire(
+            &simulated.view,
+            &node_id(me),
+            &restored,
+            simulated.now,
+            &mut simulated.rng,
+        );
+        simulated.commit(&changes);
+        let volume = volume(&simulated);
+        let copy = volume
+            .copy_of(&VolumeUser::Service("db".to_owned(), None))
+            .unwrap();
+        let contents = if is_restored {
+            Contents::Files
+        } else {
+            Contents::Missing
+        };
+        assert_eq!(
+            (&copy.node, copy.contents, volume.primary()),
+            (&node_id(me), contents, Some(copy))
+        );
+        assert_eq!(open(&simulated), None);
+    }
+}

@@ -1,0 +1,135 @@
+//! Restored files that wait beside their volume until the leader has committed the operation.
+//!
+//! The journal holds the volume's name from the beginning of the restore. The staged files outlive a power cut, as the store counts on them.
+
+use super::remove::discard;
+use super::{Journal, Side, VolumeError, Volumes};
+use disk::mounts::is_in_container;
+use model::OperationId;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+fn inode(folder: &Path) -> Option<u64> {
+    Some(folder.join("_data").metadata().ok()?.ino())
+}
+
+fn journal(name: &str, staged: Option<u64>) -> Journal {
+    Journal {
+        volumes: vec![name.to_owned()],
+        side: Side::Restoring { staged },
+    }
+}
+
+impl Volumes {
+    fn staged_folder(&self, id: &OperationId) -> PathBuf {
+        self.folder(&format!(".restored-{id}"))
+    }
+
+    /// Keeps containers from beginning to use the volume until [`Self::settle`]. A retry begins from nothing.
+    ///
+    /// # Errors
+    /// [`VolumeError`] if another operation has the volume.
+    pub fn hold_for_restore(&self, id: &OperationId, name: &str) -> Result<(), VolumeError> {
+        let lock = self.lock();
+        if !self.journals().contains_key(id) {
+            self.check_not_held(name)?;
+        }
+        self.write_journal(id, &journal(name, None))?;
+        self.hold(id, journal(name, None));
+        drop(lock);
+        self.abandon_restore(&self.staged_folder(id))
+    }
+
+    /// Keeps the complete folder from [`Self::begin_restore`] until [`Self::settle`], or removes it.
+    ///
+    /// # Errors
+    /// [`VolumeError`] if it could not take the volume's place, or the operation was undone meanwhile.
+    pub fn stage_restore(
+        &self,
+        id: &OperationId,
+        folder: &Path,
+        name: &str,
+        replace: bool,
+    ) -> Result<(), VolumeError> {
+        let stage = || {
+            self.prepare_restored(folder, name)?;
+            let _lock = self.lock();
+            self.check_replaceable(name, replace)?;
+            if is_in_container(&self.data(name)).unwrap_or(false) {
+                return Err(VolumeError::Invalid(format!(
+                    "a container that uses {name} was started meanwhile: stop it, and try again"
+                )));
+            }
+            if !self.journals().contains_key(id) {
+                return Err(VolumeError::Invalid(format!(
+                    "the restore of {name} was cancelled"
+                )));
+            }
+            let staged = journal(name, inode(folder));
+            let moved = std::fs::rename(folder, self.staged_folder(id));
+            let moved = moved.and_then(|()| std::fs::File::open(&self.shared.volumes)?.sync_all());
+            moved.map_err(|error| VolumeError::Failed(format!("restore {name}: {error}")))?;
+            self.write_journal(id, &staged)?;
+            self.hold(id, staged);
+            Ok(())
+        };
+        stage().inspect_err(|_| drop(discard(folder)))
+    }
+
+    /// Puts the staged files in place, or discards them. `staged`: their inode, which tells after a power cut whether they are in place already.
+    pub(super) fn settle_restore(
+        &self,
+        id: &OperationId,
+        name: &str,
+        staged: Option<u64>,
+        committed: bool,
+    ) -> Result<(), VolumeError> {
+        let folder = self.staged_folder(id);
+        if committed && staged.is_some() && inode(&folder) == staged {
+            let _lock = self.lock();
+            self.swap_in(&folder, name)?;
+        }
+        self.abandon_restore(&folder)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stage(volumes: &Volumes, id: &OperationId, content: &str) {
+        let folder = volumes.begin_restore("db", true).unwrap();
+        volumes.hold_for_restore(id, "db").unwrap();
+        std::fs::create_dir(folder.join("_data")).unwrap();
+        std::fs::write(folder.join("_data/file"), content).unwrap();
+        volumes.stage_restore(id, &folder, "db", true).unwrap();
+    }
+
+    #[test]
+    fn staged_files_replace_the_volume_only_when_committed_whenever_the_power_is_cut() {
+        let dir = tempfile::tempdir().unwrap();
+        let restart = || Volumes::open(dir.path(), Default::default());
+        let content = || std::fs::read_to_string(restart().data("db").join("file")).ok();
+        let id = OperationId::from("r".repeat(25));
+        for (new, committed, expected) in [
+            ("one", false, None),
+            ("two", true, Some("two")),
+            ("three", false, Some("two")),
+        ] {
+            stage(&restart(), &id, "an attempt that the leader has not heard of");
+            stage(&restart(), &id, new);
+            assert!(
+                restart().check_not_held("db").is_err() && restart().inventory().volumes.contains_key("db")
+            );
+            restart().settle(&id, committed).unwrap();
+            assert_eq!(content().as_deref(), expected);
+        }
+        // Between the exchange and the removal of the old files.
+        stage(&restart(), &id, "four");
+        restart().swap_in(&restart().staged_folder(&id), "db").unwrap();
+        restart().settle(&id, true).unwrap();
+        assert_eq!(content().as_deref(), Some("four"));
+        assert_eq!(std::fs::read_dir(dir.path().join("volumes")).unwrap().count(), 1);
+        restart().check_not_held("db").unwrap();
+    }
+}
