@@ -140,6 +140,7 @@ impl std::fmt::Display for Subject {
         match self.kind {
             SubjectKind::Board => f.write_str(&self.name),
             SubjectKind::Service => write!(f, "service {}", self.name),
+            SubjectKind::Volume if self.name.starts_with('/') => write!(f, "folder {}", self.name),
             SubjectKind::Volume => write!(f, "volume {}", self.name),
             SubjectKind::Backups => f.write_str("backups"),
             SubjectKind::Cluster => f.write_str("cluster"),

@@ -1,9 +1,9 @@
-//! Actions on a service, a container or a board: read from a form, done by the Engine API.
+//! Actions on a service, a container, a board or an operation: read from a form, done by the Engine API.
 
 use crate::image::{self, Image};
 use crate::object::{Object, change, to_json};
 use crate::{recreate, removal};
-use api::{Engine, Error};
+use api::{Engine, Error, OPERATIONS};
 use axum::http::Method;
 use model::{Availability, NodeSpec, ServiceSpec};
 use serde::Deserialize;
@@ -71,10 +71,10 @@ fn unknown(form: &Form) -> Error {
 /// The path of a thing in the Engine API, of parts that a browser has sent.
 pub(crate) fn path(kind: &str, id: &str) -> Result<String, Error> {
     let is_id = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
-    match is_id && ["services", "containers", "nodes"].contains(&kind) {
+    match is_id && ["services", "containers", "nodes", "operations"].contains(&kind) {
         true => Ok(format!("/{kind}/{id}")),
         false => Err(Error::NotFound(
-            "There is no such service, container or board.".to_owned(),
+            "There is no such service, container, board or operation.".to_owned(),
         )),
     }
 }
@@ -89,6 +89,7 @@ pub(crate) async fn act(engine: &Engine, kind: &str, id: &str, form: &Form) -> R
     match kind {
         "services" => act_on_service(engine, &path, form).await,
         "containers" => act_on_container(engine, id, form).await,
+        "operations" => act_on_operation(engine, id, form).await,
         _ => act_on_board(engine, &path, form).await,
     }
 }
@@ -181,6 +182,19 @@ async fn act_on_board(engine: &Engine, path: &str, form: &Form) -> Result<String
         }
         _ => Err(unknown(form)),
     }
+}
+
+/// The path at which the Engine API cancels an operation.
+pub(crate) fn cancel_path(id: &str) -> String {
+    format!("{OPERATIONS}/{id}/cancel")
+}
+
+async fn act_on_operation(engine: &Engine, id: &str, form: &Form) -> Result<String, Error> {
+    if form.act != "cancel" {
+        return Err(unknown(form));
+    }
+    engine.ask(Method::PUT, &cancel_path(id), None).await?;
+    Ok("The operation is being cancelled.".to_owned())
 }
 
 async fn set_availability(engine: &Engine, path: &str, availability: Availability) -> Result<(), Error> {

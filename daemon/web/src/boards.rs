@@ -1,7 +1,9 @@
 //! A board as a person reads it. Pure.
 
 use crate::conditions;
-use model::{Availability, BoardReport, BoardState, Condition, Node, NodeState, Reachability, SubjectKind};
+use model::{
+    Availability, BoardReport, BoardState, Condition, Node, NodeState, Reachability, SubjectKind, UPDATING,
+};
 
 /// The condition of something, which chooses the colour beside the text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,9 +53,6 @@ pub(crate) struct Gauge {
     pub too_high: f64,
     pub most: f64,
 }
-
-/// The node label of a board that is being updated.
-const UPDATING: &str = "bramble.updating";
 
 impl Board {
     /// A member of the cluster, and what it reports if it answers. `all`: the cluster's conditions.

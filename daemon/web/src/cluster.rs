@@ -2,10 +2,11 @@
 
 use crate::conditions;
 use crate::refusal::readable;
-use api::{Engine, Error};
+use api::{Engine, Error, OPERATIONS};
 use futures::future::join_all;
 use model::{
-    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, Node, NodeId, NodeState, Service, Task, Timestamp,
+    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, Node, NodeId, NodeState, Operation, Service, Task,
+    Timestamp,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -47,6 +48,8 @@ pub(crate) struct ClusterState {
     pub services: Vec<Service>,
     /// Their tasks.
     pub tasks: Vec<Task>,
+    /// Operations that are under way or have ended lately.
+    pub operations: Vec<Operation>,
     /// Standalone containers.
     pub containers: Vec<Container>,
 }
@@ -178,14 +181,17 @@ impl Observer {
                 };
             }
         };
-        let (reports, services, tasks) = futures::join!(
+        let (reports, operations, services, tasks) = futures::join!(
             join_all(nodes.iter().map(|node| self.report(node, reports.get(&node.id)))),
+            self.list::<Operation>(OPERATIONS),
             self.list::<Service>("/services?status=true"),
             self.list::<Task>("/tasks")
         );
         let reports = reports.into_iter().flatten().collect();
         let state = ClusterState {
             conditions: conditions::with_reports(state.conditions, &nodes, &reports),
+            // A leader of an earlier release has none.
+            operations: operations.unwrap_or_default(),
             reports,
             nodes,
             ..state

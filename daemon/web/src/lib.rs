@@ -22,6 +22,7 @@ mod html;
 mod image;
 mod logs;
 mod object;
+mod operations;
 mod order;
 pub mod password;
 mod port_80;

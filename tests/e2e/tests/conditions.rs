@@ -1,10 +1,12 @@
 //! One list of conditions, in every display of every board.
 
 use crate::hardware::{LED, TEMPERATURE, become_a_pi, put, read};
+use crate::page_roles::send;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, manager_and_worker, page, part, settled, until, words_with,
+    TIMEOUT, bramble, contains, docker, manager_and_worker, notice_soon, page, part, settled, until, words,
+    words_with,
 };
 use lab::{Board, Lab};
 use serde_json::Value;
@@ -83,11 +85,16 @@ fn every_board_shows_the_same_conditions() -> Result<()> {
     part("a hot board", || {
         a_hot_board_is_shown_and_not_stored(lab, manager, worker, browser)
     })?;
+    // The worker will lose power.
+    *browser = page::open(lab, manager)?;
     part("no backup", || {
         files_without_a_backup_get_a_hint(lab, manager, browser)
     })?;
+    part("an operation", || {
+        the_page_follows_and_cancels_a_move(lab, manager, worker, browser)
+    })?;
 
-    // The backup takes a minute to fail: the next part runs meanwhile.
+    // The backup takes a minute to fail: the next parts run meanwhile.
     let disk = tempfile::tempdir()?;
     let place = disk.path().join("usb");
     bramble(manager, &["backup", "init", &place.to_string_lossy()]).ok()?;
@@ -96,6 +103,9 @@ fn every_board_shows_the_same_conditions() -> Result<()> {
     bramble(manager, &["backup", "--schedule", soon.trim()]).ok()?;
     part("a failing service", || {
         a_failing_service_names_its_error(lab, manager, browser)
+    })?;
+    part("a lost board", || {
+        a_service_waits_for_its_lost_board(lab, manager, worker, browser)
     })?;
     part("a failed backup", || {
         listed(lab, manager, "backup-failed", BACKUP_TIMEOUT)?;
@@ -135,14 +145,115 @@ fn a_hot_board_is_shown_and_not_stored(
 fn files_without_a_backup_get_a_hint(lab: &Lab, board: &Board, browser: &mut Browser) -> Result<()> {
     let create =
         "service create -d --name db --stop-grace-period 1s --mount src=rows,dst=/data busybox sh -c";
-    board
-        .docker(&words_with(create, "echo 1 >> /data/rows; exec sleep 1000"))
-        .ok()?;
+    let program = "head -c 30000000 /dev/urandom > /data/new && mv /data/new /data/rows; exec sleep 1000";
+    // The volume is to be on the other board, without a constraint.
+    docker(
+        board,
+        &format!("node update --availability pause {}", board.name()),
+    )?;
+    board.docker(&words_with(create, program)).ok()?;
     settled(lab, board, "db", 1)?;
+    docker(
+        board,
+        &format!("node update --availability active {}", board.name()),
+    )?;
     assert_eq!(listed(lab, board, "no-backup", TIMEOUT)?["Severity"], "hint");
     contains(&board.docker(&["info"]).stderr, "HINT: backups: ")?;
     browser.sees("bramble backup init")?;
     browser.sees("2 boards, all is well")
+}
+
+fn sign_in_anew(browser: &mut Browser, password: &str) -> Result<()> {
+    browser.click("[data-act=sign-out]")?;
+    page::sign_in(browser, password)?;
+    browser.sees("Services")
+}
+
+fn the_page_follows_and_cancels_a_move(
+    lab: &Lab,
+    manager: &Board,
+    worker: &Board,
+    browser: &mut Browser,
+) -> Result<()> {
+    const OPEN: &str = "[data-open^='/panel/operations/']";
+    const PERCENT: &str = "Number(document.querySelector('#sheet meter')?.value)";
+    let rows = worker.state_dir().join("volumes/rows/_data/rows");
+    lab.wait_for("the rows", TIMEOUT, || Ok(rows.exists().then_some(())))?;
+    let (admin, view) = (
+        page::password(manager, &[])?,
+        page::password(manager, &["--role", "view", "--new"])?,
+    );
+    // The copy takes a minute, which is time enough to cancel it.
+    worker
+        .sh(&words(
+            "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 50ms",
+        ))
+        .ok()?;
+    let program = manager.daemon().display().to_string();
+    let mut moving = manager
+        .command(&[&program, "volume", "move", "rows", &manager.name()])?
+        .spawn()?;
+
+    sign_in_anew(browser, &view)?;
+    browser.click(OPEN)?;
+    browser.until(&format!("{PERCENT} > 0"))?;
+    let first = browser.value(PERCENT)?;
+    browser.until(&format!("{PERCENT} > {first}"))?;
+    ensure!(!browser.text()?.contains("Cancel"), "{}", browser.text()?);
+    let id = bramble(manager, &["operation", "ls", "-q"]).ok()?;
+    assert_eq!(
+        send(browser, &format!("/act/operations/{}", id.trim()), "act=cancel")?,
+        403
+    );
+    browser.escape()?;
+    browser.pictures("conditions-2-operations")?;
+
+    sign_in_anew(browser, &admin)?;
+    browser.click(OPEN)?;
+    browser.sees("Cancel this operation")?;
+    browser.picture("conditions-3-operation")?;
+    browser.click("#sheet [value=cancel]")?;
+    browser.sees("Cancelled")?;
+    browser.escape()?;
+    worker.sh(&words("tc qdisc del dev eth0 root")).ok()?;
+    ensure!(
+        !moving.wait()?.success(),
+        "the command reports that the move was cancelled"
+    );
+    ensure!(rows.exists(), "the volume stays");
+    browser.sees("2 boards, all is well")
+}
+
+fn a_service_waits_for_its_lost_board(
+    lab: &Lab,
+    manager: &Board,
+    worker: &Board,
+    browser: &mut Browser,
+) -> Result<()> {
+    notice_soon(manager)?;
+    worker.power_off()?;
+    listed(lab, manager, "waits-for-data", TIMEOUT)?;
+    let (info, lost) = (manager.docker(&["info"]).stderr, worker.name());
+    contains(&info, &format!("WARNING: {lost}: the board does not answer"))?;
+    contains(
+        &info,
+        &format!("WARNING: service db: it waits: volume rows is on {lost}"),
+    )?;
+    for way_on in ["bramble restore", "bramble volume start-empty rows"] {
+        contains(&info, way_on)?;
+        browser.sees(way_on)?;
+    }
+    browser.pictures("conditions-4-lost-board")?;
+
+    bramble(manager, &["volume", "start-empty", "rows"]).ok()?;
+    is_gone(lab, manager, "waits-for-data")?;
+    worker.start()?;
+    let superseded = listed(lab, manager, "volume-superseded", TIMEOUT)?;
+    let remove = format!("volume rm {lost}/rows");
+    contains(&superseded["Advice"].to_string(), &format!("docker {remove}"))?;
+    // The board removes its old task first.
+    until(lab, manager, &remove, |_| true)?;
+    is_gone(lab, manager, "volume-superseded")
 }
 
 fn a_failing_service_names_its_error(lab: &Lab, board: &Board, browser: &mut Browser) -> Result<()> {

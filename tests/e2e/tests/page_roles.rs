@@ -11,7 +11,7 @@ const CREATE: &str = "service create -d --name web --replicas 2 -p 8080:80 --upd
     --health-cmd wget${IFS}-qO-${IFS}127.0.0.1 --health-start-period 30s --health-start-interval 200ms nginx:1.10";
 
 /// Sends a form as whoever has signed in, past the page's buttons; the answer's status.
-fn send(browser: &mut Browser, path: &str, form: &str) -> Result<u64> {
+pub fn send(browser: &mut Browser, path: &str, form: &str) -> Result<u64> {
     let request = format!(
         "fetch({}, {{ method: 'POST', body: new URLSearchParams({}), headers: \
          {{ Authorization: `Bearer ${{localStorage.getItem('session')}}` }} }}).then((answer) => answer.status)",

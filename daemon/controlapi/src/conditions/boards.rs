@@ -2,10 +2,8 @@
 
 use super::{Inputs, Unknown};
 use crate::nodes::successor_advice;
-use model::{Condition, ConditionKind, Node, NodeState, Severity, Subject, Timestamp};
+use model::{Condition, ConditionKind, Node, NodeState, Severity, Subject, Timestamp, UPDATING};
 
-/// The node label of a board that is being updated.
-const UPDATING: &str = "bramble.updating";
 /// The time for which a board that is being updated may be away, in seconds.
 const RESTART_LIMIT: i64 = 15 * 60;
 /// The time that a manager has to open its store after its session began, in seconds.
@@ -59,7 +57,7 @@ fn of_down_board(inputs: &Inputs<'_>, node: &Node, since: Timestamp) -> Vec<Cond
     }
     let clock = inputs.wrong_clocks.contains(&node.id).then(|| {
         let clock = Condition::new(ConditionKind::Clock, "its clock may be wrong").since(since);
-        clock.advise("docker info on that board says more")
+        clock.advise("\"docker info\" on that board says more")
     });
     std::iter::once(condition).chain(clock).collect()
 }
@@ -67,7 +65,7 @@ fn of_down_board(inputs: &Inputs<'_>, node: &Node, since: Timestamp) -> Vec<Cond
 fn down() -> Condition {
     Condition::new(ConditionKind::BoardDown, "the board does not answer").advise(
         "check its power and its cable. Its services run on other boards meanwhile if they can. If it is gone for good, \
-         docker node rm removes it",
+         \"docker node rm\" removes it",
     )
 }
 

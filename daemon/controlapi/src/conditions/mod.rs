@@ -2,6 +2,7 @@
 
 mod backups;
 mod boards;
+mod local_volumes;
 mod replicated_volumes;
 mod services;
 
@@ -48,7 +49,18 @@ impl Inputs<'_> {
 /// All conditions of a cluster, the most serious first.
 pub fn all(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
     let mut all = of_boards(inputs);
-    all.extend(services::conditions(inputs));
+    let waits = local_volumes::waits(inputs, rng);
+    // A wait for data explains why the service's task is not placed.
+    let is_explained = |one: &Condition| {
+        one.kind == ConditionKind::TasksFailing && waits.iter().any(|wait| wait.subject == one.subject)
+    };
+    all.extend(
+        services::conditions(inputs)
+            .into_iter()
+            .filter(|one| !is_explained(one)),
+    );
+    all.extend(waits);
+    all.extend(local_volumes::conditions(inputs));
     all.extend(replicated_volumes::conditions(inputs, rng));
     all.extend(backups::conditions(inputs));
     Condition::sort(&mut all);

@@ -63,10 +63,10 @@ fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Conditi
         .find(|copy| !inputs.is_gone(&copy.node) && !copy.has_nothing(report(inputs, volume, &copy.node)));
     let way_on = match outdated.map(|copy| inputs.board_name(&copy.node)) {
         Some(board) => format!(
-            "bramble volume accept-outdated {} --board {board} goes on with the older files there",
+            "\"bramble volume accept-outdated {} --board {board}\" goes on with the older files there",
             volume.spec.name
         ),
-        None => "bramble restore --lost restores the last backup".to_owned(),
+        None => "\"bramble restore --lost\" restores the last backup".to_owned(),
     };
     let advice = match boards.is_empty() {
         true => way_on,
@@ -120,7 +120,7 @@ fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition>
             .with_severity(Severity::Hint),
     };
     Some(condition.advise(format!(
-        "docker volume inspect {} shows how far it is",
+        "\"docker volume inspect {}\" shows how far it is",
         volume.spec.name
     )))
 }
@@ -133,7 +133,7 @@ fn of_report(inputs: &Inputs<'_>, volume: &ReplicatedVolume, node: &NodeId) -> O
     }
     report.full.then(|| {
         let advice = format!(
-            "remove files, or make it larger: docker volume create --driver replicated --opt size=SIZE {}",
+            "remove files, or make it larger: \"docker volume create --driver replicated --opt size=SIZE {}\"",
             volume.spec.name
         );
         Condition::new(ConditionKind::VolumeFull, "it is full").advise(advice)

@@ -67,7 +67,7 @@ fn failing_tasks(inputs: &Inputs<'_>, service: &Service) -> Option<Condition> {
     };
     let name = &service.spec.name;
     let condition = Condition::new(ConditionKind::TasksFailing, format!("{state}: {error}"));
-    let advice = format!("see docker service ps --no-trunc {name}, and docker service logs {name}");
+    let advice = format!("see \"docker service ps --no-trunc {name}\" and \"docker service logs {name}\"");
     Some(condition.with_severity(severity).since(since).advise(advice))
 }
 
@@ -136,7 +136,7 @@ fn paused_update(service: &Service) -> Option<Condition> {
     let (status, name) = (service.update_status.as_ref()?, &service.spec.name);
     let advice = match status.state {
         UpdateState::Paused => {
-            format!("correct the service by another update, or run docker service rollback {name}")
+            format!("correct the service by another update, or run \"docker service rollback {name}\"")
         }
         UpdateState::RollbackPaused => "correct the service by another update".to_owned(),
         _ => return None,

@@ -277,7 +277,7 @@ fn a_paused_update_advises_a_rollback() {
         cluster
             .one(UpdatePaused, 0)
             .advice
-            .ends_with("docker service rollback db")
+            .contains("docker service rollback db")
     );
 }
 
@@ -359,4 +359,101 @@ fn a_failed_or_overdue_backup_is_a_warning() {
         kinds(json!({ "bramble.backup.damaged": "a pack" }), 4 * 3600),
         [BackupDamaged]
     );
+}
+
+impl Cluster {
+    /// Volume `rows` with these copies; `chosen`: the node whose copy is the volume.
+    fn local_volume(&mut self, chosen: &str, copies: Value) {
+        let volume = json!({ "Name": "rows", "Chosen": chosen, "Copies": copies });
+        self.change(|all| _ = all.create(serde_json::from_value::<model::LocalVolume>(volume).unwrap()));
+    }
+
+    /// Service `db`, which mounts volume `rows`; returns the spec of its tasks.
+    fn service_with_volume(&mut self, mode: Value) -> model::TaskSpec {
+        let mount = json!({ "Type": "volume", "Source": "rows", "Target": "/data" });
+        let template = json!({ "ContainerSpec": { "Image": "db", "Mounts": [mount] } });
+        let spec = json!({ "Name": "db", "Mode": mode, "TaskTemplate": template });
+        self.service(Value::Null, json!({ "Spec": spec }));
+        serde_json::from_value(template).unwrap()
+    }
+}
+
+fn copy_on(number: u32) -> Value {
+    json!({ "Node": format!("n{number}"), "Board": format!("board-{number}") })
+}
+
+#[test]
+fn a_service_that_waits_for_a_lost_board_names_both_ways_on() {
+    let mut cluster = Cluster::new();
+    let spec = cluster.service_with_volume(replicas(1));
+    cluster.local_volume("n2", json!([copy_on(2)]));
+    cluster.task(1, 10, TaskState::Pending, |task| {
+        (task.spec, task.origin.service_name) = (spec, "db".to_owned());
+        task.status.err = Some("waiting".to_owned());
+    });
+    cluster.goes_down("n2", 5);
+    let found = cluster.one(WaitsForData, 20);
+    assert_eq!(
+        (found.severity, found.subject.id.as_str()),
+        (Severity::Critical, "s1")
+    );
+    for part in [
+        "volume rows is on board-2",
+        "bramble restore",
+        "bramble volume start-empty rows",
+    ] {
+        assert!(found.text().contains(part), "{part} in {found:?}");
+    }
+    assert!(!cluster.kinds(20).contains(&TasksFailing));
+}
+
+#[test]
+fn twins_are_named_unless_each_board_is_meant_to_have_its_own_volume() {
+    let severity = |mode: Option<Value>| {
+        let mut cluster = Cluster::new();
+        if let Some(mode) = mode {
+            cluster.service_with_volume(mode);
+        }
+        let empty = json!({ "Node": "n3", "Board": "board-3", "Contents": "empty" });
+        cluster.local_volume("n2", json!([copy_on(1), copy_on(2), empty]));
+        let found = cluster.at(0).into_iter().find(|one| one.kind == VolumeTwins)?;
+        assert!(
+            found
+                .message
+                .ends_with("on board-2, and there are other files under its name on board-1")
+        );
+        assert!(found.advice.contains("docker volume rm board-1/rows"));
+        Some(found.severity)
+    };
+    assert_eq!(severity(Some(replicas(1))), Some(Severity::Warning));
+    assert_eq!(severity(None), Some(Severity::Hint));
+    assert_eq!(severity(Some(replicas(2))), None);
+    assert_eq!(severity(Some(json!({ "Global": {} }))), None);
+}
+
+#[test]
+fn superseded_files_are_shown_while_their_board_is_up() {
+    let mut cluster = Cluster::new();
+    let old = json!({ "Node": "n1", "Board": "board-1", "IsSuperseded": true });
+    cluster.local_volume("n2", json!([old, copy_on(2)]));
+    let found = cluster.one(VolumeSuperseded, 0);
+    assert_eq!(
+        found.message,
+        "board-1 keeps files that were superseded by those on board-2"
+    );
+    assert!(!cluster.kinds(0).contains(&VolumeTwins));
+    cluster.goes_down("n1", 0);
+    assert!(!cluster.kinds(0).contains(&VolumeSuperseded));
+}
+
+#[test]
+fn a_volume_that_is_being_moved_has_no_twins() {
+    let mut cluster = Cluster::new();
+    cluster.local_volume("n1", json!([copy_on(1), copy_on(2)]));
+    let spec = model::OperationSpec::Move(model::Move {
+        volumes: vec!["rows".to_owned()],
+        ..model::Move::default()
+    });
+    cluster.change(|all| _ = all.create(model::Operation::new("o1".into(), spec, String::new(), at(0))));
+    assert!(!cluster.kinds(0).contains(&VolumeTwins));
 }

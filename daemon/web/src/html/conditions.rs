@@ -1,5 +1,6 @@
 //! Conditions: what is wrong, since when, and what to do.
 
+use super::with_commands;
 use crate::conditions::level;
 use crate::rows::lasting;
 use maud::{Markup, html};
@@ -48,6 +49,7 @@ pub(super) fn name(condition: &Condition) -> String {
     let subject = &condition.subject;
     match subject.kind {
         SubjectKind::Board | SubjectKind::Service => subject.name.clone(),
+        SubjectKind::Volume if subject.name.starts_with('/') => format!("Folder {}", subject.name),
         SubjectKind::Volume => format!("Volume {}", subject.name),
         SubjectKind::Backups => "The backup".to_owned(),
         SubjectKind::Cluster => "The cluster".to_owned(),
@@ -58,10 +60,10 @@ fn details(condition: &Condition, now: Timestamp) -> Markup {
     html! {
         div {
             p {
-                (condition.message)
+                (with_commands(&condition.message))
                 @if condition.blocks_scheduling { " · no new tasks" }
             }
-            @if !condition.advice.is_empty() { p.advice { "What to do: " (condition.advice) } }
+            @if !condition.advice.is_empty() { p.advice { "What to do: " (with_commands(&condition.advice)) } }
         }
         @if let Some(since) = condition.since {
             time.quiet datetime=(since.strftime("%Y-%m-%dT%H:%MZ")) title=(since.strftime("Since %Y-%m-%d %H:%M UTC")) {

@@ -5,6 +5,7 @@ mod boards;
 mod conditions;
 mod graph;
 mod head;
+mod operations;
 mod panel;
 mod password;
 mod rows;
@@ -85,6 +86,7 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
                     (rows::list("containers", &containers))
                 }
             }
+            (operations::section(&state.operations, now))
         }
     }
 }
@@ -98,6 +100,19 @@ fn place_and_time(place: &str, time: &str) -> String {
 /// Notes on something with this level.
 fn notes(level: Level, texts: &[String]) -> Markup {
     html! { @for text in texts { p class=(note_class(level)) { (text) } } }
+}
+
+/// A message in which quoted commands are set as code, so that they are easy to copy.
+fn with_commands(text: &str) -> Markup {
+    let start = ["\"docker ", "\"bramble "]
+        .into_iter()
+        .filter_map(|command| text.find(command))
+        .min();
+    let parts = start.and_then(|start| Some((&text[..start], text[start + 1..].split_once('"')?)));
+    match parts {
+        Some((before, (command, after))) => html! { (before) code { (command) } (with_commands(after)) },
+        None => html! { (text) },
+    }
 }
 
 fn note_class(level: Level) -> &'static str {
@@ -137,6 +152,15 @@ mod tests {
             !shell("<script>", "", Some("<script>"))
                 .into_string()
                 .contains("<title><script>")
+        );
+    }
+
+    #[test]
+    fn quoted_commands_are_set_as_code() {
+        let shown = with_commands("\"a\", \"docker rm <b>\" or \"bramble x\", \"docker open").into_string();
+        assert_eq!(
+            shown,
+            "&quot;a&quot;, <code>docker rm &lt;b&gt;</code> or <code>bramble x</code>, &quot;docker open"
         );
     }
 

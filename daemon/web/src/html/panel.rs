@@ -1,7 +1,7 @@
 //! One thing in detail, and what can be done with it.
 
 use super::head::head;
-use super::{conditions, graph, notes, password, place_and_time, stack};
+use super::{conditions, graph, notes, operations, password, place_and_time, stack};
 use crate::boards::{Board, Level};
 use crate::cluster::ClusterState;
 use crate::conditions::about;
@@ -19,7 +19,7 @@ const FORGOTTEN: &str = "For a board that is lost for good: the cluster forgets 
 const ANOTHER_IMAGE: &str = "What it has written outside of its volumes is lost. It runs on until its board has the new image, and goes \
     back to the old one if that fails.";
 
-/// A service, a container or a board, with what its reader may do; none if it is gone.
+/// A service, a container, a board or an operation, with what its reader may do; none if it is gone.
 pub(crate) fn panel(
     state: &ClusterState,
     role: AccessRole,
@@ -31,6 +31,7 @@ pub(crate) fn panel(
         "services" => service(state, role, id, now),
         "containers" => container(state, role, id, now),
         "nodes" => board(state, role, id, days, now),
+        "operations" => operations::panel(&state.operations, role, id, now),
         "new" => stack::panel(state, id),
         "password" if role == AccessRole::Admin => Some(password::panel()),
         "shell" => Some(shell(id)),

@@ -1,0 +1,127 @@
+//! Conditions of local volumes and folders, and of the services that wait for them.
+
+use super::Inputs;
+use model::{
+    Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Operation, Service, Severity, Subject,
+    SubjectKind, first_names,
+};
+use plan::{DataWait, data_waits, with_unstored};
+use rand::Rng;
+
+/// Services that wait for data: its board is lost, or the data can't move to a board that may run them.
+pub(super) fn waits(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
+    let condition = |wait: DataWait| {
+        let service = inputs
+            .view
+            .services()
+            .find(|service| service.spec.name == wait.service);
+        let id = service.map_or("", |service| service.id.as_str());
+        let condition = Condition::new(ConditionKind::WaitsForData, format!("it waits: {}", wait.message));
+        let condition = condition
+            .about(Subject::new(SubjectKind::Service, wait.service, id))
+            .since(wait.since);
+        match wait.advice {
+            Some(advice) => condition.advise(advice),
+            // The wait ends by itself.
+            None => condition.with_severity(Severity::Hint),
+        }
+    };
+    let waits = data_waits(inputs.view, inputs.reports, inputs.now, rng);
+    waits.into_iter().map(condition).collect()
+}
+
+/// Twins and superseded copies.
+pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
+    let volumes = with_unstored::<LocalVolume>(inputs.view, &inputs.reports.unstored);
+    let operations = with_unstored::<Operation>(inputs.view, &inputs.reports.unstored);
+    let mut all = Vec::new();
+    for volume in volumes.values() {
+        // A volume is on two boards while it moves, and until the boards have reported the move.
+        let is_arriving = volume.copies.iter().any(|copy| copy.arrived_at.is_some());
+        if is_arriving || operations.values().any(|operation| operation.locks(&volume.name)) {
+            continue;
+        }
+        let superseded = volume
+            .copies
+            .iter()
+            .filter_map(|copy| superseded(inputs, volume, copy));
+        let found = twins(inputs, volume).into_iter().chain(superseded);
+        all.extend(found.map(|one| one.about(Subject::volume(&volume.name))));
+    }
+    all
+}
+
+fn has_files(copy: &LocalCopy) -> bool {
+    matches!(copy.contents, Contents::Files | Contents::Device)
+}
+
+/// True of a service that is meant to have a volume of its own on each board.
+fn runs_on_several_boards(service: &Service) -> bool {
+    service.spec.is_global() || service.spec.replicas().is_some_and(|replicas| replicas > 1)
+}
+
+fn twins(inputs: &Inputs<'_>, volume: &LocalVolume) -> Option<Condition> {
+    let (name, primary) = (&volume.name, volume.primary().filter(|_| !volume.is_folder())?);
+    let is_twin = |copy: &&LocalCopy| {
+        copy.node != primary.node
+            && !copy.is_superseded
+            && has_files(copy)
+            && inputs.view.node(&copy.node).is_some()
+    };
+    let twins: Vec<&LocalCopy> = volume.copies.iter().filter(is_twin).collect();
+    let board = &twins.first()?.board;
+    let services = inputs.view.services();
+    let users: Vec<_> = services
+        .filter(|service| service.spec.task_template.mounts_volume(name))
+        .collect();
+    // Services without volume affinity choose no copy.
+    let is_unbound = !users.is_empty() && volume.chosen_copy().is_none();
+    if is_unbound || users.iter().any(|service| runs_on_several_boards(service)) {
+        return None;
+    }
+    let boards: Vec<String> = twins.iter().map(|copy| copy.board.clone()).collect();
+    let message = format!(
+        "the volume is on {}, and there are other files under its name on {}",
+        primary.board,
+        first_names(&boards)
+    );
+    let advice = format!(
+        "\"docker volume rm {board}/{name}\" removes the files on {board}, \"bramble volume use {name} {board}\" makes them the volume"
+    );
+    let since = twins
+        .iter()
+        .filter_map(|copy| copy.created_at)
+        .min()
+        .max(primary.created_at);
+    let condition = Condition::new(ConditionKind::VolumeTwins, message)
+        .since(since)
+        .advise(advice);
+    Some(match users.is_empty() {
+        true => condition.with_severity(Severity::Hint),
+        false => condition,
+    })
+}
+
+/// Files that the cluster went on without, once their board is back.
+fn superseded(inputs: &Inputs<'_>, volume: &LocalVolume, copy: &LocalCopy) -> Option<Condition> {
+    if !copy.is_superseded || !has_files(copy) || inputs.is_gone(&copy.node) {
+        return None;
+    }
+    let (name, board) = (&volume.name, &copy.board);
+    let message = match volume.primary() {
+        Some(primary) => format!(
+            "{board} keeps files that were superseded by those on {}",
+            primary.board
+        ),
+        None => format!("{board} keeps files that the cluster went on without"),
+    };
+    let go_back = format!("\"bramble volume use {name} {board}\" goes back to them");
+    let condition = Condition::new(ConditionKind::VolumeSuperseded, message);
+    Some(match volume.is_folder() {
+        // Bramble never removes a folder of a board, and does not learn when a user has.
+        true => condition.with_severity(Severity::Hint).advise(go_back),
+        false => condition.advise(format!(
+            "\"docker volume rm {board}/{name}\" removes them, {go_back}"
+        )),
+    })
+}
