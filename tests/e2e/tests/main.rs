@@ -17,6 +17,7 @@ mod container_settings;
 mod containers;
 mod containers_of_all_boards;
 mod data;
+mod database;
 mod devices;
 mod disks;
 mod encrypted;

@@ -8,6 +8,7 @@
 //! `tests/lab/README.md` describes the parts of a board, and what each command does to it.
 
 pub mod ask;
+mod backups;
 mod board;
 pub mod cargo;
 mod cgroups;
@@ -42,6 +43,7 @@ mod sandbox;
 pub mod setup;
 mod ssh_server;
 
+pub use backups::Repository;
 pub use board::Board;
 pub use cgroups::join_lab;
 pub use claim::Claim;
