@@ -4,7 +4,7 @@
 //! GET /            this host's name, and the address that the request came from, a line each
 //! GET /bytes/N     N bytes
 //! GET /notes/LINE  writes the line to a file in the volume at /data, and answers once it is synced
-//! GET /notes       that file
+//! GET /notes       that file; 404 if there is none
 //! ```
 //! Connections stay open for further requests (HTTP/1.1). At SIGTERM it behaves as a well-made server does: it takes no new
 //! connection from that moment on, answers what still comes on the open ones, telling that they end, and ends itself when all
@@ -103,6 +103,7 @@ fn answer(path: &str, name: &str, from: IpAddr) -> (&'static str, Vec<u8>) {
     };
     match done {
         Ok(text) => ("200 OK", text),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => ("404 Not Found", Vec::new()),
         Err(error) => ("500 Internal Server Error", error.to_string().into_bytes()),
     }
 }

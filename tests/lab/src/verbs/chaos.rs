@@ -1,11 +1,13 @@
 //! `cargo lab chaos`
 
 mod client;
+mod journals;
 mod kinds;
 mod large;
 mod ledger;
 mod memory;
 mod notes;
+mod operator;
 mod outcome;
 mod random;
 mod watch;
@@ -22,10 +24,12 @@ use lab::{
 
 use super::{build::Build, setup::Setup};
 use client::Clients;
+use journals::Writers;
 use kinds::{Event, Kind, MOST_BOARDS};
+use operator::Operator;
 use outcome::Outcome;
 use random::event;
-use watch::{Health, PORT, Watch};
+use watch::{Health, PORT, Seen, Watch};
 
 /// The cluster must be whole so long after the last fault.
 const WHOLE: Duration = Duration::from_secs(30);
@@ -33,11 +37,13 @@ const WHOLE: Duration = Duration::from_secs(30);
 const ROUND: Duration = Duration::from_secs(150);
 /// At least so many times: the first third shows how much memory a daemon takes.
 const ROUNDS: u32 = 8;
+/// The operator starts a command before every so many faults.
+const FAULTS_PER_COMMAND: u64 = 2;
 /// In kB. A board with 1 GB has no room for a daemon that takes more.
 const MOST_MEMORY: u64 = 300_000;
 
 /// The run of `cargo lab test`: always the same faults, so that chance keeps no change from landing.
-pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "5", "--seed", "1"];
+pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "4.5", "--seed", "1"];
 
 /// Random faults under load, after which nothing that was acknowledged may be missing
 #[derive(Debug, Args)]
@@ -88,6 +94,7 @@ impl Chaos {
         docker(lab.board(1), &web)?;
         settled(&lab, lab.board(1), "web", self.boards)?;
         notes::begin(&lab)?;
+        journals::begin(&lab)?;
         let ended = self.live(&lab, &kinds);
         ended.with_context(|| {
             let minutes = self.minutes;
@@ -126,17 +133,29 @@ impl Chaos {
 
     /// Has faults come and go under load, then checks what was promised.
     fn live(&self, lab: &Lab, kinds: &[Kind]) -> Result<()> {
+        let mut operator = Operator::begin(lab, self.seed)?;
         let (health, since) = (Health::of(self.boards), Stopwatch::now());
         let watch = Watch::start(lab.name(), self.boards, &health, since);
         let clients = Clients::start(lab.name(), self.seed);
-        let outcome = self.faults(lab, kinds, &health, &clients, since)?;
+        let writers = Writers::start(lab, since);
+        let active = Active {
+            lab,
+            health: &health,
+            all: Vec::new(),
+        };
+        let outcome = self.faults(active, kinds, (&clients, &writers), &mut operator, since);
+        let commands = outcome.is_ok().then(|| operator.finish());
+        // First: a program without its data is the worst finding, and ends the faults early.
+        let journals = writers.stop()?;
+        let (outcome, commands) = (outcome?, commands.transpose()?.unwrap_or_default());
         let (ledger, seen) = (clients.stop()?, watch.stop()?);
         let (acknowledged, unsure) = ledger.counts();
         let synced: Vec<String> = seen.iter().flat_map(|seen| seen.synced.clone()).collect();
         println!(
-            "{}{acknowledged} requests of clients were acknowledged, {unsure} objects are in doubt; {} lines were synced to volumes",
+            "{}{acknowledged} requests of clients were acknowledged, {unsure} objects are in doubt; {} lines were synced to volumes\n\
+             the operator's commands that succeeded: {commands}",
             outcome.table(&seen),
-            synced.len()
+            synced.len() + journals.iter().map(|journal| journal.synced.len()).sum::<usize>()
         );
         lab.wait_for("all that was promised", TIMEOUT, || {
             let broken = ledger.broken(&client::found(lab.board(1))?);
@@ -145,25 +164,10 @@ impl Chaos {
         })?;
         settled(lab, lab.board(1), "web", self.boards)?;
         notes::check(lab, &synced)?;
+        journals.iter().try_for_each(|journal| journal.check(lab))?;
+        operator.check(&journals)?;
         nothing_left(lab)?;
-        ensure!(
-            outcome.slowest <= patience(WHOLE),
-            "the cluster was whole only {:.0} s after the last fault",
-            outcome.slowest.as_secs_f64()
-        );
-        ensure!(
-            seen.iter().all(|seen| seen.most <= MOST_MEMORY),
-            "a daemon took more than {} MB",
-            MOST_MEMORY / 1000
-        );
-        lab.wait_for("the daemons to give their memory back", TIMEOUT, || {
-            let kept = outcome.memory.kept(&memory::of_all(lab)?);
-            ensure!(
-                kept.is_empty(),
-                "they keep more than they took in the beginning (board, kB then and now): {kept:?}"
-            );
-            Ok(Some(()))
-        })?;
+        within_limits(lab, &outcome, &seen)?;
         println!("all that was acknowledged is there, and nothing else");
         Ok(())
     }
@@ -171,28 +175,30 @@ impl Chaos {
     /// Lets faults come and go until the time is up and all are over.
     fn faults(
         &self,
-        lab: &Lab,
+        mut now: Active<'_>,
         kinds: &[Kind],
-        health: &Health,
-        clients: &Clients,
+        (clients, writers): (&Clients, &Writers),
+        operator: &mut Operator<'_>,
         since: Stopwatch,
     ) -> Result<Outcome> {
         let length = Duration::from_secs_f64(self.minutes * 60.0);
-        let mut now = Active {
-            lab,
-            health,
-            all: Vec::new(),
-        };
+        let lab = now.lab;
         let (mut step, mut next, mut outcome) = (0, Duration::ZERO, Outcome::default());
         while since.elapsed() < length {
             let round = (since.elapsed() + ROUND.min(length / ROUNDS)).min(length);
             while since.elapsed() < round {
+                ensure!(!writers.have_failed(), "a writer has ended");
                 now.end(|end, _| end <= since.elapsed())?;
                 if since.elapsed() >= next {
                     let event = event(self.seed, step, kinds, self.boards);
                     now.end(|_, other| {
                         event.kind.is_everywhere() || other.kind.is_everywhere() || other.board == event.board
                     })?;
+                    if step % FAULTS_PER_COMMAND == 0
+                        && let Some(line) = operator.act(&now.well())?
+                    {
+                        println!("[{:6.1} s]       {line}", since.seconds());
+                    }
                     println!(
                         "[{:6.1} s] {step:4}  board-{} {}, {:.0} s   ({} requests acknowledged)",
                         since.seconds(),
@@ -212,6 +218,7 @@ impl Chaos {
             let over = Stopwatch::now();
             lab.ready().context("after the end of all faults")?;
             outcome.slowest = outcome.slowest.max(over.elapsed());
+            operator.end_drains()?;
             let daemons = memory::of_all(lab)?;
             println!(
                 "[{:6.1} s] whole {:.1} s after the last of {step} faults; its daemons take {} MB",
@@ -229,6 +236,28 @@ impl Chaos {
     }
 }
 
+/// Checks the time that the cluster took to be whole, and the memory of its daemons.
+fn within_limits(lab: &Lab, outcome: &Outcome, seen: &[Seen]) -> Result<()> {
+    ensure!(
+        outcome.slowest <= patience(WHOLE),
+        "the cluster was whole only {:.0} s after the last fault",
+        outcome.slowest.as_secs_f64()
+    );
+    ensure!(
+        seen.iter().all(|seen| seen.most <= MOST_MEMORY),
+        "a daemon took more than {} MB",
+        MOST_MEMORY / 1000
+    );
+    lab.wait_for("the daemons to give their memory back", TIMEOUT, || {
+        let kept = outcome.memory.kept(&memory::of_all(lab)?);
+        ensure!(
+            kept.is_empty(),
+            "they keep more than they took in the beginning (board, kB then and now): {kept:?}"
+        );
+        Ok(Some(()))
+    })
+}
+
 /// The faults that are there.
 struct Active<'a> {
     lab: &'a Lab,
@@ -243,6 +272,19 @@ impl Active<'_> {
         kinds::begin(self.lab, &event).with_context(|| format!("{event:?} does not begin"))?;
         self.all.push((since.elapsed() + event.lasts, event));
         Ok(())
+    }
+
+    /// The boards without a fault.
+    fn well(&self) -> Vec<&Board> {
+        let is_hit = |number: usize| {
+            let mut events = self.all.iter().map(|(_, event)| event);
+            events.any(|event| event.kind.is_everywhere() || event.board == number)
+        };
+        let boards = (1..).zip(self.lab.boards());
+        boards
+            .filter(|(number, _)| !is_hit(*number))
+            .map(|(_, board)| board)
+            .collect()
     }
 
     /// Ends those that fit.
@@ -280,6 +322,7 @@ fn nothing_left(lab: &Lab) -> Result<()> {
     lab.wait_for("all containers to end", TIMEOUT, || {
         let _ = docker(lab.board(1), "service rm web");
         notes::end(lab);
+        journals::end(lab);
         let left: Vec<String> = lab.boards().iter().flat_map(containers).collect();
         if !left.is_empty() {
             bail!("containers are left over:\n  {}", left.join("\n  "));

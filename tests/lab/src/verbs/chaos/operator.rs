@@ -1,0 +1,139 @@
+//! An operator who updates, drains, moves, backs up and restores just before faults begin. These commands may fail, but must lose no data.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, ensure};
+use lab::{
+    Board, Lab, Repository, Running,
+    ask::{TIMEOUT, bramble, docker, words},
+};
+
+use super::journals::{JOURNALS, Journal};
+use crate::verbs::random::{below, draw};
+
+/// Begins the names of restored volumes.
+const RESTORED: &str = "restored";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Action {
+    Move,
+    Backup,
+    Drain,
+    Restore,
+    Update,
+}
+
+/// They take turns, so that a short run has all of them.
+const ACTIONS: [Action; 5] = [
+    Action::Move,
+    Action::Backup,
+    Action::Drain,
+    Action::Restore,
+    Action::Update,
+];
+
+pub struct Operator<'a> {
+    lab: &'a Lab,
+    seed: u64,
+    repository: Repository,
+    commands: Vec<(Action, Running)>,
+}
+
+impl<'a> Operator<'a> {
+    /// Makes the repository and a first backup.
+    pub fn begin(lab: &'a Lab, seed: u64) -> Result<Self> {
+        let repository = Repository::init(lab, lab.board(1))?;
+        bramble(lab.board(1), &["backup"]).ok()?;
+        Ok(Operator {
+            lab,
+            seed,
+            repository,
+            commands: Vec::new(),
+        })
+    }
+
+    /// Starts the next command on one of the boards that are `well`, and returns its line. A fault of that board may kill the command.
+    pub fn act(&mut self, well: &[&Board]) -> Result<Option<String>> {
+        let turn = self.commands.len();
+        let draw = |what| draw(&[self.seed, turn as u64, what, u64::MAX]);
+        let Some(board) = well.get(below(draw(0), well.len())) else {
+            return Ok(None);
+        };
+        let (journal, _) = JOURNALS[below(draw(1), JOURNALS.len())];
+        let elsewhere = self.lab.board(below(draw(2), self.lab.boards().len()) + 1).name();
+        let action = ACTIONS[turn % ACTIONS.len()];
+        // The shell finds the service's board: to ask here would delay the faults while there is no leader.
+        let home = format!(
+            "$(docker service ps {journal} -f desired-state=running --format {{{{.Node}}}} | head -n 1)"
+        );
+        let line = match action {
+            Action::Move => format!("bramble volume move {journal} {elsewhere}"),
+            Action::Backup => "bramble backup".to_owned(),
+            Action::Drain => format!("docker node update --availability drain {home}"),
+            Action::Restore => format!("bramble restore --volume {journal} --as {RESTORED}-{turn}-{journal}"),
+            Action::Update => format!("docker service update -d --env-add TURN={turn} {journal}"),
+        };
+        let script = format!("bramble() {{ \"$0\" \"$@\"; }}; {line}");
+        let running = board.spawn(&["sh", "-c", &script, &board.daemon().to_string_lossy()])?;
+        self.commands.push((action, running));
+        Ok(Some(format!("{} runs: {line}", board.name())))
+    }
+
+    /// Makes drained boards active again. The cluster must have a leader.
+    pub fn end_drains(&self) -> Result<()> {
+        self.lab.wait_for("all boards to be active", TIMEOUT, || {
+            let board = self.lab.board(1);
+            let nodes = docker(board, "node ls --format {{.ID}}={{.Availability}}")?;
+            for node in nodes.lines().filter_map(|line| line.strip_suffix("=Drain")) {
+                docker(board, &format!("node update --availability active {node}"))?;
+            }
+            Ok(Some(()))
+        })
+    }
+
+    /// Waits for all commands, and returns how many of each kind succeeded.
+    pub fn finish(&mut self) -> Result<String> {
+        let mut tally: BTreeMap<Action, (usize, usize)> = BTreeMap::new();
+        for (action, running) in &mut self.commands {
+            let what = format!("the end of a command ({action:?})");
+            let ended = self.lab.wait_for(&what, TIMEOUT, || running.ended());
+            let code = ended.with_context(|| running.said())?;
+            if code != 0 {
+                let said = running.said();
+                println!("{action:?} failed: {}", said.lines().last().unwrap_or("killed"));
+            }
+            let (succeeded, all) = tally.entry(*action).or_default();
+            (*succeeded, *all) = (*succeeded + usize::from(code == 0), *all + 1);
+        }
+        self.end_drains()?;
+        let parts = tally
+            .iter()
+            .map(|(action, (succeeded, all))| format!("{action:?} {succeeded} of {all}"));
+        Ok(parts.collect::<Vec<_>>().join(", "))
+    }
+
+    /// Checks the volumes that were restored during the faults, and that a backup without faults has every line.
+    pub fn check(&self, journals: &[Journal]) -> Result<()> {
+        let board = self.lab.board(1);
+        let volumes = docker(board, &format!("volume ls --quiet --filter name=^{RESTORED}"))?;
+        // The leader may still be finishing an operation whose client was killed.
+        self.lab.wait_for("a backup without faults", TIMEOUT, || {
+            bramble(board, &["backup"]).ok().map(Some)
+        })?;
+        for journal in journals {
+            for volume in volumes.lines().filter(|name| name.ends_with(journal.name)) {
+                let file = docker(
+                    board,
+                    &format!("run --rm -v {volume}:/data alpine cat /data/notes"),
+                )?;
+                let checked = journal.is_earlier_state(&file);
+                checked.with_context(|| format!("volume {volume} is not whole"))?;
+            }
+            let restore = format!("restore --volume {} --file notes", journal.name);
+            let checked = journal.is_whole(&bramble(board, &words(&restore)).ok()?);
+            checked.with_context(|| format!("the last backup of {} is not whole", journal.name))?;
+            ensure!(journal.synced.len() > 1, "{} has never answered", journal.name);
+        }
+        self.repository.check()
+    }
+}
