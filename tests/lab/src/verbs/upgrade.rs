@@ -1,6 +1,7 @@
 //! `cargo lab upgrade`
 
 mod cards;
+mod data;
 mod found;
 mod inventory;
 mod mixed;
@@ -18,11 +19,12 @@ use lab::{
 
 use super::{build::Build, setup::Setup, story::StepReport};
 use cards::Cards;
+use data::Data;
 use found::{BOARDS, WEB};
 use inventory::Inventory;
 
 /// The release whose clusters must go on with today's daemon.
-const RELEASED: &str = "cbcde2f";
+const RELEASED: &str = "1af505fb";
 
 /// Update a cluster of an earlier commit to today's daemon, board by board and all at once
 #[derive(Debug, Args)]
@@ -64,10 +66,16 @@ impl Upgrade {
         let log = lab.board(1).log();
         let cards = lab.board(1).state_dir().with_file_name("cards");
         story.step("it founds a cluster", &log, || found::found(&lab))?;
+        let data = story.step("it makes twins of a volume, and backups", &log, || {
+            Data::make(&lab)
+        })?;
         let (before, cards) = story.step("what the cluster has is noted", &log, || {
             Ok((Inventory::of(&lab)?, Cards::copy(&lab, &cards)?))
         })?;
         board_by_board(&lab, &before, &mut story).context("after an update board by board")?;
+        story.step("twins stay apart, and every backup restores", &log, || {
+            data.check(&lab)
+        })?;
         story
             .step(
                 "power cut; all boards start with today's daemon at once",
@@ -78,6 +86,7 @@ impl Upgrade {
                     lab.start_all()?;
                     lab.ready()?;
                     before.is_kept(&lab)?;
+                    data.is_in_place(&lab)?;
                     found::works(&lab)
                 },
             )

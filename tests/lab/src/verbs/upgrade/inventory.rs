@@ -70,7 +70,12 @@ impl Inventory {
                 let name = volume["Name"]
                     .as_str()
                     .context("there is no name in the answer")?;
-                all["volumes"][board.name()][name] =
+                // Which twin has the plain name may change. Early releases list only the volumes of the board that is asked.
+                let name = name.rsplit('/').next().unwrap_or(name);
+                let home = volume["Status"]["Board"]
+                    .as_str()
+                    .map_or_else(|| board.name(), str::to_owned);
+                all["volumes"][home][name] =
                     json!({ "Labels": volume["Labels"], "Driver": volume["Driver"] });
             }
         }
