@@ -161,6 +161,15 @@ impl api::Backend for Backend {
         self.references_of_services().await
     }
 
+    async fn image_ids(&self, names: Vec<String>) -> Result<Vec<String>, Error> {
+        let needed = images::NeededImages {
+            names,
+            ..Default::default()
+        };
+        let ids = self.runtime.images().needed_ids(&needed).await;
+        ids.map_err(|error| Error::Unavailable(error.to_string()))
+    }
+
     async fn removed_images(&self) -> Vec<api::backend::RemovedImage> {
         self.removed_images.all()
     }

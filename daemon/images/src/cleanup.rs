@@ -76,13 +76,7 @@ impl Images {
         needed: &NeededImages,
         now: Timestamp,
     ) -> Result<(), Error> {
-        let mut images: BTreeMap<String, Vec<Record>> = BTreeMap::new();
-        for record in records::list(&self.client).await? {
-            // Half an image, of a pull that was cut off, is none.
-            if let Ok(id) = records::id_of(&self.client, &record).await {
-                images.entry(id).or_default().push(record);
-            }
-        }
+        let mut images = self.records_by_id().await?;
         let sources = self.sources().await;
         let mut candidates = Vec::new();
         for (id, named) in &images {
@@ -103,6 +97,27 @@ impl Images {
             self.publish("delete", &id, &name);
         }
         Ok(())
+    }
+
+    /// The ids of the images on this board that are needed.
+    ///
+    /// # Errors
+    /// If containerd can't be asked.
+    pub async fn needed_ids(&self, needed: &NeededImages) -> Result<Vec<String>, Error> {
+        let mut images = self.records_by_id().await?;
+        images.retain(|id, named| needed.include(id, named));
+        Ok(images.into_keys().collect())
+    }
+
+    async fn records_by_id(&self) -> Result<BTreeMap<String, Vec<Record>>, Error> {
+        let mut images: BTreeMap<String, Vec<Record>> = BTreeMap::new();
+        for record in records::list(&self.client).await? {
+            // Half an image, of a pull that was cut off, is none.
+            if let Ok(id) = records::id_of(&self.client, &record).await {
+                images.entry(id).or_default().push(record);
+            }
+        }
+        Ok(images)
     }
 
     async fn candidate(

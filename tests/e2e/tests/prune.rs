@@ -8,7 +8,7 @@ const PRUNE: &str = "docker system prune -af --volumes && docker volume prune -f
 
 /// On a cluster of a manager and a worker. The service runs on `home`.
 pub fn prunes_keep_what_a_resting_service_names(lab: &Lab, home: &Board, other: &Board) -> Result<()> {
-    let make = "set -e; docker create --name from busybox; for n in 1 2 3; do docker commit -c \"LABEL n=$n\" from rests:$n; done; \
+    let make = "set -e; docker create --name from busybox; for n in 1 2 3 4; do docker commit -c \"LABEL n=$n\" from rests:$n; done; \
         docker rm from; for n in before now unused; do docker network create -d overlay $n; docker volume create $n; done";
     script(home, make)?;
     let create = format!(
@@ -25,6 +25,9 @@ pub fn prunes_keep_what_a_resting_service_names(lab: &Lab, home: &Board, other: 
          --mount-add src=now,dst=/now rests",
     )?;
     until(lab, home, "ps -aq", str::is_empty)?;
+    // No task has ever run this image, and only its digest stays the same.
+    docker(home, "service create -d --name never --replicas 0 rests:4 true")?;
+    script(home, "docker tag rests:4 rests:5 && docker rmi rests:4")?;
     assert_eq!(docker(other, "volume ls -qf dangling=true")?, "unused");
 
     for board in [other, home] {
@@ -32,11 +35,11 @@ pub fn prunes_keep_what_a_resting_service_names(lab: &Lab, home: &Board, other: 
         let left = "docker images --format {{.Tag}} rests | sort; docker volume ls -q | sort; \
             docker network ls -f type=custom --format {{.Name}} | sort";
         let left = script(board, left)?.replace('\n', " ");
-        assert_eq!(left.trim(), "1 2 before now rows-1 before ingress now");
+        assert_eq!(left.trim(), "1 2 5 before now rows-1 before ingress now");
     }
     docker(home, "service rollback -d rests")?;
     until(lab, home, "service logs rests", |said| said.contains("2 rows"))?;
-    docker(home, "service rm rests")?;
+    docker(home, "service rm rests never")?;
     until(lab, home, "ps -aq", str::is_empty)?;
     script(other, PRUNE)?;
     assert_eq!(script(home, "docker images -q rests; docker volume ls -q")?, "");

@@ -161,10 +161,14 @@ pub(super) fn prunable(
     prunable.map(|image| image.id).collect()
 }
 
-/// True if a service refers to the image: by a tag, by its id, or by a digest in any repository.
+/// True if a service refers to the image: by a tag, by its id, or by a digest in any repository. Other boards list no digest of an
+/// image that a user made, so its tag counts.
 fn is_referenced(image: &LocalImage, references: &ServiceReferences) -> bool {
     references.images.iter().any(|name| match name.split_once('@') {
-        Some((_, digest)) => image.digests.iter().any(|known| known.ends_with(digest)),
+        Some((tag, digest)) => {
+            image.digests.iter().any(|known| known.ends_with(digest))
+                || image.users_tags.contains(&familiar(tag))
+        }
         None => *name == image.id || image.tags.contains(&familiar(name)),
     })
 }

@@ -190,7 +190,11 @@ pub(super) async fn prune(
     forwarded: Option<Extension<Forwarded>>,
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
-    let references = state.backend.service_references().await?;
+    let mut references = state.backend.service_references().await?;
+    let mut pinned: Vec<String> = references.images.iter().cloned().collect();
+    pinned.retain(|name| name.contains('@'));
+    let ids = state.backend.image_ids(pinned).await?;
+    references.images.extend(ids);
     let (mut removed, mut bytes) = prune_own(&state, &query, &references).await?;
     if forwarded.is_none() {
         let (elsewhere, more) = cluster::prune_elsewhere(&state, &query, &references).await;

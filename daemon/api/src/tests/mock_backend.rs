@@ -61,8 +61,6 @@ pub(crate) struct MockBackend {
     pub made: Mutex<Option<(ServiceSpec, Standalone)>>,
     /// Images that are noted as removed.
     pub removed: Mutex<Vec<RemovedImage>>,
-    /// The images and volumes that services refer to.
-    pub references: syntax::ServiceReferences,
 }
 
 #[async_trait]
@@ -242,7 +240,10 @@ impl Backend for MockBackend {
         self.removed.lock().unwrap().push(image);
     }
     async fn service_references(&self) -> Result<syntax::ServiceReferences, Error> {
-        Ok(self.references.clone())
+        Ok(syntax::ServiceReferences::default())
+    }
+    async fn image_ids(&self, _: Vec<String>) -> Result<Vec<String>, Error> {
+        Ok(Vec::new())
     }
     async fn removed_images(&self) -> Vec<RemovedImage> {
         self.removed.lock().unwrap().clone()

@@ -88,6 +88,8 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     async fn removed_images(&self) -> Vec<RemovedImage>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
     async fn service_references(&self) -> Result<syntax::ServiceReferences, Error>;
+    /// The ids of this board's images that these names mean. Lists of images lack the digests of those that users made.
+    async fn image_ids(&self, names: Vec<String>) -> Result<Vec<String>, Error>;
     /// Checks credentials at their registry.
     async fn log_in(&self, server: &str, auth: RegistryAuth) -> Result<(), Error>;
 
