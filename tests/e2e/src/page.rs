@@ -47,11 +47,19 @@ pub fn open(lab: &Lab, board: &Board) -> Result<Browser> {
 pub fn open_with(lab: &Lab, board: &Board, password: &str) -> Result<Browser> {
     let mut browser = Browser::open(lab)?;
     browser.go(&format!("http://{}:2378/", board.address()))?;
-    // A worker that has just started does not know yet who may come in.
+    enter(lab, &mut browser, password)?;
+    Ok(browser)
+}
+
+/// Signs in, and waits for the overview.
+///
+/// # Errors
+/// If the page does not take the password in time.
+pub fn enter(lab: &Lab, browser: &mut Browser, password: &str) -> Result<()> {
+    // A worker that has just started does not know yet who may come in, and a new password takes a moment.
     lab.wait_for("signing in", TIMEOUT, || {
-        sign_in(&mut browser, password)?;
+        sign_in(browser, password)?;
         Ok((browser.value("localStorage.getItem('session') !== null")? == true).then_some(()))
     })?;
-    browser.sees("Services")?;
-    Ok(browser)
+    browser.sees("Services")
 }

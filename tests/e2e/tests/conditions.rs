@@ -163,10 +163,9 @@ fn files_without_a_backup_get_a_hint(lab: &Lab, board: &Board, browser: &mut Bro
     browser.sees("2 boards, all is well")
 }
 
-fn sign_in_anew(browser: &mut Browser, password: &str) -> Result<()> {
+fn sign_in_anew(lab: &Lab, browser: &mut Browser, password: &str) -> Result<()> {
     browser.click("[data-act=sign-out]")?;
-    page::sign_in(browser, password)?;
-    browser.sees("Services")
+    page::enter(lab, browser, password)
 }
 
 fn the_page_follows_and_cancels_a_move(
@@ -183,6 +182,7 @@ fn the_page_follows_and_cancels_a_move(
         page::password(manager, &[])?,
         page::password(manager, &["--role", "view", "--new"])?,
     );
+    sign_in_anew(lab, browser, &view)?;
     // The copy takes a minute, which is time enough to cancel it.
     worker
         .sh(&words(
@@ -194,7 +194,6 @@ fn the_page_follows_and_cancels_a_move(
         .command(&[&program, "volume", "move", "rows", &manager.name()])?
         .spawn()?;
 
-    sign_in_anew(browser, &view)?;
     browser.click(OPEN)?;
     browser.until(&format!("{PERCENT} > 0"))?;
     let first = browser.value(PERCENT)?;
@@ -208,7 +207,7 @@ fn the_page_follows_and_cancels_a_move(
     browser.escape()?;
     browser.pictures("conditions-2-operations")?;
 
-    sign_in_anew(browser, &admin)?;
+    sign_in_anew(lab, browser, &admin)?;
     browser.click(OPEN)?;
     browser.sees("Cancel this operation")?;
     browser.picture("conditions-3-operation")?;
