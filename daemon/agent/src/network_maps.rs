@@ -65,25 +65,24 @@ impl NetworkMapWriter {
 
     /// Writes until the board closes, then what is not written yet.
     pub async fn run(mut self) {
-        let stopping = self.worker.stopping.clone();
-        stopping.run_until_cancelled(self.keep()).await;
-        self.write().await;
-    }
-
-    async fn keep(&mut self) {
         let mut target = self.worker.networks.target();
         loop {
-            if self.write().await {
+            // Never cancelled: the card would get the map all the same, and `kept` would be wrong.
+            let has_written = self.write().await;
+            let next = async {
+                if !has_written {
+                    // It can't close: the sender is the worker's.
+                    return drop(target.changed().await);
+                }
                 tokio::time::sleep(NETWORKS_INTERVAL).await;
                 let other = target.wait_for(|target| self.is_other(target.received()));
-                tokio::select! {
-                    _ = other => {}
-                    () = tokio::time::sleep(MEMBERS_INTERVAL) => {}
-                }
-            } else if target.changed().await.is_err() {
-                return;
+                drop(tokio::time::timeout(MEMBERS_INTERVAL, other).await);
+            };
+            if self.worker.stopping.run_until_cancelled(next).await.is_none() {
+                break;
             }
         }
+        self.write().await;
     }
 
     /// True if a map has other networks than the saved one, whoever is in them.

@@ -153,3 +153,21 @@ async fn a_board_leaves_its_networks_whether_its_tasks_end_or_not() {
     let received = worker.state.networks.target().borrow().received().cloned();
     assert_eq!(received.unwrap_or_default().networks, []);
 }
+
+#[tokio::test]
+async fn closing_during_a_write_leaves_the_newest_networks_on_the_card() {
+    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
+    let worker = open(dir.path(), "1", &fake).await;
+    worker.receive_networks(Arc::default()).await;
+    worker.close().await;
+    drop(worker);
+
+    let worker = open(dir.path(), "1", &fake).await;
+    worker.state.networks.receive(network_map(7));
+    // The writer begins with that map.
+    tokio::task::yield_now().await;
+    // The map that the card had before that write.
+    worker.state.networks.receive(Arc::default());
+    worker.close().await;
+    assert_eq!(worker.state.storage.network_map().unwrap().unwrap().networks, []);
+}
