@@ -357,6 +357,8 @@ pub struct VolumeReport {
     pub mixed: bool,
     /// True if it has no files, or new ones that have never had everything: its card was replaced, say.
     pub incomplete: bool,
+    /// True from the board's start until its copy is in step with the other one: a power cut may have cost it the last writes.
+    pub restarted: bool,
     /// While a copy gets what it lacks: how much it has, in percent.
     pub percent: Option<u8>,
     /// Bytes used of its file system, while it is open.

@@ -59,6 +59,8 @@ pub(crate) struct Driver {
     peer: Option<(NodeId, u64)>,
     /// True if the copy was behind at the last look.
     behind: bool,
+    /// As in [`Seen::was_in_step`]. A new daemon does not know it, and assumes the worse.
+    was_in_step: bool,
     connected: Option<Instant>,
     opening: Option<Instant>,
     failures: u32,
@@ -91,6 +93,7 @@ impl Driver {
             address: None,
             peer: None,
             behind: false,
+            was_in_step: false,
             connected: None,
             opening: None,
             failures: 0,

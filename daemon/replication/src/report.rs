@@ -38,6 +38,7 @@ pub(crate) fn report(
         peer_failed: seen.is_peer && device.is_some_and(Device::peer_failed),
         mixed: !want.is_new && device.is_some_and(|device| device.disk == Disk::Inconsistent),
         incomplete: !want.is_new && (seen.incomplete || !seen.files && !seen.old_files),
+        restarted: !seen.was_in_step,
         // Only the copy that has everything says it, of the other one.
         percent: device
             .filter(|device| device.connection == Connection::SyncSource)

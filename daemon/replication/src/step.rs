@@ -36,6 +36,8 @@ pub(crate) struct Seen {
     pub behind: bool,
     /// True if its files were made anew, and have never had everything.
     pub incomplete: bool,
+    /// True if it has been in step with the other copy since it was attached.
+    pub was_in_step: bool,
     /// True if hardly anything more can be written to its file system.
     pub full: bool,
     /// True if its file system is mounted, and if it is known to be ready for containers.

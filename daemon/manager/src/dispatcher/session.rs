@@ -109,6 +109,7 @@ async fn serve(
     // The one that this one takes the place of.
     inner.logs.session_ended(&node);
     inner.reported.take_inventory(&node, None);
+    inner.reported.assume_restart(&node);
     inner
         .reported
         .note_heartbeat(&node, heartbeat.0, heartbeat.1.as_ref());

@@ -20,6 +20,18 @@ impl ReportedState {
         }
     }
 
+    /// Notes that a node begins a session. Its board may have restarted, which its last reports don't say and its next ones will.
+    pub fn assume_restart(&self, node: &NodeId) {
+        let mut inner = self.lock();
+        let reported = Arc::make_mut(&mut inner.reports).volumes.get_mut(node);
+        for report in reported
+            .into_iter()
+            .flat_map(|reported| reported.copies.values_mut())
+        {
+            report.restarted = true;
+        }
+    }
+
     /// The newest report of each node on its copy of a volume.
     pub fn volume(&self, id: &VolumeId) -> Vec<(NodeId, VolumeReport)> {
         let reports = self.reports();

@@ -7,7 +7,7 @@ use super::node_info::NodeSet;
 use super::requirements::Requirements;
 use crate::local_volumes::Binding;
 use crate::orchestrator::restart::policy;
-use crate::volumes::{is_placed, report, users};
+use crate::volumes::{is_placed, last_writer, report, users};
 use crate::{Reports, constraint_enforcer, dependencies, slots};
 use draft::Draft;
 use model::{NodeId, ReplicatedVolume, Task, TaskId, Timestamp, VolumeId};
@@ -75,6 +75,11 @@ fn bound_together(
     while let Some(volume) = volumes.get(at).cloned() {
         at += 1;
         let name = &volume.spec.name;
+        if last_writer::wait(draft, &volume).is_some_and(|wait| wait.copy == *target) {
+            return Err(format!(
+                "the copy of volume {name} on {board} may lack the last writes"
+            ));
+        }
         if !volume.is_in_step_on(target) {
             return Err(format!("the copy of volume {name} on {board} is not in step yet"));
         }

@@ -1,7 +1,7 @@
 //! Replicated volumes that a task mounts: it runs where they can be opened.
 
 use crate::orchestrator::handover;
-use crate::volumes::{is_placed, users};
+use crate::volumes::{is_placed, last_writer, users};
 use draft::Draft;
 use model::{NodeId, Task};
 
@@ -14,6 +14,8 @@ pub(crate) struct MountedVolume {
     in_use: Option<(NodeId, String)>,
     /// Boards whose copies have everything, and their names.
     in_step: Vec<(NodeId, String)>,
+    /// The names of a board whose copy may lack the last writes, and of the board that has them.
+    waiting: Option<(String, String)>,
     /// The board that has it open.
     open: Option<NodeId>,
     /// The board that a person has named for it, once that has everything.
@@ -34,10 +36,12 @@ pub(crate) fn mounted(draft: &Draft<'_>, task: &Task) -> Vec<MountedVolume> {
             let mut others = users(draft, volume)
                 .filter(|other| other.id != task.id && is_placed(draft, other) && !makes_way(other));
             let on = others.find_map(|other| other.node_id.clone());
+            let wait = last_writer::wait(draft, volume);
             let in_step = volume
                 .copies
                 .iter()
-                .filter(|copy| volume.is_in_step_on(&copy.node));
+                .filter(|copy| volume.is_in_step_on(&copy.node))
+                .filter(|copy| wait.as_ref().is_none_or(|wait| wait.copy != copy.node));
             MountedVolume {
                 name: volume.spec.name.clone(),
                 has_copies: !volume.copies.is_empty(),
@@ -45,6 +49,7 @@ pub(crate) fn mounted(draft: &Draft<'_>, task: &Task) -> Vec<MountedVolume> {
                 in_step: in_step
                     .map(|copy| (copy.node.clone(), draft.node_name(&copy.node)))
                     .collect(),
+                waiting: wait.map(|wait| (draft.node_name(&wait.copy), draft.node_name(&wait.writer))),
                 open: volume.writer.clone().or_else(|| volume.closing.clone()),
                 target: volume
                     .move_to
@@ -72,6 +77,12 @@ impl MountedVolume {
 
     /// Says where copies with everything are, for a task that can't be there.
     pub(crate) fn explain_copies(&self) -> String {
+        if let Some((copy, writer)) = &self.waiting {
+            return format!(
+                "volume {} waits some minutes for {writer}: the copy on {copy} may lack the last writes after a power cut",
+                self.name
+            );
+        }
         let names: Vec<&str> = self.in_step.iter().map(|(_, name)| name.as_str()).collect();
         match names.is_empty() {
             false => format!("volume {} is in step only on {}", self.name, names.join(" and ")),

@@ -9,12 +9,14 @@
 //! writer   nobody ── a task is placed on A ──→ A
 //!          A ── its tasks have stopped ──→ closing ── A reports that the device is closed ──→ nobody
 //!          A, which is down ── a task is placed on B ──→ B, and A's copy is outdated
+//!          A, which is down, and B has restarted too ──→ still A, for some minutes (`last_writer`)
 //! ```
 //! Two boards never may write at the same time, and a board whose copy lacks something that was acknowledged never may: each
 //! step rests on what the store says, and a writer that loses the other copy has that one marked as outdated there before it goes on
 //! ([`ReplicatedVolume::with_outdated_peer`]). Both change the same object, so of two that meet one fails and looks again.
 
 pub(crate) mod copies;
+pub(crate) mod last_writer;
 mod moves;
 mod placement;
 mod room;

@@ -1,6 +1,6 @@
 //! The one board that writes a volume: where the tasks are that use it.
 
-use super::{is_gone, is_placed, put, report, users};
+use super::{is_gone, is_placed, last_writer, put, report, users};
 use crate::operations;
 use draft::Draft;
 use model::{NodeId, ReplicatedVolume, Task};
@@ -13,6 +13,9 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         let mut volume = (*old).clone();
         apply_reports(draft, &mut volume);
         decide(draft, &mut volume, &users);
+        if let Some(wait) = last_writer::wait(draft, &volume) {
+            draft.wake(wait.until);
+        }
         put(draft, &old, volume);
     }
 }
@@ -64,10 +67,11 @@ fn decide(draft: &Draft<'_>, volume: &mut ReplicatedVolume, users: &[Arc<Task>])
 
 /// The board that is to write: one with tasks that use the volume, and a copy that has everything.
 fn wanted(draft: &Draft<'_>, volume: &ReplicatedVolume, users: &[Arc<Task>]) -> Option<NodeId> {
+    let waiting = last_writer::wait(draft, volume).map(|wait| wait.copy);
     let placed = users.iter().filter(|task| is_placed(draft, task));
     let mut placed: Vec<(_, &NodeId)> = placed
         .filter_map(|task| Some(((task.meta.created_at, &task.id), task.node_id.as_ref()?)))
-        .filter(|(_, node)| volume.is_in_step_on(node))
+        .filter(|(_, node)| volume.is_in_step_on(node) && waiting.as_ref() != Some(*node))
         .collect();
     placed.sort();
     let stays = placed

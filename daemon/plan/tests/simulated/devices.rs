@@ -41,6 +41,8 @@ pub(super) struct Device {
     pub connected: bool,
     /// The other copy was outdated since the connection was lost.
     pub alone: bool,
+    /// Its board has restarted, and it has not been in step with the other copy since.
+    pub restarted: bool,
 }
 
 impl Device {

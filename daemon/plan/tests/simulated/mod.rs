@@ -148,6 +148,18 @@ impl SimulatedCluster {
             let there = self.view.tasks_of_node(&id).map(|task| task.id.clone());
             self.stale.extend(there);
         }
+        if let Some(reported) = self
+            .reports
+            .volumes
+            .get_mut(&id)
+            .filter(|_| state == NodeState::Ready)
+        {
+            // As the leader does when a session begins.
+            reported
+                .copies
+                .values_mut()
+                .for_each(|report| report.restarted = true);
+        }
         let report = NodeReport {
             state,
             since: self.now,

@@ -76,6 +76,7 @@ pub fn restart(simulated: &mut SimulatedCluster, node: &NodeId) {
         .filter(|((_, on), _)| on == node)
     {
         (device.open, device.alone, device.told.writer) = (false, false, None);
+        device.restarted = true;
     }
 }
 
@@ -180,6 +181,7 @@ fn connect(simulated: &mut SimulatedCluster) {
         });
         let takes = device.connected && !device.open && !simulated.devices.failing.contains(&node);
         let source = other.filter(|other| meets && takes && other.writes > device.writes);
+        let is_in_step = meets && other.is_some_and(|other| other.writes == device.writes);
         let (writes, before) = source.map_or((device.writes, device.before), |other| {
             (other.writes, other.before)
         });
@@ -191,6 +193,7 @@ fn connect(simulated: &mut SimulatedCluster) {
             .expect("it is there");
         (device.writes, device.before) = (writes, before);
         device.alone &= !meets;
+        device.restarted &= !is_in_step;
         device.connected = meets;
     }
 }
@@ -298,6 +301,7 @@ fn report(simulated: &mut SimulatedCluster, node: &NodeId) {
             epoch: device.told.epoch,
             generation: device.told.generation,
             open: device.open,
+            restarted: device.restarted,
             peer_in_step: device.connected
                 && !fails
                 && !peer_fails

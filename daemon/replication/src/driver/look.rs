@@ -54,6 +54,8 @@ impl Driver {
         let (mut seen, used) = looked.await??;
         let device = seen.device;
         let in_step = device.is_some_and(|device| device.is_in_step());
+        self.was_in_step = in_step || self.was_in_step && device.is_some();
+        seen.was_in_step = self.was_in_step;
         let last = self.assigned.flatten();
         seen.is_overruled =
             want.is_some_and(|want| want.files_state(last, in_step, false) == CopyFilesState::Overruled);

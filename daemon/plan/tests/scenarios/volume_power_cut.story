@@ -1,0 +1,61 @@
+# Both boards of a volume lose power. The last writes may be on the writer's card only, so the task waits for that board.
+boards 3
+volume db
+pass 1s
+create postgres replicas=1 image=ok mount=db
+pass 10s
+down 1
+down 2
+pass 1h
+up 2
+pass 4m
+show volumes
+  db: open on n2; n2 in step, n3 in step
+show postgres
+  postgres.1 ok on n1: shutdown, is running
+  postgres.1 ok on n2: running, is running
+up 1
+pass 10s
+show volumes
+  db: open on n2; n2 in step, n3 in step
+
+# The copies have met since: the loss of the writer's board alone is no reason to wait.
+down 1
+pass 10s
+show volumes
+  db: open on n2; n2 in step, n3 in step
+up 1
+pass 10s
+
+# The writer's board stays away: after five minutes the task starts with the other copy. A new leader begins the wait anew.
+down 1
+down 2
+pass 10s
+up 1
+pass 4m
+leader
+pass 4m
+show volumes
+  db: open on n3; n2 outdated, n3 in step
+pass 70s
+show volumes
+  db: open on n3; n2 outdated, n3 in step
+up 2
+pass 10s
+
+# A person ends the wait by draining the lost board.
+down 1
+down 2
+pass 10s
+up 2
+pass 10s
+show volumes
+  db: open on n3; n2 in step, n3 in step
+drain 1
+pass 10s
+show volumes
+  db: open on n3; n2 in step, n3 in step
+show postgres
+  postgres.1 ok on n1: shutdown, is shutdown
+  postgres.1 ok on n2: shutdown, is shutdown
+  postgres.1 ok on n3: running, is running
