@@ -12,6 +12,8 @@
 //!   taken for one that has nothing to do with it. Attached with `fencing=dont-care`, it is "up to date" at once.
 //! - `primary --force` on a copy that is not "up to date" makes it so, and with it the copy of a peer that connects in the same moment. That
 //!   peer may then take itself for the one that has everything, and the connection ends as a split brain. So no peer is looked for then.
+//! - A flush without data, which is all that `fdatasync` sends after an overwrite, does not wait for the peer's card. The planner allows for
+//!   that (`plan/src/volumes/last_writer.rs`).
 //! - `disconnect` asks a peer that writes to let it go, and marks its own copy as outdated. With `--force` the peer freezes.
 
 use crate::program::{LONG_TIMEOUT, SHORT_TIMEOUT, run};
@@ -32,21 +34,23 @@ const LOCKS: &str = "/run/lock";
 /// DRBD's devices have this major number.
 pub(crate) const MAJOR: u16 = 147;
 const FENCED: &str = "--fencing=resource-and-stonith";
-/// Between the boards of a home or office: a peer that is gone is noticed within six seconds. What is sent again after a power cut is
-/// compared first: cards wear by what is written.
-const CONNECTION: [&str; 9] = [
+/// Between the boards of a home or office: a peer that is gone is noticed within six seconds. A resync compares checksums
+/// before it writes, as cards wear by what is written. `csums-after-crash-only` would miss a power cut of both boards: it looks at the
+/// receiving side's crash flag, and the crashed writer sends.
+const CONNECTION: [&str; 8] = [
     "--protocol=C",
     "--cram-hmac-alg=sha256",
     "--csums-alg=sha256",
-    "--csums-after-crash-only=yes",
     "--ping-int=3",
     "--ping-timeout=20",
     "--timeout=30",
     "--connect-int=3",
     "--ko-count=10",
 ];
-/// A copy that gets what it lacks leaves most of a card's speed to containers, but not all.
-const DISK: [&str; 5] = [
+/// A copy that gets what it lacks leaves most of a card's speed to containers, but not all. After a writer's power cut, each 4 MiB extent
+/// in its activity log is compared: 256 are 1 GiB, or four minutes at the lowest rate.
+const DISK: [&str; 6] = [
+    "--al-extents=256",
     "--resync-rate=10240",
     "--c-plan-ahead=20",
     "--c-fill-target=2048",
