@@ -12,6 +12,7 @@ use model::{Task, TaskId, TaskState, TaskStatus, Timestamp};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use verdict::InTime as _;
 
 async fn open(dir: &Path, boot: &str, fake: &Fake) -> Worker {
     let engine = Engine {
@@ -56,7 +57,7 @@ fn container(id: &str, desired: TaskState) -> Task {
 
 async fn soon(event: impl Future<Output = ()>) {
     let limit = Duration::from_secs(30);
-    tokio::time::timeout(limit, event).await.expect("in time");
+    tokio::time::timeout(limit, event).await.in_time();
 }
 
 /// Waits until a task has come to a state.

@@ -167,7 +167,9 @@ mod tests {
         let (dir, subpath) = volume();
         let one = subpath("sub/inner");
         let mounted = match mount_all(std::slice::from_ref(&one)) {
-            Err(error) if !nix::unistd::geteuid().is_root() => return eprintln!("not root: {error}"),
+            Err(error) if !nix::unistd::geteuid().is_root() => {
+                return verdict::skip(&format!("mounting needs root: {error}"));
+            }
             mounted => mounted.unwrap(),
         };
         // Another container of the volume exchanges it before runc comes to it.

@@ -33,6 +33,7 @@ async fn encrypted(place: &place::Place) -> Option<(Boards, Vec<exec::Sandbox>)>
     boards.ipv6 = Some(beside());
     if boards.boards[0].network().wireguard().await.unwrap().is_none() {
         refuses(boards).await;
+        verdict::skip("this kernel has no WireGuard");
         return None;
     }
     let tasks = boards.populate().await;

@@ -159,8 +159,7 @@ fn addresses_that_are_not_in_the_map_are_looked_for_on_no_other_board() {
 #[test]
 fn a_board_without_ipv6_is_in_the_network_by_ipv4() {
     if std::path::Path::new("/proc/sys/net/ipv6").exists() {
-        eprintln!("left out: this kernel has IPv6");
-        return;
+        return verdict::skip("this kernel has IPv6");
     }
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;

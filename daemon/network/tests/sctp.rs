@@ -1,4 +1,4 @@
-//! SCTP by the routing mesh and by virtual addresses. On a kernel without it the tests say that they are left out;
+//! SCTP by the routing mesh and by virtual addresses. On a kernel without it the tests are skipped;
 //! `tests/vm/run network` runs them on one that has it.
 
 use std::{
@@ -43,8 +43,7 @@ fn sctp() -> nix::Result<OwnedFd> {
 /// Runs a test with a task on each of three boards, which says who it is and whom it sees, and then whatever it hears.
 fn with_tasks(test: impl AsyncFnOnce(Boards, Vec<Sandbox>) + Send + 'static) {
     if let Err(Errno::EPROTONOSUPPORT) = sctp() {
-        eprintln!("left out: this kernel has no SCTP");
-        return;
+        return verdict::skip("this kernel has no SCTP");
     }
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;

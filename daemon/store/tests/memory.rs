@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use store::{Member, Options, Peer, Seal, Store, Timing};
+use verdict::InTime as _;
 
 const CONFIGS: u64 = 40;
 /// Bytes of a config's payload in base 64: about 900 kB before that.
@@ -92,7 +93,7 @@ async fn commit_until(complete: &AtomicBool, store: &Store, from: u64) -> u64 {
 async fn wait_for(store: &Store, configs: u64) {
     let mut views = store.watch();
     let whole = views.wait_for(|view| view.configs().count() as u64 >= configs);
-    tokio::time::timeout(TIMEOUT, whole).await.unwrap().unwrap();
+    tokio::time::timeout(TIMEOUT, whole).await.in_time().unwrap();
 }
 
 async fn open(dir: &Path, id: u64, stores: &LocalTransport, complete: Arc<AtomicBool>) -> Store {

@@ -123,7 +123,9 @@ fn files_that_a_container_has_got_meanwhile_are_neither_replaced_nor_moved() {
         place: dir.path().join("places/one"),
     };
     let mounted = match mount_all(&[in_container]) {
-        Err(error) if !nix::unistd::geteuid().is_root() => return eprintln!("not root: {error}"),
+        Err(error) if !nix::unistd::geteuid().is_root() => {
+            return verdict::skip(&format!("mounting needs root: {error}"));
+        }
         mounted => mounted.unwrap(),
     };
     let is_replaced = || {

@@ -96,6 +96,12 @@ impl<'a> Replay<'a> {
             .stdin(Stdio::from(File::open(input)?))
             .output()
             .with_context(|| format!("cannot run {}", command.typed()))?;
+        if output.status.code() == Some(124) && !ends {
+            return Err(lab::Timeout::error(format!(
+                "{}: not within {limit:?}",
+                command.typed()
+            )));
+        }
         let mut text = String::from_utf8_lossy(&output.stdout).into_owned();
         text.push_str(&String::from_utf8_lossy(&output.stderr));
         Ok(CommandResult {

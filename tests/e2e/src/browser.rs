@@ -4,7 +4,7 @@
 
 use anyhow::{Context as _, Result, bail};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use lab::{Lab, patience, wait_for};
+use lab::{Lab, Timeout, patience, wait_for};
 use serde_json::{Value, json};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -132,7 +132,14 @@ impl Browser {
         self.input.write_all(&bytes)?;
         loop {
             let answer = self.messages.recv_timeout(patience(TIMEOUT));
-            let mut answer = answer.with_context(|| format!("no answer to {method}"))?;
+            let mut answer = answer.map_err(|error| match error {
+                std::sync::mpsc::RecvTimeoutError::Timeout => {
+                    Timeout::error(format!("no answer to {method} in time"))
+                }
+                std::sync::mpsc::RecvTimeoutError::Disconnected => {
+                    anyhow::anyhow!("the browser ended during {method}")
+                }
+            })?;
             if answer["id"] != self.last {
                 self.note(&answer);
             } else if answer["error"].is_object() {
@@ -193,7 +200,13 @@ impl Browser {
         let waited = wait_for(expression, TIMEOUT, || {
             Ok((self.value(expression)? == true).then_some(()))
         });
-        waited.or_else(|error| bail!("{error:#}; the page says:\n{}", self.text()?))
+        waited.map_err(|error| self.with_text(error))
+    }
+
+    /// Adds the page's text to an error.
+    fn with_text(&mut self, error: anyhow::Error) -> anyhow::Error {
+        let text = self.text().unwrap_or_else(|error| format!("({error:#})"));
+        error.context(format!("the page says:\n{text}"))
     }
 
     /// Waits until the page shows a text.
@@ -241,7 +254,7 @@ impl Browser {
             }
             Ok((self.value("window.hit")? == true).then_some(()))
         });
-        clicked.or_else(|error| bail!("{error:#}; the page says:\n{}", self.text()?))
+        clicked.map_err(|error| self.with_text(error))
     }
 
     /// Types into a field, in place of what is there.

@@ -121,6 +121,7 @@ fn what_tasks_say_goes_encrypted_from_board_to_board_or_not_at_all() -> Result<(
         contains(&said, "(board-1) are without WireGuard")?;
         assert!(!docker(board, "network ls")?.contains("secret"));
         docker(board, "network create -d overlay --opt encrypted=false open")?;
+        verdict::skip("this kernel has no WireGuard");
         return Ok(());
     }
     let docker = |line: &str| insist(&lab, board, &words(line));

@@ -18,6 +18,7 @@ use nix::{
 };
 
 use crate::{
+    Timeout,
     cgroups::Group,
     clock::{patience, wait_for},
     command::{CommandOutput, run},
@@ -277,10 +278,11 @@ impl Board {
         stream.set_read_timeout(Some(patience(ANSWER_TIMEOUT)))?;
         stream.set_write_timeout(Some(patience(ANSWER_TIMEOUT)))?;
         let request = Request::new(method, "docker", path);
-        match body {
+        let answer = match body {
             Some(body) => request.with("application/json", body.as_bytes()).send(stream),
             None => request.send(stream),
-        }
+        };
+        answer.map_err(Timeout::of_socket)
     }
 
     /// Asks a web server from this board.

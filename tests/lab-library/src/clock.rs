@@ -5,7 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow};
+
+use crate::Timeout;
 
 const TICK: Duration = Duration::from_millis(50);
 /// The longest pause between two looks at what is waited for.
@@ -65,7 +67,7 @@ pub fn patience(usual: Duration) -> Duration {
 /// time is up. On a slow machine the time is longer: `LAB_PATIENCE` times.
 ///
 /// # Errors
-/// When there is no answer after `deadline`; the error names `what` and the last error.
+/// A [`Timeout`] when there is no answer after `deadline`; the error names `what` and the last error.
 pub fn wait_for<T>(what: &str, deadline: Duration, mut ask: impl FnMut() -> Result<Option<T>>) -> Result<T> {
     let (since, deadline) = (Stopwatch::now(), patience(deadline));
     loop {
@@ -81,15 +83,25 @@ pub fn wait_for<T>(what: &str, deadline: Duration, mut ask: impl FnMut() -> Resu
                 // Writing to a string cannot fail.
                 let _ = write!(text, "; last seen: {error:#}");
             }
-            bail!(text);
+            return Err(Timeout::error(text));
         }
         sleep(pause_after(look.elapsed()));
     }
 }
 
+/// Repeats a check of data, which boards may need a moment to pass. Unlike with [`wait_for`], a check that still fails at the deadline has
+/// found a wrong value, and the test is not retried.
+///
+/// # Errors
+/// When `check` still fails after `deadline`; the error names `what` and the last failure.
+pub fn must_become(what: &str, deadline: Duration, mut check: impl FnMut() -> Result<()>) -> Result<()> {
+    wait_for(what, deadline, || check().map(Some)).map_err(|error| anyhow!("{error:#}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use anyhow::bail;
 
     #[test]
     fn looks_take_a_quarter_of_the_time_at_most_unless_they_are_slow() {

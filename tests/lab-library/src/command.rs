@@ -9,6 +9,11 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
+use crate::Timeout;
+
+/// The exit code of `timeout` when it has ended its command.
+pub(crate) const TIMED_OUT: i32 = 124;
+
 /// A command that ended. [`Self::ok`] and [`Self::fails`] give errors that show everything.
 #[derive(Debug, Clone)]
 #[must_use = "call ok() or fails(), or look at the code"]
@@ -32,8 +37,11 @@ impl CommandOutput {
     /// Standard output without white space at its end.
     ///
     /// # Errors
-    /// When the command failed: with the command, exit code and both outputs.
+    /// When the command failed: with the command, exit code and both outputs. A [`Timeout`] if `timeout` ended it.
     pub fn ok(self) -> Result<String> {
+        if self.code == Some(TIMED_OUT) {
+            return Err(Timeout::error(self.report()));
+        }
         if !self.success() {
             bail!("{}", self.report());
         }

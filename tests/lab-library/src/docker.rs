@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 
 use crate::{
     clock::patience,
-    command::{CommandOutput, run, typed},
+    command::{CommandOutput, TIMED_OUT, run, typed},
     paths::tools,
 };
 
@@ -66,7 +66,7 @@ pub(crate) fn limited(host: &str, config: &Path, args: &[&str]) -> CommandOutput
     let mut command = with_time_limit();
     command.arg(docker_command());
     let mut ran = run(&mut prepare(command, host, config, args));
-    if ran.code == Some(124) {
+    if ran.code == Some(TIMED_OUT) {
         ran.stderr
             .push_str(&format!("(ended after {:?})\n", patience(LIMIT)));
     }

@@ -12,7 +12,7 @@ use anyhow::{Result, anyhow, bail};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Board, CommandOutput, Readiness, Response, board,
+    Board, CommandOutput, Readiness, Response, Timeout, board,
     cargo::daemon_binary,
     cgroups::while_held,
     claim::Claim,
@@ -163,7 +163,11 @@ impl Lab {
                 let log = board.log();
                 format!("\n--- the end of {}\n{}", log.display(), tail(&log, 15))
             });
-            anyhow!("{error:#}{}", logs.collect::<String>())
+            let text = format!("{error:#}{}", logs.collect::<String>());
+            match error.is::<Timeout>() {
+                true => Timeout::error(text),
+                false => anyhow!(text),
+            }
         })
     }
 
@@ -262,6 +266,7 @@ impl Drop for Lab {
         let Some(janitor) = self.janitor.take() else {
             return;
         };
+        Timeout::report_pending();
         if std::env::var_os("LAB_KEEP").is_some() {
             eprintln!(
                 "LAB_KEEP: the lab {} stays up; `cargo lab down --name {0}` takes it away",

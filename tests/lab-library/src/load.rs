@@ -19,6 +19,7 @@ use std::{
 
 use anyhow::{Context, Result, anyhow, ensure};
 use nix::sched::{CloneFlags, setns};
+use verdict::{Kind, Note};
 
 use crate::{
     clock::{Stopwatch, patience},
@@ -117,6 +118,7 @@ impl Tally {
 #[derive(Debug)]
 pub struct Load {
     stop: Arc<AtomicBool>,
+    has_failed: Arc<AtomicBool>,
     clients: Vec<JoinHandle<Result<Tally>>>,
 }
 
@@ -125,12 +127,14 @@ impl Load {
     pub(crate) fn start(namespace: &str, targets: &[SocketAddr], style: Style) -> Result<Self> {
         ensure!(!targets.is_empty(), "nobody to ask");
         let stop = Arc::new(AtomicBool::new(false));
+        let has_failed = Arc::new(AtomicBool::new(false));
         let mut clients = Vec::new();
         for number in 0..style.clients.min(64) {
             let place = paths::netns(namespace);
             let mut client = Client {
                 next: number,
                 stop: stop.clone(),
+                has_failed: has_failed.clone(),
                 ..Client::new(targets, style)
             };
             clients.push(thread::spawn(move || {
@@ -140,7 +144,11 @@ impl Load {
                 })
             }));
         }
-        Ok(Load { stop, clients })
+        Ok(Load {
+            stop,
+            has_failed,
+            clients,
+        })
     }
 
     /// Ends all clients and adds up.
@@ -165,6 +173,13 @@ impl Load {
 impl Drop for Load {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
+        // The test has ended before `stop`, perhaps with a timeout: a retry would hide these failures.
+        if !self.clients.is_empty() && self.has_failed.load(Ordering::Relaxed) {
+            Note::write(
+                Kind::LostRequests,
+                "requests of a load failed before the test ended",
+            );
+        }
     }
 }
 
@@ -175,6 +190,7 @@ struct Client {
     since: Stopwatch,
     tally: Tally,
     stop: Arc<AtomicBool>,
+    has_failed: Arc<AtomicBool>,
 }
 
 impl Client {
@@ -186,6 +202,7 @@ impl Client {
             since: Stopwatch::now(),
             tally: Tally::default(),
             stop: Arc::default(),
+            has_failed: Arc::default(),
         }
     }
 
@@ -211,6 +228,7 @@ impl Client {
                 }
                 Err(error) => {
                     let at = self.since.seconds();
+                    self.has_failed.store(true, Ordering::Relaxed);
                     self.tally.failed += 1;
                     self.tally.last_failure = Some(at);
                     if self.tally.failures.len() < MOST_WORDS {

@@ -3,13 +3,14 @@
 use std::{
     fs,
     io::{Read, Write},
+    os::unix::net::UnixStream,
     path::PathBuf,
     time::Duration,
 };
 
 use anyhow::{Context, Result};
 
-use crate::{Board, net::connect};
+use crate::{Board, Timeout, net::connect};
 
 /// The port of a machine's shell.
 const SHELL: u16 = 2323;
@@ -27,8 +28,22 @@ impl Board {
         let mut said = String::new();
         stream
             .read_to_string(&mut said)
-            .with_context(|| format!("{}'s machine does not answer `{line}`", self.name()))?;
+            .with_context(|| format!("{}'s machine does not answer `{line}`", self.name()))
+            .map_err(Timeout::of_socket)?;
         Ok(said)
+    }
+
+    /// Lets no flush of the machine's disk finish until the board loses power. Writes still reach the disk's cache.
+    ///
+    /// # Errors
+    /// When the board is off, or no machine.
+    pub fn stall_flushes(&self) -> Result<()> {
+        let root = self.root().with_context(|| format!("{} is off", self.name()))?;
+        let mut control = UnixStream::connect(root.join("run/disk-pause.sock"))
+            .with_context(|| format!("{} has no machine's disk", self.name()))?;
+        // nbdkit-pause-filter(1) answers once it has paused.
+        control.write_all(b"p")?;
+        Ok(control.read_exact(&mut [0])?)
     }
 
     /// True if the board is a machine, and was on before.
@@ -48,7 +63,7 @@ impl Board {
     pub fn replace_disk(&self) -> Result<()> {
         self.must_be_off()?;
         // A machine without a disk gets one when it starts.
-        let disk = self.machine_dir().join("disk.qcow2");
+        let disk = self.machine_dir().join("disk");
         fs::remove_file(&disk).with_context(|| format!("cannot remove {}", disk.display()))
     }
 }

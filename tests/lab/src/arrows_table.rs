@@ -148,17 +148,18 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ),
     ("bramble", EVERYTHING),
     // These install what the others need to build.
-    ("lab-library", &[]),
+    ("verdict", &[]),
+    ("lab-library", &["verdict"]),
     ("machine", &["lab-library"]),
-    ("lab", &["lab-library", "machine"]),
-    ("e2e", &["lab-library"]),
+    ("lab", &["lab-library", "machine", "verdict"]),
+    ("e2e", &["lab-library", "verdict"]),
     ("compat", &["lab-library"]),
     ("clients", &["lab-library"]),
     ("bench", &["lab-library", "model", "exec", "filter", "netstate"]),
 ];
 
 /// Crates that no part of the product may depend on.
-pub const FOR_TESTS: [&str; 3] = ["lab-library", "machine", "lab"];
+pub const FOR_TESTS: [&str; 4] = ["lab-library", "machine", "lab", "verdict"];
 
 /// Crates that only compute.
 pub const PURE: [&str; 10] = [

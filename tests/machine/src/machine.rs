@@ -191,11 +191,11 @@ impl Machine {
                 self.log().display(),
                 self.end_of_log()
             ),
-            Err(error) => bail!(
+            Err(error) => Err(lab::Timeout::error(format!(
                 "{error:#}; the end of {}:\n{}",
                 self.log().display(),
                 self.end_of_log()
-            ),
+            ))),
         }
     }
 

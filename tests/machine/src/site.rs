@@ -119,6 +119,7 @@ impl Site {
 
 impl Drop for Site {
     fn drop(&mut self) {
+        lab::Timeout::report_pending();
         self.machines.clear();
         if let Err(error) = down(&self.name) {
             eprintln!("{} did not end well: {error:#}", self.name);

@@ -19,6 +19,7 @@ use tokio::task::JoinHandle;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
+use verdict::InTime as _;
 use wire::proto::sessions_server::{Sessions, SessionsServer};
 use wire::proto::{
     AdoptCall, AdoptReply, Assign, CardHistory, FromLeader, FromNode, NetworkUpdate, OutdatePeerCall,
@@ -143,7 +144,7 @@ async fn a_board_whose_card_is_slow_sends_heartbeats() {
     };
     tokio::select! {
         ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
-        beaten = tokio::time::timeout(Duration::from_secs(60), beats) => beaten.expect("in time"),
+        beaten = tokio::time::timeout(Duration::from_secs(60), beats) => beaten.in_time(),
     }
     drop(writing);
     serving.abort();
@@ -182,7 +183,7 @@ async fn a_task_that_can_not_be_read_holds_up_no_other() {
     };
     tokio::select! {
         ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
-        reports = tokio::time::timeout(Duration::from_secs(60), reports) => reports.expect("in time"),
+        reports = tokio::time::timeout(Duration::from_secs(60), reports) => reports.in_time(),
     }
     serving.abort();
 }
@@ -207,7 +208,7 @@ async fn a_worker_knows_the_names_of_all_replicated_volumes() {
     let told = state.wait_for(|state| state.volume_names.contains("db"));
     tokio::select! {
         ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
-        told = tokio::time::timeout(Duration::from_secs(60), told) => drop(told.expect("in time").unwrap()),
+        told = tokio::time::timeout(Duration::from_secs(60), told) => drop(told.in_time().unwrap()),
     }
     serving.abort();
 }
@@ -290,7 +291,7 @@ async fn a_container_that_is_not_listed_is_offered_to_the_leader() {
     tokio::select! {
         ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
         reasons = tokio::time::timeout(Duration::from_secs(60), refused) => {
-            assert_eq!(reasons.expect("in time"), ["db: its port is taken"]);
+            assert_eq!(reasons.in_time(), ["db: its port is taken"]);
         }
     }
     serving.abort();

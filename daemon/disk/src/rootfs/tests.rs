@@ -2,14 +2,14 @@ use super::*;
 
 /// Does something in a thread of its own; none where the user may not mount.
 fn opened<T: Send + 'static>(rootfs: RootFs, work: impl FnOnce(Root) -> T + Send + 'static) -> Option<T> {
-    let done = std::thread::spawn(move || match rootfs.open() {
+    let done = std::thread::spawn(move || rootfs.open().map(work));
+    match done.join().unwrap() {
         Err(error) if !nix::unistd::geteuid().is_root() => {
-            eprintln!("not root: {error}");
+            verdict::skip(&format!("mounting needs root: {error}"));
             None
         }
-        root => Some(work(root.unwrap())),
-    });
-    done.join().unwrap()
+        done => Some(done.unwrap()),
+    }
 }
 
 #[test]

@@ -4,13 +4,14 @@ use model::{Node, Task};
 use state::Transaction;
 use std::time::Duration;
 use tonic::Status;
+use verdict::InTime as _;
 use wire::proto::{FromLeader, Line, Lines, LinesEnd};
 
 /// Generous: no test asserts times, but none may hang for ever.
 const SOON: Duration = Duration::from_secs(60);
 
 async fn soon<T>(work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(SOON, work).await.expect("in time")
+    tokio::time::timeout(SOON, work).await.in_time()
 }
 
 /// Reads lines as a follower does, until the boards have done their part.

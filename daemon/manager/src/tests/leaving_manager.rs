@@ -5,6 +5,7 @@ use super::two_managers::{self, NO_ELECTION};
 use super::unanswered_plan::{TIMEOUT, beat, founding};
 use crate::Manager;
 use tokio::sync::watch;
+use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_manager_that_steps_out_takes_its_vote_along() {
@@ -19,7 +20,7 @@ async fn a_manager_that_steps_out_takes_its_vote_along() {
     };
     tokio::select! {
         never = beat(&manager) => match never {},
-        left = tokio::time::timeout(TIMEOUT, left) => left.expect("in time"),
+        left = tokio::time::timeout(TIMEOUT, left) => left.in_time(),
     }
     second.close().await;
     manager.close().await;

@@ -17,6 +17,7 @@ use std::time::Duration;
 use store::Store;
 use tokio::sync::watch;
 use tokio::task::yield_now;
+use verdict::InTime as _;
 
 pub const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -46,7 +47,7 @@ pub async fn tasks(store: &Store, id: &ServiceId) -> usize {
     let mut views = store.watch();
     let made = views.wait_for(|view| view.tasks_of_service(id).next().is_some());
     let made = tokio::time::timeout(TIMEOUT, made).await;
-    made.expect("in time").unwrap().tasks_of_service(id).count()
+    made.in_time().unwrap().tasks_of_service(id).count()
 }
 
 /// Signs of life of both managers' boards, without which the first one would hand over its lead.

@@ -6,6 +6,7 @@ use super::unanswered_plan::{TIMEOUT, beat, founding};
 use crate::Manager;
 use store::Peer;
 use tokio::sync::watch;
+use verdict::InTime as _;
 
 /// Else one that is away for a moment, and again when the leader next looks, would seem to have been away all the while.
 #[tokio::test(flavor = "multi_thread")]
@@ -35,7 +36,7 @@ async fn a_leader_plans_as_soon_as_a_manager_is_out_of_reach_or_is_back() {
     };
     tokio::select! {
         never = beat(&manager) => match never {},
-        noted = tokio::time::timeout(TIMEOUT, noted) => noted.expect("in time"),
+        noted = tokio::time::timeout(TIMEOUT, noted) => noted.in_time(),
     }
     second.close().await;
     manager.close().await;

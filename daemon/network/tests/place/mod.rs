@@ -53,7 +53,9 @@ pub fn run(test: impl AsyncFnOnce(Place) + Send + 'static) {
     // Names processes wait for it: see below.
     let owned = File::open(&path).unwrap();
     owned.lock().unwrap();
-    let board = std::thread::spawn(move || {
+    // A test that is skipped is known by its thread's name.
+    let name = std::thread::current().name().unwrap_or_default().to_owned();
+    let board = std::thread::Builder::new().name(name).spawn(move || {
         unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS).unwrap();
         mount(
             None::<&str>,
@@ -74,7 +76,7 @@ pub fn run(test: impl AsyncFnOnce(Place) + Send + 'static) {
             test(place).await;
         });
     });
-    if let Err(panic) = board.join() {
+    if let Err(panic) = board.unwrap().join() {
         std::panic::resume_unwind(panic);
     }
 }

@@ -1,4 +1,4 @@
-//! Two boards' copies of a volume, with the kernel's real devices, over loopback. Nothing happens on a kernel without DRBD:
+//! Two boards' copies of a volume, with the kernel's real devices, over loopback. It is skipped on a kernel without DRBD:
 //! `tests/vm/run replication` runs it on one that has it.
 
 #![allow(
@@ -12,6 +12,9 @@ mod pair;
 use container::Container;
 use model::CopyState;
 use pair::{Pair, sh};
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+use tokio::task::spawn_blocking;
 
 /// The boards, as indices.
 const A: usize = 0;
@@ -46,6 +49,7 @@ async fn a_volume_outlives_its_board() {
     pair.cut(B);
     pair.until("frozen", |pair| pair.is_frozen(B)).await;
     let acknowledged = container.acknowledged();
+    assert!(!pair.has_restarted(A), "it has lost only its peer");
     pair.take_over(A).await;
     pair.until("taken over", |pair| pair.is_mounted(A)).await;
     let there = std::fs::read_to_string(pair.data(A).join("records")).unwrap();
@@ -71,6 +75,8 @@ async fn a_volume_outlives_its_board() {
     pair.until("larger", |pair| size(pair, A) > before + (50 << 20))
         .await;
 
+    unchanged_blocks_are_not_written_again(&mut pair).await;
+
     // The other board is gone, and the leader says that its copy is outdated.
     pair.cut(B);
     let container = Container::start(&pair.data(A));
@@ -93,6 +99,38 @@ async fn a_volume_outlives_its_board() {
     let acknowledged = container.acknowledged();
     pair.until("goes on", |_| container.acknowledged() > acknowledged + 5)
         .await;
+}
+
+/// After a power cut of both boards, most blocks that the writer sends are on the other card already, as here.
+async fn unchanged_blocks_are_not_written_again(pair: &mut Pair) {
+    const KILOBYTES: usize = 8 << 10;
+    let path = pair.data(A).join("unchanged");
+    let overwrite = move || {
+        let mut options = File::options();
+        let file = options
+            .create(true)
+            .write(true)
+            .truncate(false)
+            .open(path)
+            .unwrap();
+        file.write_all_at(&vec![b'x'; KILOBYTES << 10], 0).unwrap();
+        file.sync_all().unwrap();
+    };
+    spawn_blocking(overwrite.clone()).await.unwrap();
+    pair.cut(B);
+    let written = spawn_blocking(overwrite);
+    pair.until("written alone", |_| written.is_finished()).await;
+    written.await.unwrap();
+    let before = pair.kilobytes_written(B);
+    pair.heal(B);
+    pair.assign().await;
+    pair.until("compared", |pair| pair.state(B) == CopyState::InStep)
+        .await;
+    let written = pair.kilobytes_written(B) - before;
+    assert!(
+        written < KILOBYTES / 2,
+        "{written} of {KILOBYTES} kB were written"
+    );
 }
 
 fn size(pair: &Pair, board: usize) -> u64 {

@@ -9,6 +9,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Runtime;
+use verdict::InTime as _;
 
 /// Numbers of the volume: on one machine each board needs its own.
 const NUMBERS: [u16; 2] = [1, 2];
@@ -102,7 +103,7 @@ impl Pair {
             Board::start(folders[1].path()).await,
         ];
         if let Some(reason) = boards[0].replicated.missing().await {
-            println!("left out: {reason}");
+            verdict::skip(&reason);
             return None;
         }
         let store = Arc::new(Mutex::new(Store {
@@ -259,6 +260,20 @@ impl Pair {
         lines.any(|line| line.trim_end().ends_with("s-----"))
     }
 
+    /// The amount that a board has written to its copy.
+    pub fn kilobytes_written(&self, board: usize) -> usize {
+        let text = std::fs::read_to_string("/proc/drbd").unwrap();
+        let (_, device) = text.split_once(&format!(" {}: cs:", NUMBERS[board])).unwrap();
+        let written = device
+            .split_whitespace()
+            .find_map(|word| word.strip_prefix("dw:"));
+        written.unwrap().parse().unwrap()
+    }
+
+    pub fn has_restarted(&self, board: usize) -> bool {
+        self.boards[board].replicated.reports().borrow().reports[0].restarted
+    }
+
     pub fn state(&self, board: usize) -> CopyState {
         self.store.lock().unwrap().states[board]
     }
@@ -284,7 +299,7 @@ impl Pair {
             let devices = std::fs::read_to_string("/proc/drbd").unwrap_or_default();
             let mounts = [self.mount(0), self.mount(1)];
             let reports = [0, 1].map(|board| self.boards[board].replicated.reports().borrow().clone());
-            panic!("{what}: not in time\n{devices}\n{mounts:?}\n{reports:?}");
+            Err::<(), _>(format!("{what}\n{devices}\n{mounts:?}\n{reports:?}")).in_time();
         }
     }
 

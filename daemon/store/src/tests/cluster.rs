@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::timeout;
+use verdict::InTime as _;
 
 /// For what comes sooner or later, also on a machine that has much else to do.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
@@ -222,7 +223,7 @@ pub fn create_service(name: &str) -> Transaction {
 pub async fn wait_for_service(store: &Store, name: &str) {
     let mut views = store.watch();
     let has = views.wait_for(|view| view.service(&name.into()).is_some());
-    timeout(TIMEOUT, has).await.expect("in time").expect("open");
+    timeout(TIMEOUT, has).await.in_time().expect("open");
 }
 
 /// Waits until one of the stores leads.
@@ -233,6 +234,6 @@ pub async fn leader(stores: &[&Store]) -> usize {
     });
     timeout(TIMEOUT, futures::future::select_all(waiting))
         .await
-        .expect("a leader in time")
+        .in_time()
         .1
 }

@@ -13,6 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
+use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_comes_back_from_disk_and_the_disk_tells_nothing() {
@@ -141,9 +142,9 @@ async fn a_failed_disk_ends_the_store_until_it_is_opened_again() {
             .any(|member| member.id == 2 && !member.reachable)
     };
     let mut status = first.status();
-    timeout(TIMEOUT, status.wait_for(gone)).await.unwrap().unwrap();
+    timeout(TIMEOUT, status.wait_for(gone)).await.in_time().unwrap();
     wait_for_service(&third, "meanwhile").await;
-    timeout(TIMEOUT, second.failed()).await.unwrap();
+    timeout(TIMEOUT, second.failed()).await.in_time();
     second.close().await;
     cluster.broken.lock().unwrap().clear();
     cluster.stores.lock().unwrap().remove(&2);
@@ -153,7 +154,7 @@ async fn a_failed_disk_ends_the_store_until_it_is_opened_again() {
     wait_for_service(&again, "meanwhile").await;
     timeout(TIMEOUT, status.wait_for(|status| !gone(status)))
         .await
-        .unwrap()
+        .in_time()
         .unwrap();
 }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 use tokio::time::timeout;
+use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_leads_when_the_leader_is_gone() {
@@ -48,7 +49,7 @@ async fn asking_for_the_leader_waits_for_the_end_of_an_election() {
     }
     let mut status = third.status();
     let alone = status.wait_for(|status| status.leader.is_none());
-    timeout(TIMEOUT, alone).await.expect("in time").expect("open");
+    timeout(TIMEOUT, alone).await.in_time().expect("open");
     assert_eq!(
         timeout(TIMEOUT, impatient(third).wait_for_leader()).await,
         Ok(None),
@@ -66,11 +67,7 @@ async fn a_manager_that_is_alone_stands_only_once_until_others_are_there() {
     drop((first, second));
     let mut status = third.status();
     let alone = status.wait_for(|status| status.leader.is_none());
-    let term = timeout(TIMEOUT, alone)
-        .await
-        .expect("in time")
-        .expect("open")
-        .term;
+    let term = timeout(TIMEOUT, alone).await.in_time().expect("open").term;
     tokio::time::sleep(Duration::from_secs(4)).await;
     assert_eq!(third.status().borrow().term, term);
 
@@ -110,7 +107,7 @@ async fn a_leader_whose_card_hangs_does_not_count_as_leading() {
     let writing = tokio::spawn(async move { writer.commit(create_service("web")).await });
     let mut status = first.status();
     let over = status.wait_for(|status| !status.is_leader && status.leader.is_none());
-    timeout(TIMEOUT, over).await.expect("in time").expect("open");
+    timeout(TIMEOUT, over).await.in_time().expect("open");
     // Nobody else was elected here.
     cluster.stalled.lock().unwrap().clear();
     leader(&[&first]).await;
@@ -150,7 +147,7 @@ async fn a_leader_whose_entries_get_lost_can_hand_over() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(TIMEOUT, handed_over).await.expect("in time");
+    timeout(TIMEOUT, handed_over).await.in_time();
     leader(&[&second, &third]).await;
 }
 
@@ -205,7 +202,7 @@ async fn a_new_leader_has_all_acknowledged_entries() {
     let mut status = again.status();
     timeout(TIMEOUT, status.wait_for(|status| status.is_leader))
         .await
-        .unwrap()
+        .in_time()
         .unwrap();
     assert!(again.view().service(&"s299".into()).is_some());
 }

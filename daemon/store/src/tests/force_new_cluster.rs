@@ -4,6 +4,7 @@ use super::cluster::{TIMEOUT, TestCluster, TestSeal, create_service, leader, wai
 use crate::{Member, OpenError, force_new_cluster};
 use std::sync::Arc;
 use tokio::time::timeout;
+use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_goes_on_alone_with_all_that_it_has_and_those_of_before_cannot_stop_it() {
@@ -41,7 +42,7 @@ async fn one_goes_on_alone_with_all_that_it_has_and_those_of_before_cannot_stop_
     let mut status = alone.status();
     timeout(TIMEOUT, status.wait_for(|status| status.is_leader))
         .await
-        .unwrap()
+        .in_time()
         .unwrap();
     let view = alone.read().await.unwrap();
     for name in ["kept", "alone"] {

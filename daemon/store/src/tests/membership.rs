@@ -4,6 +4,7 @@ use super::cluster::{TIMEOUT, TestCluster, create_service, leader, one_leader, p
 use crate::{CommitError, MembershipError, RaftStatus};
 use state::MAX_TRANSACTION;
 use tokio::time::timeout;
+use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_handed_over_and_a_member_goes() {
@@ -41,7 +42,7 @@ async fn removing_what_would_lose_the_quorum_is_refused() {
     cluster.cut.lock().unwrap().insert(2);
     let mut status = first.status();
     let silent = status.wait_for(|status| status.members.iter().any(|member| !member.reachable));
-    timeout(TIMEOUT, silent).await.expect("in time").expect("open");
+    timeout(TIMEOUT, silent).await.in_time().expect("open");
     assert!(matches!(
         first.remove(1).await,
         Err(MembershipError::WouldLoseQuorum(_))
@@ -70,7 +71,7 @@ async fn a_vote_counts_once_its_change_is_complete_and_one_left_half_way_is_comp
     }
     cluster.cut.lock().unwrap().clear();
     let committed = metrics.wait_for(|metrics| metrics.last_applied >= *metrics.membership_config.log_id());
-    drop(timeout(TIMEOUT, committed).await.expect("in time").unwrap());
+    drop(timeout(TIMEOUT, committed).await.in_time().unwrap());
     let mut status = first.status();
     let votes = |id| {
         move |status: &RaftStatus| {
@@ -81,12 +82,12 @@ async fn a_vote_counts_once_its_change_is_complete_and_one_left_half_way_is_comp
         }
     };
     let second = timeout(TIMEOUT, status.wait_for(votes(2))).await;
-    drop(second.expect("in time").unwrap());
+    drop(second.in_time().unwrap());
     assert!(!votes(3)(&status.borrow()));
     first.promote(3).await.unwrap();
     timeout(TIMEOUT, status.wait_for(votes(3)))
         .await
-        .expect("in time")
+        .in_time()
         .unwrap();
 }
 
@@ -98,7 +99,7 @@ async fn an_address_changes_and_too_much_is_refused() {
     first.set_address(1, "10.9.9.9:1".to_owned()).await.unwrap();
     let mut status = first.status();
     let moved = status.wait_for(|status| status.members.iter().any(|member| member.address == "10.9.9.9:1"));
-    timeout(TIMEOUT, moved).await.expect("in time").expect("open");
+    timeout(TIMEOUT, moved).await.in_time().expect("open");
     let large = create_service(&"x".repeat(MAX_TRANSACTION));
     assert!(matches!(first.commit(large).await, Err(CommitError::TooLarge(_))));
 }

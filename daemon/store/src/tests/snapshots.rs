@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
+use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_comer_gets_a_snapshot() {
@@ -43,7 +44,7 @@ async fn a_log_of_large_entries_is_cut_short() {
         first.commit(create_service(&name)).await.unwrap();
     }
     let cut = metrics.wait_for(|metrics| metrics.purged.is_some_and(|last| last.index > 5));
-    timeout(TIMEOUT, cut).await.expect("in time").expect("open");
+    timeout(TIMEOUT, cut).await.in_time().expect("open");
     let second = cluster.open(dir.path(), 2).await;
     first.add_learner(peer(2)).await.unwrap();
     first.commit(create_service("last")).await.unwrap();
@@ -72,7 +73,7 @@ async fn a_log_that_is_too_large_is_cut_when_the_store_is_opened() {
     let store = Store::open_once_closed(options, TIMEOUT).await.unwrap();
     let mut metrics = store.raft.metrics();
     let cut = metrics.wait_for(|metrics| metrics.purged.is_some_and(|last| last.index > 15));
-    timeout(TIMEOUT, cut).await.expect("in time").expect("open");
+    timeout(TIMEOUT, cut).await.in_time().expect("open");
 }
 
 /// It says that it does not know the new form, and gets the snapshot in its own.
@@ -93,7 +94,7 @@ async fn a_manager_of_the_release_before_gets_a_snapshot() {
     }
     let mut metrics = first.raft.metrics();
     let purged = metrics.wait_for(|metrics| metrics.purged.is_some());
-    timeout(TIMEOUT, purged).await.expect("in time").expect("open");
+    timeout(TIMEOUT, purged).await.in_time().expect("open");
     cluster.old.lock().unwrap().insert(2);
     let second = cluster.open(dir.path(), 2).await;
     first.add_learner(peer(2)).await.unwrap();
@@ -143,7 +144,7 @@ async fn commits_go_on_while_a_snapshot_is_written() {
     assert_eq!(metrics.borrow().snapshot, None);
     drop(closed);
     let written = metrics.wait_for(|metrics| metrics.snapshot.is_some());
-    timeout(TIMEOUT, written).await.expect("in time").expect("open");
+    timeout(TIMEOUT, written).await.in_time().expect("open");
 }
 
 /// Refuses to write snapshots, but not entries.
@@ -195,7 +196,7 @@ async fn a_store_goes_on_when_a_snapshot_could_not_be_written() {
             tokio::time::sleep(PAUSE).await;
         }
     };
-    timeout(TIMEOUT, written).await.expect("in time");
+    timeout(TIMEOUT, written).await.in_time();
     assert_eq!(*store.failure.borrow(), None);
     store.commit(create_service("last")).await.unwrap();
 }

@@ -157,10 +157,10 @@ impl Chaos {
             outcome.table(&seen),
             synced.len() + journals.iter().map(|journal| journal.synced.len()).sum::<usize>()
         );
-        lab.wait_for("all that was promised", TIMEOUT, || {
+        lab::must_become("all that was promised", TIMEOUT, || {
             let broken = ledger.broken(&client::found(lab.board(1))?);
             ensure!(broken.is_empty(), "{}", broken.join("\n  "));
-            Ok(Some(()))
+            Ok(())
         })?;
         settled(lab, lab.board(1), "web", self.boards)?;
         notes::check(lab, &synced)?;
@@ -248,13 +248,13 @@ fn within_limits(lab: &Lab, outcome: &Outcome, seen: &[Seen]) -> Result<()> {
         "a daemon took more than {} MB",
         MOST_MEMORY / 1000
     );
-    lab.wait_for("the daemons to give their memory back", TIMEOUT, || {
+    lab::must_become("the daemons to give their memory back", TIMEOUT, || {
         let kept = outcome.memory.kept(&memory::of_all(lab)?);
         ensure!(
             kept.is_empty(),
             "they keep more than they took in the beginning (board, kB then and now): {kept:?}"
         );
-        Ok(Some(()))
+        Ok(())
     })
 }
 
@@ -319,7 +319,7 @@ fn nothing_left(lab: &Lab) -> Result<()> {
         lab.boards().iter().try_for_each(large::remove)?;
         Ok(Some(()))
     })?;
-    lab.wait_for("all containers to end", TIMEOUT, || {
+    lab::must_become("all containers to end", TIMEOUT, || {
         let _ = docker(lab.board(1), "service rm web");
         notes::end(lab);
         journals::end(lab);
@@ -327,13 +327,13 @@ fn nothing_left(lab: &Lab) -> Result<()> {
         if !left.is_empty() {
             bail!("containers are left over:\n  {}", left.join("\n  "));
         }
-        Ok(Some(()))
+        Ok(())
     })?;
-    lab.wait_for("all volumes to be removed", TIMEOUT, || {
+    lab::must_become("all volumes to be removed", TIMEOUT, || {
         docker(lab.board(1), "volume prune --force --filter all=1")?;
         let left = docker(lab.board(1), "volume ls --quiet")?;
         ensure!(left.is_empty(), "volumes are left over: {left}");
-        Ok(Some(()))
+        Ok(())
     })
 }
 

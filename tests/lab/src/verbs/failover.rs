@@ -22,6 +22,17 @@ use program::Program;
 /// Two with the copies of a volume, and one more for a majority of managers.
 const BOARDS: usize = 3;
 
+/// The arguments of `tests/vm/run` in `cargo lab test`: a local volume is replicated, and its board loses power.
+pub const IN_CI: [&str; 7] = [
+    "failover",
+    "--program",
+    "overwrite",
+    "--from-local",
+    "--only",
+    "power",
+    "--without-drain",
+];
+
 /// Faults under a program that writes to a replicated volume, after which no synced record may be missing
 #[derive(Debug, Args)]
 #[command(
@@ -54,6 +65,9 @@ pub struct Failover {
     /// Begin with a local volume, which becomes a replicated one while the program writes to it
     #[arg(long)]
     from_local: bool,
+    /// Do not drain the program's board after the faults
+    #[arg(long)]
+    without_drain: bool,
     /// At the end, move the volume to the third board, then have a lost copy replaced; all boards must be machines
     #[arg(long)]
     third_board: bool,
@@ -77,11 +91,16 @@ impl Failover {
         let Failover { seeds, rounds, .. } = self;
         let program = self.program.name();
         let from_local = if self.from_local { " --from-local" } else { "" };
+        let without_drain = if self.without_drain {
+            " --without-drain"
+        } else {
+            ""
+        };
         let third_board = if self.third_board { " --third-board" } else { "" };
         let lose_both = if self.lose_both { " --lose-both" } else { "" };
         let only = self.only.iter().map(|fault| format!(" --only {}", fault.name()));
         format!(
-            " --seeds {seeds} --rounds {rounds} --program {program}{from_local}{third_board}{lose_both}{}",
+            " --seeds {seeds} --rounds {rounds} --program {program}{from_local}{without_drain}{third_board}{lose_both}{}",
             only.collect::<String>()
         )
     }
@@ -112,10 +131,12 @@ impl Failover {
             let passed = self.go_through(seed, &drill, &mut story);
             outcomes.extend(passed.with_context(|| format!("in the order of seed {seed}"))?);
         }
-        outcomes.extend(drill.hand_over(&mut story)?);
+        if !self.without_drain {
+            outcomes.extend(drill.hand_over(&mut story)?);
+        }
         drill.check(&mut story)?;
         println!("\n{}", summary(&outcomes));
-        println!("both copies have every record that was synced");
+        println!("no record that was synced is missing");
         if self.third_board {
             drill.move_to_third(&mut story)?;
             drill.replace_copy(&mut story)?;

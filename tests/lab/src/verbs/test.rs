@@ -3,11 +3,14 @@
 pub(super) mod aside;
 mod cases;
 mod compile;
+mod outcome;
 mod processors;
 mod queue;
 mod report;
 mod room;
 mod side_by_side;
+#[cfg(test)]
+mod side_by_side_tests;
 
 use std::{fmt, sync::mpsc::channel, thread};
 
@@ -15,7 +18,7 @@ use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 use lab::{cargo::building, clients, images, setup};
 
-use super::{chaos, image, setup::Setup, upgrade, verify};
+use super::{chaos, failover, image, setup::Setup, show, upgrade, verify};
 use aside::Aside;
 use cases::Case;
 use queue::{Queue, queue};
@@ -51,7 +54,12 @@ enum Part {
     Cross,
     /// An image of the card with that binary, started once in QEMU
     Image,
+    /// Tests that need another kernel, in QEMU machines: DRBD, WireGuard, SCTP
+    Vm,
 }
+
+/// The script that starts those machines.
+const VM: &str = "tests/vm/run";
 
 /// Parts that begin first: clusters wait more than they compute, so all else is compiled beside them.
 const CLUSTERS: [Part; 3] = [Part::E2e, Part::Upgrade, Part::Chaos];
@@ -72,6 +80,9 @@ impl Test {
             scope.spawn(move || report.print_progress(&ended));
             self.run_parts(report);
         });
+        if self.wants(Part::Vm) {
+            report.fail_skipped();
+        }
         report.end()
     }
 
@@ -100,6 +111,12 @@ impl Test {
             scope.spawn(move || self.compile_the_rest(aside, report, &tests));
             side_by_side::run_all(coming, report);
         });
+        if self.wants(Part::Vm) {
+            // Last: beside other work, daemons on emulated processors miss their heartbeats.
+            for args in [&["all"][..], &failover::IN_CI] {
+                side_by_side::run_alone(&Case::of_script(Part::Vm, VM).with_args(args), report);
+            }
+        }
     }
 
     fn wants(&self, part: Part) -> bool {
@@ -112,6 +129,9 @@ impl Test {
             image::install_tools()?;
         }
         setup::tests(|what| println!("{what}"))?;
+        if self.wants(Part::Vm) {
+            show(building(VM).arg("prepare"))?;
+        }
         images::make().map(drop)
     }
 

@@ -51,7 +51,7 @@ fn ports(number: usize) -> impl Iterator<Item = u16> {
 
 /// Fails if a line that was synced is in none of the volumes. Boards may have changed their cards: which one has it does not count.
 pub fn check(lab: &Lab, synced: &[String]) -> Result<()> {
-    lab.wait_for("all lines in volumes", TIMEOUT, || {
+    lab::must_become("all lines in volumes", TIMEOUT, || {
         let mut found = BTreeSet::new();
         for (number, board) in (1..).zip(lab.boards()) {
             for port in ports(number) {
@@ -65,7 +65,7 @@ pub fn check(lab: &Lab, synced: &[String]) -> Result<()> {
             .map(String::as_str)
             .collect();
         ensure!(lost.is_empty(), "lost, though synced: {}", lost.join(", "));
-        Ok(Some(()))
+        Ok(())
     })
 }
 

@@ -1,5 +1,6 @@
 //! The faults, and the program's way through each of them.
 
+mod all_boards;
 mod lost;
 mod third_board;
 
@@ -124,6 +125,7 @@ impl<'a> Drill<'a> {
             Fault::Leader => vec![self.leader(story)?],
             Fault::Both => self.both(story)?.into(),
             Fault::Resync => self.resync(story)?.into(),
+            Fault::All => self.all_boards(story)?.into(),
         };
         let ask = self.beside(&struck)?;
         story.step(

@@ -20,6 +20,8 @@ pub enum Fault {
     Both,
     /// The board that runs the program loses power while the other copy gets what it has missed
     Resync,
+    /// All boards lose power while the other copy's disk flushes its cache; the board that ran the program is back last
+    All,
 }
 
 impl Fault {

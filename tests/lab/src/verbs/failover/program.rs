@@ -9,12 +9,15 @@ use super::{counter::Counter, database::Database, order::value_name};
 /// The name of the volume, and of the service that writes to it.
 pub const NAME: &str = "records";
 const SCRIPT: &str = include_str!("writer.sh");
+const OVERWRITE: &str = include_str!("../../../programs/overwrite.rs");
 
 /// A program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Program {
     /// A script that appends to a file and syncs each record
     Script,
+    /// A program that overwrites a file in place and calls fdatasync after each record, as databases do
+    Overwrite,
     /// Debian's PostgreSQL, with a client that commits rows and pgbench beside it; at the end pg_amcheck and checksums
     Postgres,
 }
@@ -27,24 +30,30 @@ impl Program {
 
     /// Starts it as a service that has the volume at `/data`, and whatever tells the counter of its records.
     pub fn start(self, lab: &Lab, counter: &Counter, constraints: &[String]) -> Result<Option<Database>> {
-        match self {
-            Program::Script => {
-                let listener = lab.listen()?;
-                let at = listener.local_addr()?;
-                counter.listen(listener);
-                let at = format!("COUNTER={} {}", at.ip(), at.port());
-                let own = ["--env", &at, "--stop-grace-period", "1s"];
-                let command = ["busybox:latest", "sh", "-c", SCRIPT];
-                create_service(lab, constraints, &own, &command)?;
-                Ok(None)
+        let command: &[&str] = match self {
+            Program::Script => &["busybox:latest", "sh", "-c", SCRIPT],
+            Program::Overwrite => {
+                lab.add_program("overwrite", OVERWRITE)?;
+                &["overwrite:1"]
             }
             Program::Postgres => {
                 let clients = Postgres::install(lab)?;
                 let own = ["--publish", "5432:5432", "--stop-grace-period", "1m"];
                 create_service(lab, constraints, &own, &[Postgres::IMAGE])?;
-                Database::begin(clients, counter.clone()).map(Some)
+                return Database::begin(clients, counter.clone()).map(Some);
             }
-        }
+        };
+        let listener = lab.listen()?;
+        let at = listener.local_addr()?;
+        counter.listen(listener);
+        let at = format!("COUNTER={} {}", at.ip(), at.port());
+        create_service(
+            lab,
+            constraints,
+            &["--env", &at, "--stop-grace-period", "1s"],
+            command,
+        )?;
+        Ok(None)
     }
 }
 

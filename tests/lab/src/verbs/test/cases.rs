@@ -9,7 +9,11 @@ use lab::{
     repository, run,
 };
 
-use super::{Part, aside::ONCE, compile::Program};
+use super::{
+    Part,
+    aside::ONCE,
+    compile::{Program, WITH_LINTS},
+};
 
 /// Time limits are so many times longer than for a test that has the machine for itself (`LAB_PATIENCE`).
 const TIME_FACTOR: &str = "3";
@@ -84,6 +88,27 @@ impl Case {
         }
     }
 
+    /// The same command with these arguments.
+    pub fn with_args(self, args: &[&str]) -> Self {
+        Case {
+            title: format!("{} {}", self.title, args.join(" ")),
+            args: args.iter().map(|&word| word.to_owned()).collect(),
+            ..self
+        }
+    }
+
+    /// An ignored test of this program.
+    #[cfg(test)]
+    pub fn of_ignored(part: Part, name: &str) -> Self {
+        let program = env::current_exe().unwrap();
+        Case::of_script(part, &program.to_string_lossy()).with_args(&[
+            "--ignored",
+            "--exact",
+            "--nocapture",
+            name,
+        ])
+    }
+
     /// True for commands. They take minutes, and their output is worth reading also when they pass.
     pub fn is_command(&self) -> bool {
         self.package.is_none()
@@ -100,12 +125,16 @@ impl Case {
             }
             None => building(&self.program),
         };
-        let factor = env::var_os("LAB_PATIENCE").unwrap_or_else(|| TIME_FACTOR.into());
         command
             .args(&self.args)
             .env("BRAMBLE_BIN", daemon_binary())
-            .env("LAB_PATIENCE", factor)
             .envs(ONCE);
+        if self.part == Part::Vm {
+            // Its script sets a longer patience, and asks cargo for the programs that are compiled already.
+            command.envs(WITH_LINTS);
+        } else if env::var_os("LAB_PATIENCE").is_none() {
+            command.env("LAB_PATIENCE", TIME_FACTOR);
+        }
         if self.part == Part::E2e {
             // All is built that they would build: they need not wait for the cargo that compiles beside them.
             command.env("CARGO", "true");

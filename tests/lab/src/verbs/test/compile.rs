@@ -14,6 +14,9 @@ use super::aside::{Aside, ONCE};
 /// The folders, below `tests`, of the packages that test whole clusters.
 const CLUSTERS: [&str; 3] = ["e2e", "compat", "clients"];
 
+/// The setting of cargo that has clippy compile. A build without it would compile the workspace again.
+pub const WITH_LINTS: [(&str, &str); 1] = [("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")];
+
 /// Lints and errors, as cargo shows them.
 type Problems = BTreeSet<String>;
 
@@ -73,10 +76,7 @@ pub fn everything(aside: Aside, found: impl FnMut(Program)) -> Result<Problems> 
 /// the libraries that they share, and build those twice.
 fn compile(targets: &[String], aside: Aside, mut found: impl FnMut(Program)) -> Result<Problems> {
     let mut command = cargo(&["build", "--workspace", "--message-format=json"]);
-    command
-        .args(targets)
-        .env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver")
-        .envs(ONCE);
+    command.args(targets).envs(WITH_LINTS).envs(ONCE);
     let mut problems = Problems::new();
     let ran = aside.lines(&mut command, |line| {
         let Ok(message) = serde_json::from_str::<Value>(line) else {

@@ -1,7 +1,7 @@
 //! The results of all parts: the progress on the way, and the table at the end.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Mutex, PoisonError,
         atomic::{AtomicUsize, Ordering},
@@ -11,9 +11,10 @@ use std::{
 };
 
 use anyhow::{Result, bail};
-use lab::Stopwatch;
+use lab::{CommandOutput, Stopwatch};
+use verdict::Note;
 
-use super::{Part, processors::Used};
+use super::{Part, outcome, processors::Used};
 
 /// The time between two lines about the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(180);
@@ -25,6 +26,8 @@ pub struct Report {
     /// Use of the processors until the beginning.
     used: Used,
     rows: Mutex<BTreeMap<Part, Row>>,
+    /// The names of the tests that passed in a QEMU machine.
+    in_machine: Mutex<BTreeSet<String>>,
     /// Tests that wait for their turn.
     waiting: AtomicUsize,
     /// Tests that run and parts that are compiled, with the time when each began.
@@ -38,6 +41,9 @@ struct Row {
     ended: f64,
     passed: usize,
     failures: Vec<String>,
+    /// Tests that passed only when retried, with the output of their first run.
+    flaky: Vec<(String, String)>,
+    skipped: Vec<Note>,
 }
 
 impl Report {
@@ -47,6 +53,7 @@ impl Report {
             since: Stopwatch::now(),
             used: Used::now(),
             rows: Mutex::default(),
+            in_machine: Mutex::default(),
             waiting: AtomicUsize::new(0),
             running: Mutex::default(),
         }
@@ -115,11 +122,41 @@ impl Report {
     }
 
     /// Notes the final result of a part's test.
-    pub fn test(&self, part: Part, began: f64, title: &str, passed: bool) {
-        self.note(part, began, |row| match passed {
-            true => row.passed += 1,
-            false => row.failures.push(title.to_owned()),
+    pub fn test(&self, part: Part, began: f64, title: &str, ran: &CommandOutput) {
+        if part == Part::Vm {
+            let mut in_machine = self.in_machine.lock().unwrap_or_else(PoisonError::into_inner);
+            in_machine.extend(outcome::passed(ran));
+        }
+        let skipped = outcome::skipped(ran);
+        self.note(part, began, |row| {
+            if !ran.success() {
+                row.failures.push(title.to_owned());
+            } else if skipped.iter().all(|note| note.test != title) {
+                row.passed += 1;
+            }
+            row.skipped.extend(skipped);
         });
+    }
+
+    /// Notes that a test passed only when retried.
+    pub fn flaky(&self, part: Part, title: &str, first: &CommandOutput) {
+        let output = format!("{}{}", first.stdout, first.stderr);
+        self.note(part, self.now(), |row| row.flaky.push((title.to_owned(), output)));
+    }
+
+    /// Fails each skipped test that has not passed in a QEMU machine.
+    pub fn fail_skipped(&self) {
+        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        for row in rows.values_mut() {
+            let untested = row.skipped.iter().filter(|note| !self.passed_in_machine(note));
+            row.failures
+                .extend(untested.map(|note| format!("{} (skipped)", note.test)));
+        }
+    }
+
+    fn passed_in_machine(&self, skipped: &Note) -> bool {
+        let in_machine = self.in_machine.lock().unwrap_or_else(PoisonError::into_inner);
+        in_machine.contains(&skipped.test)
     }
 
     fn note(&self, part: Part, began: f64, result: impl FnOnce(&mut Row)) {
@@ -133,17 +170,31 @@ impl Report {
         result(row);
     }
 
+    /// The first output of flaky tests, the skipped tests, and a line for each part.
+    pub fn table(&self) -> String {
+        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let flaky = rows.values().flat_map(|row| &row.flaky);
+        let flaky =
+            flaky.map(|(title, output)| format!("flaky: {title} timed out in its first run:\n{output}"));
+        let skipped = rows.values().flat_map(|row| &row.skipped);
+        let skipped = skipped.map(|note| match self.passed_in_machine(note) {
+            true => format!("{note}; it passed in QEMU"),
+            false => note.to_string(),
+        });
+        let parts = rows.iter().map(|(part, row)| row.line(*part));
+        let heading = "\npart       from      to".to_owned();
+        let lines: Vec<String> = flaky.chain(skipped).chain([heading]).chain(parts).collect();
+        lines.join("\n")
+    }
+
     /// Prints the table.
     ///
     /// # Errors
     /// When a part failed.
     pub fn end(self) -> Result<()> {
         let seconds = self.now();
+        println!("\n{}", self.table());
         let rows = self.rows.into_inner().unwrap_or_else(PoisonError::into_inner);
-        println!("\npart       from      to");
-        for (part, row) in &rows {
-            println!("{}", row.line(*part));
-        }
         println!("{seconds:.0} s in all; {}", Used::now().since(self.used));
         let failed = rows.values().filter(|row| !row.failures.is_empty()).count();
         if failed > 0 {
@@ -168,6 +219,12 @@ impl Row {
         if self.passed > 0 {
             verdict = format!("{verdict} ({} passed)", self.passed);
         }
+        if !self.skipped.is_empty() {
+            verdict = format!("{verdict}; {} skipped", self.skipped.len());
+        }
+        for (title, _) in &self.flaky {
+            verdict = format!("{verdict}; flaky: {title}");
+        }
         format!("{part:8} {:4.0} s  {:4.0} s  {verdict}", self.began, self.ended)
     }
 }
@@ -176,10 +233,39 @@ impl Row {
 mod tests {
     use super::*;
 
+    fn ran(code: i32, stdout: &str) -> CommandOutput {
+        CommandOutput {
+            command: String::new(),
+            code: Some(code),
+            stdout: stdout.to_owned(),
+            stderr: String::new(),
+        }
+    }
+
+    #[test]
+    fn a_skipped_test_fails_the_run_unless_it_passed_in_a_machine() {
+        let passes = |in_machine: &str| {
+            let report = Report::begin();
+            report.test(
+                Part::Unit,
+                0.0,
+                "devices",
+                &ran(0, "test drbd skipped: no module\ntest drbd ... ok"),
+            );
+            report.test(Part::Vm, 0.0, "all", &ran(0, in_machine));
+            report.fail_skipped();
+            assert!(report.table().contains("test drbd skipped: no module"));
+            report.end().is_ok()
+        };
+        assert!(passes("test drbd ... ok"));
+        assert!(!passes("test other ... ok"));
+        assert!(!passes("test drbd skipped: no module\ntest drbd ... ok"));
+    }
+
     #[test]
     fn a_line_tells_when_a_part_ran_and_what_failed() {
         let report = Report::begin();
-        report.test(Part::E2e, 60.0, "mesh::turns", true);
+        report.test(Part::E2e, 60.0, "mesh::turns", &ran(0, ""));
         let line = |part| {
             let mut rows = report.rows.lock().unwrap();
             let row = rows.get_mut(&part).unwrap();
@@ -187,7 +273,7 @@ mod tests {
             row.line(part)
         };
         assert_eq!(line(Part::E2e), "e2e        60 s    75 s  good (1 passed)");
-        report.test(Part::E2e, 70.0, "names::own", false);
+        report.test(Part::E2e, 70.0, "names::own", &ran(101, ""));
         assert_eq!(
             line(Part::E2e),
             "e2e        60 s    75 s  FAILED: names::own (1 passed)"
@@ -200,7 +286,7 @@ mod tests {
     #[test]
     fn the_progress_names_what_runs_and_counts_what_waits() {
         let report = Report::begin();
-        report.test(Part::E2e, 0.0, "mesh::turns", true);
+        report.test(Part::E2e, 0.0, "mesh::turns", &ran(0, ""));
         report.waits();
         report.during("names::all", || {
             assert!(report.progress(0.0).contains("names::all"));

@@ -88,11 +88,11 @@ impl Inventory {
 
     /// Checks that all of it is still there.
     pub fn is_kept(&self, lab: &Lab) -> Result<()> {
-        lab.wait_for("everything that the cluster had", TIMEOUT, || {
+        lab::must_become("everything that the cluster had", TIMEOUT, || {
             let now = Inventory::of(lab)?;
             let lost = lost(&self.0, &now.0, "");
             ensure!(lost.is_empty(), "not as before:\n  {}", lost.join("\n  "));
-            Ok(Some(()))
+            Ok(())
         })
     }
 }

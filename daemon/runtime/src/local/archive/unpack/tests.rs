@@ -62,8 +62,8 @@ fn programs_keep_their_capabilities() {
     let program = from.path().join("ping");
     std::fs::write(&program, "hello").unwrap();
     // Only root may give them, and not every file system takes them.
-    if lsetxattr(&program, ATTRIBUTE, &VALUE, XattrFlags::empty()).is_err() {
-        return;
+    if let Err(error) = lsetxattr(&program, ATTRIBUTE, &VALUE, XattrFlags::empty()) {
+        return verdict::skip(&format!("a file can't get capabilities here: {error}"));
     }
     let mut bytes = Vec::new();
     super::super::pack(&Root::at(from.path()).unwrap(), "/", "", &mut bytes).unwrap();

@@ -1,0 +1,111 @@
+//! The runner with real tests of a lab, which fail in their first run only.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader, Write},
+    os::unix::process::parent_id,
+    path::PathBuf,
+    time::Duration,
+};
+
+use anyhow::{Result, ensure};
+use lab::{Lab, Load, Options, Style};
+
+use super::{Part, cases::Case, queue::queue, report::Report, side_by_side::run_all};
+
+/// Runs one of the ignored tests below as CI would; returns the final table, and whether CI passes.
+fn run_in_ci(name: &str) -> (String, bool) {
+    let report = Report::begin();
+    let (tests, coming) = queue(&report);
+    let module = module_path!().split_once("::").unwrap().1;
+    tests.add(Case::of_ignored(Part::E2e, &format!("{module}::{name}")));
+    drop(tests);
+    run_all(coming, &report);
+    fs::remove_file(marker(std::process::id(), name)).unwrap();
+    (report.table(), report.end().is_ok())
+}
+
+#[test]
+fn a_request_lost_in_the_first_run_fails_ci() {
+    let (table, passed) = run_in_ci("loses_a_request");
+    assert!(!passed && !table.contains("flaky"), "{table}");
+}
+
+#[test]
+fn a_timeout_does_not_excuse_a_request_lost_before_it() {
+    let (table, passed) = run_in_ci("loses_a_request_and_times_out");
+    assert!(!passed && !table.contains("flaky"), "{table}");
+}
+
+#[test]
+fn a_timeout_is_retried_and_listed_as_flaky_with_its_first_output() {
+    let (table, passed) = run_in_ci("times_out");
+    assert!(passed && table.contains("flaky"), "{table}");
+    assert!(table.contains("the second run: not within 0 s"), "{table}");
+}
+
+fn marker(runner: u32, name: &str) -> PathBuf {
+    std::env::temp_dir().join(format!("lab-runner-{runner}-{name}"))
+}
+
+/// A lab whose boards stay off, and whether this is the test's first run.
+fn begin(name: &str, lab: &str) -> Result<(Lab, bool)> {
+    let options = Options {
+        daemon: "/bin/true".into(),
+        ..Options::new(1)
+    };
+    let lab = Lab::owned(lab, options)?;
+    Ok((lab, fs::File::create_new(marker(parent_id(), name)).is_ok()))
+}
+
+/// Starts a client and its server, which loses the first request or none.
+fn serve(lab: &Lab, loses: bool) -> Result<Load> {
+    let listener = lab.listen()?;
+    let style = Style {
+        clients: 1,
+        ..Style::keeping()
+    };
+    let load = lab.load(&[listener.local_addr()?], style)?;
+    if loses {
+        drop(listener.accept()?);
+    }
+    let (stream, _) = listener.accept()?;
+    std::thread::spawn(move || {
+        let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+        for _ in lines.filter(String::is_empty) {
+            let _ = (&stream).write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
+        }
+    });
+    Ok(load)
+}
+
+fn wait_for_second_run(lab: &Lab, is_first: bool) -> Result<()> {
+    lab.wait_for("the second run", Duration::ZERO, || Ok((!is_first).then_some(())))
+}
+
+#[test]
+#[ignore = "a part of another test"]
+fn loses_a_request() -> Result<()> {
+    let (lab, is_first) = begin("loses_a_request", "t-loses")?;
+    // A timeout that the test handles is not its failure.
+    ensure!(wait_for_second_run(&lab, true).is_err());
+    serve(&lab, is_first)?.stop()?.clean().map(drop)
+}
+
+#[test]
+#[ignore = "a part of another test"]
+fn loses_a_request_and_times_out() -> Result<()> {
+    let (lab, is_first) = begin("loses_a_request_and_times_out", "t-loses-waits")?;
+    let load = serve(&lab, is_first)?;
+    wait_for_second_run(&lab, is_first)?;
+    load.stop()?.clean().map(drop)
+}
+
+#[test]
+#[ignore = "a part of another test"]
+fn times_out() -> Result<()> {
+    let (lab, is_first) = begin("times_out", "t-waits")?;
+    let load = serve(&lab, false)?;
+    wait_for_second_run(&lab, is_first)?;
+    load.stop()?.clean().map(drop)
+}
