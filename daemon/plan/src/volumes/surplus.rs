@@ -1,6 +1,6 @@
 //! Copies that boards are not to keep, and when they can go.
 
-use super::{is_gone, report, users};
+use super::{is_gone, last_writer, report, users};
 use draft::Draft;
 use jiff::SignedDuration;
 use model::{NodeId, NodeState, ReplicatedVolume, VolumeCopy};
@@ -58,6 +58,8 @@ pub(super) fn is_settled(draft: &Draft<'_>, volume: &ReplicatedVolume) -> bool {
 /// True if a new copy can be made from this one.
 pub(super) fn is_source(draft: &Draft<'_>, volume: &ReplicatedVolume, copy: &VolumeCopy) -> bool {
     volume.is_in_step_on(&copy.node)
+        // After a long power cut, the last writer's copy would be given up as soon as the other board is back.
+        && last_writer::wait(draft, volume).is_none_or(|wait| wait.copy != copy.node)
         // Else the only good copy might be given up for it. What its board has not reported yet is not known: the managers may be new, or have gone
         // on with an earlier state.
         && report(draft, volume, &copy.node)

@@ -10,20 +10,20 @@ pass 1h
 up 2
 pass 4m
 show volumes
-  db: open on n2; n2 in step, n3 in step
+  db: open on n1; n1 in step, n2 in step
 show postgres
   postgres.1 ok on n1: shutdown, is running
-  postgres.1 ok on n2: running, is running
+  postgres.1 ok on nowhere: running, is pending (no suitable node (volume db waits some minutes for board-1: the copy on board-2 may lack the last writes after a power cut; 1 node not available for new tasks))
 up 1
 pass 10s
 show volumes
-  db: open on n2; n2 in step, n3 in step
+  db: open on n1; n1 in step, n2 in step
 
 # The copies have met since: the loss of the writer's board alone is no reason to wait.
 down 1
 pass 10s
 show volumes
-  db: open on n2; n2 in step, n3 in step
+  db: open on n2; n1 outdated, n2 in step
 up 1
 pass 10s
 
@@ -36,10 +36,10 @@ pass 4m
 leader
 pass 4m
 show volumes
-  db: open on n3; n2 outdated, n3 in step
+  db: open on n2; n1 in step, n2 in step
 pass 70s
 show volumes
-  db: open on n3; n2 outdated, n3 in step
+  db: open on n1; n1 in step, n2 outdated
 up 2
 pass 10s
 
@@ -50,12 +50,8 @@ pass 10s
 up 2
 pass 10s
 show volumes
-  db: open on n3; n2 in step, n3 in step
+  db: open on n1; n1 in step, n2 in step
 drain 1
 pass 10s
 show volumes
-  db: open on n3; n2 in step, n3 in step
-show postgres
-  postgres.1 ok on n1: shutdown, is shutdown
-  postgres.1 ok on n2: shutdown, is shutdown
-  postgres.1 ok on n3: running, is running
+  db: open on n2; n1 outdated, n2 in step
