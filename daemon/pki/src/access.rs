@@ -118,7 +118,7 @@ fn issue(
     say: impl FnOnce(&mut CertificateParams) -> Result<(), Error>,
 ) -> Result<Issued, Error> {
     let unusable = |why: rcgen::Error| Error::unusable("the new certificate", why);
-    let key = KeyPair::generate().map_err(unusable)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(unusable)?;
     let mut params = params(now, validity)?;
     say(&mut params)?;
     params.is_ca = IsCa::ExplicitNoCa;

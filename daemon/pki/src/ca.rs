@@ -70,7 +70,7 @@ impl Ca {
     /// As [`Ca::found`].
     pub fn named(cluster_id: &str, common_name: &str, now: Timestamp) -> Result<Self, Error> {
         let unusable = |why| Error::unusable("the new root", why);
-        let key = KeyPair::generate().map_err(unusable)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(unusable)?;
         let mut params = params(now, ROOT_VALIDITY)?;
         params.distinguished_name.push(DnType::CommonName, common_name);
         params

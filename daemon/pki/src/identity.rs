@@ -44,7 +44,7 @@ pub fn key_file(state_dir: &Path) -> PathBuf {
 /// [`Error::Unusable`] if no key can be made.
 pub fn new_key() -> Result<(Hidden<String>, String), Error> {
     let unusable = |why| Error::unusable("the new node key", why);
-    let key = KeyPair::generate().map_err(unusable)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(unusable)?;
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     let request = params
