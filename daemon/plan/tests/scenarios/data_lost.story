@@ -25,8 +25,8 @@ pass 30s
 show postgres
   update updating: update in progress
   postgres.1 ok on n1: shutdown, is shutdown
-  postgres.1 ok on n2: shutdown, is shutdown
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-2, which does not meet the service's constraints, and can't move: board-1 has another volume db, which has files or is in use: see docker volume inspect board-1/db; postgres.1 can't run on board-3: scheduling constraints not satisfied on 1 node; postgres.1 can't run on board-4: scheduling constraints not satisfied on 1 node. Let the service's constraints allow board-2, or remove that obstacle)
+  postgres.1 ok on n2: running, is running
+  postgres.1 ok on nowhere: ready, is pending (volume db is on board-2, which does not meet the service's constraints, and can't move: board-1 has another volume db, which has files or is in use: see docker volume inspect board-1/db; postgres.1 can't run on board-3: scheduling constraints not satisfied on 1 node; postgres.1 can't run on board-4: scheduling constraints not satisfied on 1 node. Let the service's constraints allow board-2, or remove that obstacle)
 
 # A user goes back to them.
 use db 1

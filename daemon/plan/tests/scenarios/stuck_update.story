@@ -6,13 +6,12 @@ update web constraint=node.labels.ssd==true image=new
 pass 60s
 show web
   update updating: update in progress
-  web.1 ok on n1: shutdown, is shutdown
-  web.1 new on nowhere: running, is pending (no suitable node (scheduling constraints not satisfied on 2 nodes))
+  web.1 ok on n1: running, is running
+  web.1 new on nowhere: ready, is pending (no suitable node (scheduling constraints not satisfied on 2 nodes))
   web.2 ok on n2: running, is running
 pass 2m
 show web
   update rollback_completed: rollback completed: update rolled back due to failure or early termination of task ID: it did not run within 1 min 30 s and is pending: no suitable node (scheduling constraints not satisfied on 2 nodes)
-  web.1 ok on n1: shutdown, is shutdown
   web.1 ok on n1: running, is running
   web.2 ok on n2: running, is running
 create api replicas=2 image=ok action=pause order=start-first

@@ -56,10 +56,12 @@ why
   30 s: each.board-2 is updated by ID
   30 s: each.board-2 ID is assigned to board-2
   30 s: late.1 ID is assigned to board-2
-  31 s: each.board-2 may start
+  33 s: each.board-2 stops: its replacement waits to start
+  34 s: each.board-2 may start
   40 s: each: update completed
   50 s: each: update in progress
   50 s: each.board-1 is updated by ID
   50 s: each.board-1 ID is assigned to board-1
-  51 s: each.board-1 may start
+  53 s: each.board-1 stops: its replacement waits to start
+  54 s: each.board-1 may start
   60 s: each: update completed

@@ -145,7 +145,7 @@ fn one_is_left(simulated: &SimulatedCluster, service: &Service) {
     let mut slots: BTreeMap<(Option<u64>, Option<&NodeId>), Vec<&TaskId>> = BTreeMap::new();
     let wanted = simulated.view.tasks_of_service(&service.id);
     let is_retried = |task: &Task| {
-        Some(task.origin.spec_version) == service.spec_version
+        (task.origin.handover.is_some() || Some(task.origin.spec_version) == service.spec_version)
             && simulated.seen(task).state < TaskState::Running
     };
     for task in wanted.filter(|task| task.is_wanted() && !task.origin.moves && !is_retried(task)) {
