@@ -81,7 +81,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         (None, None) => Config::read(&Sources::default())?.node.state_dir,
     };
     let name = match (&arguments.name, &arguments.cluster) {
-        (_, Some(place)) => &restore_cluster::prepare(place, &arguments.s3, &arguments.without, &state)?,
+        (_, Some(place)) => {
+            let daemon = daemon
+                .as_ref()
+                .context("the daemon does not answer: it has to run, as it restores the volumes")?;
+            &restore_cluster::prepare(place, &arguments.s3, &arguments.without, &state, &daemon.board)?
+        }
         (Some(name), None) => name,
         (None, None) => {
             let (all, stores) = (set_aside::list(&state)?, set_aside::stores(&state));
@@ -109,6 +114,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 struct Daemon {
     process: i32,
     state: PathBuf,
+    /// The board's name.
+    board: String,
 }
 
 impl Daemon {
@@ -118,6 +125,7 @@ impl Daemon {
         #[serde(rename_all = "PascalCase")]
         struct Info {
             docker_root_dir: PathBuf,
+            name: String,
         }
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -129,6 +137,7 @@ impl Daemon {
             Some(Self {
                 process: api_client.process().await.ok()?,
                 state: info.docker_root_dir,
+                board: info.name,
             })
         })
     }

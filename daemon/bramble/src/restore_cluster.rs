@@ -19,10 +19,17 @@ use std::path::Path;
 const FOLDER: &str = "restored-cluster";
 
 /// Restores all but the last step: the name of the membership that is to come back. `without`: names of volumes that are left out.
+/// `board`: this board's name.
 ///
 /// # Errors
 /// An explanation for the person who asked.
-pub fn prepare(text: &str, options: &S3Options, without: &[String], state: &Path) -> anyhow::Result<String> {
+pub fn prepare(
+    text: &str,
+    options: &S3Options,
+    without: &[String],
+    state: &Path,
+    board: &str,
+) -> anyhow::Result<String> {
     let way = match Location::parse(text).map_err(anyhow::Error::msg)? {
         Location::Board { board: None, folder } => Way::Folder(folder),
         Location::Server(way) => way,
@@ -46,6 +53,10 @@ pub fn prepare(text: &str, options: &S3Options, without: &[String], state: &Path
         let volumes = node::volumes_of_cluster_copy(&folder)?;
         // Boards that had them may be there still, with newer files.
         let restored = restore_all(text, &key, access, &volumes, &[without, &replicated[..]].concat())?;
+        // The saved cluster had the disk on a board that is lost.
+        if let Way::Folder(disk) = &place.way {
+            node::note_backup_place(&folder, &format!("{board}:{}", disk.display()))?;
+        }
         node::note_restored_volumes(&folder, &restored).map(|()| replicated)
     });
     // It has the cluster's keys in plain.

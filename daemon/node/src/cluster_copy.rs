@@ -5,7 +5,7 @@ use crate::lock;
 use crate::node::Node;
 use crate::quorum::Seal;
 use anyhow::Context as _;
-use model::{LocalVolume, NodeId, Timestamp, VolumeBackup};
+use model::{LocalVolume, NodeId, Timestamp, VolumeBackup, backup_secret};
 use state::{Transaction, View};
 use statedir::{formats, membership, set_aside};
 use std::collections::BTreeMap;
@@ -63,6 +63,26 @@ pub fn volumes_of_cluster_copy(folder: &Path) -> anyhow::Result<Vec<LocalVolume>
 pub fn note_restored_volumes(folder: &Path, restored: &BTreeMap<String, VolumeBackup>) -> anyhow::Result<()> {
     edit_copy(folder, |view, me| {
         manager::after_fire(view, me, restored, Timestamp::now(), &mut rand::rng())
+    })
+}
+
+/// Has the backups of such a copy go to this place. Blocks.
+///
+/// # Errors
+/// If its store can't be written.
+pub fn note_backup_place(folder: &Path, place: &str) -> anyhow::Result<()> {
+    edit_copy(folder, |view, _| {
+        let mut changes = Transaction::new();
+        if let Some(secret) = view
+            .secrets()
+            .find(|secret| secret.spec.name == backup_secret::NAME)
+        {
+            let mut secret = (**secret).clone();
+            let labels = secret.spec.labels.get_or_insert_default();
+            labels.insert(backup_secret::REPOSITORY.to_owned(), place.to_owned());
+            changes.update(secret);
+        }
+        changes
     })
 }
 

@@ -191,12 +191,12 @@ fn damage_is_named_and_healed(board: &Board, folder: &Path, key: &str) -> Result
     std::fs::write(pack, content)?;
     std::fs::write(folder.join("snapshots").join("ab".repeat(32)), "")?;
 
-    let restore = |more: &[&str]| bramble(board, &[&["restore", "--volume", "album"], more].concat()).fails();
+    let restore = |more: &[&str]| bramble(board, &[&["restore", "--volume", "album"], more].concat());
     let count = |volume: &str| with_volume(board, volume, "ls /data | wc -l");
-    contains(&restore(&["--replace"])?, "the volume stays as it is")?;
-    let said = restore(&["--as", "rest"])?;
-    contains(&said, "lost, as the backup is damaged: photo")?;
-    contains(&said, "snapshots/abab")?;
+    contains(&restore(&["--replace"]).fails()?, "the volume stays as it is")?;
+    let partial = restore(&["--as", "rest"]);
+    contains(&partial.stdout, "lost, as the backup is damaged: photo")?;
+    contains(&partial.fails()?, "snapshots/abab")?;
     assert_eq!([count("album")?, count("rest")?], ["20", "19"]);
 
     let said = bramble(board, &["backup", "check"]).fails()?;
