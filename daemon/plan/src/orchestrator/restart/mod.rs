@@ -58,6 +58,11 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
                 if has_successor || rebalance::is_under_way(draft, task) {
                     continue;
                 }
+                // Its retry would have the newer spec, and take over before the update has come to this slot.
+                let is_outdated = Some(task.origin.spec_version) != service.spec_version;
+                if is_outdated && handover::is_waiting(draft, task) {
+                    continue;
+                }
                 has_successor = replace(draft, &service, &slot_key, &slot, task, cause);
             }
         }
