@@ -147,7 +147,9 @@ fn at_rest(board: &Board) -> Result<bool> {
     let stuck = |task: &Value| state(task) == "pending" && task["Status"]["Err"].is_string();
     let rests = |task: &Value| match task["DesiredState"].as_str() {
         Some("running") => state(task) == "running" || stuck(task),
-        Some("ready" | "accepted") => false,
+        // An update's new task that has no board waits beside the old one.
+        Some("ready") => stuck(task) && task["BrambleOrigin"]["Handover"].is_object(),
+        Some("accepted") => false,
         _ => matches!(
             state(task).as_str(),
             "complete" | "shutdown" | "failed" | "rejected" | "orphaned" | "remove"
