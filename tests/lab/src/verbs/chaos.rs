@@ -198,6 +198,7 @@ impl Chaos {
                         && let Some(line) = operator.act(&now.well())?
                     {
                         println!("[{:6.1} s]       {line}", since.seconds());
+                        operator.give_head_start();
                     }
                     println!(
                         "[{:6.1} s] {step:4}  board-{} {}, {:.0} s   ({} requests acknowledged)",

@@ -1,10 +1,10 @@
 //! An operator who updates, drains, moves, backs up and restores just before faults begin. These commands may fail, but must lose no data.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use lab::{
-    Board, Lab, Repository, Running,
+    Board, Lab, Repository, Running, Stopwatch,
     ask::{TIMEOUT, bramble, docker, words},
 };
 
@@ -77,6 +77,15 @@ impl<'a> Operator<'a> {
         let running = board.spawn(&["sh", "-c", &script, &board.daemon().to_string_lossy()])?;
         self.commands.push((action, running));
         Ok(Some(format!("{} runs: {line}", board.name())))
+    }
+
+    /// Lets the last command run for up to two seconds, so that faults hit operations in different phases and not before they begin.
+    pub fn give_head_start(&self) {
+        let drawn = draw(&[self.seed, self.commands.len() as u64]);
+        let (since, head_start) = (Stopwatch::now(), Duration::from_millis(300 + drawn % 1700));
+        while since.elapsed() < head_start {
+            lab::pause();
+        }
     }
 
     /// Makes drained boards active again. The cluster must have a leader.
