@@ -20,7 +20,7 @@ Examples:
   bramble restore --volume db                  restore the last backup of a volume that is gone
   bramble restore --volume db --as db-old      restore it beside the volume that is there
   bramble restore --volume db --replace        restore it in place of the volume that is there
-  bramble restore --volume db --board home-2   its board is lost: its services go on from its last backup on home-2
+  bramble restore --volume db --board home-2   its board is lost: its services go on from the backup
   bramble restore --volume db --as db-old --snapshot 1a2b3c4d
                                                restore an older backup, which bramble backup ls lists
   bramble restore --volume db --file data/app.conf > app.conf

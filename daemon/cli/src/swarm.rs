@@ -11,7 +11,7 @@ Examples:
   bramble swarm update --trusted-workers join-key   also on workers with the join key (the default)
   bramble swarm update --trusted-workers all        also on workers that joined with a token
   bramble swarm update --volume-driver replicated   new volumes have their files on two boards
-  bramble swarm update --volume-affinity false      tasks start on any board, also without their data, as in Swarm
+  bramble swarm update --volume-affinity false      tasks may start without their data, as in Swarm
 
 Whoever may use the docker command on a trusted worker has all rights in the cluster.";
 
@@ -21,6 +21,7 @@ pub enum Swarm {
     /// Change settings of the cluster.
     #[command(
         after_help = EXAMPLES,
+        override_usage = "bramble swarm update <OPTIONS>",
         group = ArgGroup::new("settings").required(true).multiple(true).args(["trusted_workers", "volume_driver", "volume_affinity"]),
     )]
     Update {

@@ -66,8 +66,8 @@ const CHECK: &str = "\
 Example:
   bramble backup check
 
-It reads the whole repository back. Damaged files of the repository are named and replaced, and the next backup
-saves again what was in them. Each scheduled backup does the same with a share of the data.";
+It reads the whole repository back. Damaged files of the repository are named and replaced, and the
+next backup saves again what was in them. Each scheduled backup does the same with a share of the data.";
 
 const KEY: &str = "\
 Example:

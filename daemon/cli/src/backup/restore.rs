@@ -36,7 +36,7 @@ pub struct RestoreVolume {
     /// Replace it even if the backup is damaged and lacks files.
     #[arg(long, requires = "replace")]
     partial: bool,
-    /// Board to restore it on [default: the one that has the volume, else the one that had it]. Its services follow.
+    /// Board to restore it on; its services follow [default: the board that has or had the volume].
     #[arg(long, value_name = "BOARD", requires = "volume")]
     board: Option<String>,
     /// File of the volume to write to standard output, instead of restoring the volume.
