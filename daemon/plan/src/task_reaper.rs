@@ -1,8 +1,9 @@
-//! Tasks that are of no more use are forgotten: those of places that are no more, and history beyond its limit.
+//! Tasks that are of no more use are forgotten: those of places that are no more, history beyond its limit, and history that holds
+//! superseded files.
 
-use crate::Reason;
 use crate::orchestrator::restart::policy::MAX_COUNTED;
 use crate::slots::{self, Slot, slots};
+use crate::{Reason, local_volumes};
 use draft::{Draft, HostState};
 use model::{Service, Task, TaskState};
 use std::sync::Arc;
@@ -64,7 +65,10 @@ fn trim(draft: &mut Draft<'_>, slot: &Slot, limit: usize) {
         .iter()
         // The last one says why its place is empty, even where no history is wanted.
         .filter(|task| is_history(task) && Some(&task.id) != newest.as_ref())
-        .take(surplus)
+        .enumerate()
+        // Its container would make `docker volume rm` refuse the volume.
+        .filter(|(index, task)| *index < surplus || local_volumes::mounts_superseded_copy(draft, task))
+        .map(|(_, task)| task)
         .collect();
     for task in old {
         reap(draft, task);

@@ -74,6 +74,17 @@ pub(crate) fn mounts(draft: &Draft<'_>, task: &Task) -> Vec<DataMount> {
     local.collect()
 }
 
+/// True if the task mounts a volume that the cluster went on without. The source of a move does not count: the move removes it.
+pub(crate) fn mounts_superseded_copy(draft: &Draft<'_>, task: &Task) -> bool {
+    let is_superseded = |volume: &Arc<LocalVolume>| {
+        let is_moving = volume.copies.iter().any(|copy| copy.arrived_at.is_some())
+            || draft.operations().any(|operation| operation.locks(&volume.name));
+        let copy = task.node_id.as_ref().and_then(|node| volume.copy_on(node));
+        copy.is_some_and(|copy| copy.is_superseded) && !is_moving && !volume.is_folder()
+    };
+    syntax::data_mounts(task).any(|mount| draft.local_volume(&mount.name).is_some_and(is_superseded))
+}
+
 fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {
     let known = draft
         .local_volumes()

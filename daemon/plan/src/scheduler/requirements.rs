@@ -26,7 +26,7 @@ pub(crate) struct Requirements {
     pub(crate) max_replicas: u64,
     /// Replicated volumes; only of tasks that are to be placed.
     pub(crate) volumes: Vec<MountedVolume>,
-    /// Local volumes and folders; only of a task that is to be placed, and of that one alone.
+    /// Local volumes and folders; set only for the task that is being placed.
     pub(crate) binding: Binding,
 }
 
