@@ -121,7 +121,11 @@ pub(super) fn next(
 
 fn add_failure(operation: &mut Operation, failure: String) {
     let failures = &mut operation.status.backup.get_or_insert_default().failures;
-    if failures.len() < MAX_FAILURES && !failures.contains(&failure) {
+    // If the repository is gone, the check fails first, and every later step for the same reason.
+    let of_check = format!("{}: ", Phase::Checking);
+    let cause = failures.first().and_then(|first| first.strip_prefix(&of_check));
+    let is_known = cause.is_some_and(|cause| failure.ends_with(cause)) || failures.contains(&failure);
+    if failures.len() < MAX_FAILURES && !is_known {
         failures.push(failure);
     }
 }
