@@ -176,7 +176,10 @@ impl api::Backend for Backend {
 
     async fn board(&self) -> model::BoardReport {
         self.check_files().await;
-        node::report::gather(&self.node)
+        // Not `block_in_place`: that moves async work to another thread each time, whose stack and heap then grow too.
+        let node = self.node.clone();
+        let report = tokio::task::spawn_blocking(move || node::report::gather(&node));
+        report.await.unwrap_or_default()
     }
 
     async fn conditions(&self) -> Vec<model::Condition> {

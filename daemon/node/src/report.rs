@@ -10,7 +10,6 @@ use model::{
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::task::block_in_place;
 use tokio_util::sync::CancellationToken;
 
 /// The most other boards in a report.
@@ -18,7 +17,7 @@ const SEEN: usize = 64;
 /// Between two looks at the state, which depends on more than what [`follow`] watches.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Gathers what this board knows of itself and of its cluster now.
+/// Gathers what this board knows of itself and of its cluster now. Blocks: it reads files of a card that may be failing.
 pub fn gather(node: &Node) -> BoardReport {
     let node_state = *node.state.borrow();
     let (saved, session_state) = (
@@ -32,8 +31,7 @@ pub fn gather(node: &Node) -> BoardReport {
         node.config.cluster.clone()
     };
     let hardware = node.hardware.borrow().clone();
-    // It reads files of a card that may be failing, and there are two threads for all that is async.
-    let of_board = block_in_place(|| appliance::report::gather(&hardware));
+    let of_board = appliance::report::gather(&hardware);
     let (state, conditions) = (refresh(node), conditions(node));
     let is_problem =
         |condition: &&Condition| condition.is_warning() || condition.kind == ConditionKind::Joining;

@@ -6,7 +6,7 @@ use bramble_e2e::page;
 use lab::ask::TIMEOUT;
 use lab::{Board, Lab};
 
-/// Bytes over the wire, with the heads of answers. The page has 45,000.
+/// Bytes over the wire, with the heads of answers. The page has 49,000.
 const MAX_BYTES: u64 = 50_000;
 /// The most that the daemon's memory may grow by.
 const MAX_MEMORY_KB: u64 = 3_000;
