@@ -12,7 +12,6 @@ show postgres
 empty db
 pass 20s
 show postgres
-  postgres.1 ok on n1: shutdown, is running
   postgres.1 ok on n2: running, is running
 
 # The board returns. Its files are kept, and are not taken for the volume.
@@ -24,7 +23,6 @@ update postgres constraint=node.hostname==board-1
 pass 30s
 show postgres
   update updating: update in progress
-  postgres.1 ok on n1: shutdown, is shutdown
   postgres.1 ok on n2: running, is running
   postgres.1 ok on nowhere: ready, is pending (volume db is on board-2, which does not meet the service's constraints, and can't move: board-1 has another volume db, which has files or is in use: see docker volume inspect board-1/db; postgres.1 can't run on board-3: scheduling constraints not satisfied on 1 node; postgres.1 can't run on board-4: scheduling constraints not satisfied on 1 node. Let the service's constraints allow board-2, or remove that obstacle)
 
@@ -35,8 +33,6 @@ show data
   db: n1 files chosen, n2 files superseded
 show postgres
   update completed: update completed
-  postgres.1 ok on n1: shutdown, is shutdown
-  postgres.1 ok on n2: shutdown, is shutdown
   postgres.1 ok on n1: running, is running
 
 create redis replicas=1 image=ok mount=cache constraint=node.hostname!=board-2
