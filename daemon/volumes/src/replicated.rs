@@ -122,7 +122,7 @@ mod tests {
         assert!(dir.path().join("volumes/db/_data").exists());
     }
 
-    #[tokio::test(start_paused = true)]
+    #[tokio::test]
     async fn a_volume_that_is_handed_over_is_only_waited_for_at_the_start() {
         let dir = tempfile::tempdir().unwrap();
         let (mounts, replicated) = watch::channel(VolumeMounts::default());
@@ -137,6 +137,8 @@ mod tests {
         prepared.await.unwrap();
         assert_eq!(volumes.names(), ["cache"]);
         let started = || volumes.acquire_replicated("c1", RootFs::default());
+        // Not earlier: a paused clock runs ahead of the threads that work on the card.
+        tokio::time::pause();
         assert!(matches!(started().await, Err(Error::Temporary(_))));
         mounts.send_replace(VolumeMounts::from_iter([("db".to_owned(), VolumeMount::Mounted)]));
         tokio::time::resume();

@@ -145,8 +145,10 @@ fn one_is_left(simulated: &SimulatedCluster, service: &Service) {
     let mut slots: BTreeMap<(Option<u64>, Option<&NodeId>), Vec<&TaskId>> = BTreeMap::new();
     let wanted = simulated.view.tasks_of_service(&service.id);
     let is_retried = |task: &Task| {
+        let state = simulated.seen(task).state;
+        // A leader may end after it has completed the update, before it has replaced the rejected task.
         (task.origin.handover.is_some() || Some(task.origin.spec_version) == service.spec_version)
-            && simulated.seen(task).state < TaskState::Running
+            && (state < TaskState::Running || state == TaskState::Rejected)
     };
     for task in wanted.filter(|task| task.is_wanted() && !task.origin.moves && !is_retried(task)) {
         let node = task.node_id.as_ref().filter(|_| task.slot.is_none());
