@@ -146,7 +146,7 @@ fn files_without_a_backup_get_a_hint(lab: &Lab, board: &Board, browser: &mut Bro
     let create =
         "service create -d --name db --stop-grace-period 1s --mount src=rows,dst=/data busybox sh -c";
     let program = "head -c 30000000 /dev/urandom > /data/new && mv /data/new /data/rows; exec sleep 1000";
-    // The volume is to be on the other board, without a constraint.
+    // Pausing this board places the volume on the other board, without a constraint.
     docker(
         board,
         &format!("node update --availability pause {}", board.name()),

@@ -66,7 +66,7 @@ pub enum BackupStep {
     /// Saves volumes of the board.
     #[serde(rename_all = "PascalCase")]
     Save {
-        /// Their names; all if there are none.
+        /// The volumes to save; an empty list means all of the board's volumes.
         volumes: Vec<String>,
         /// The board's volumes whose primary copy is on another board.
         twins: Vec<String>,

@@ -1,4 +1,4 @@
-//! The mocked cluster's operations: there are none.
+//! The operations API of a mock cluster that has no operations.
 
 use super::MockBackend;
 use super::backups::said;
