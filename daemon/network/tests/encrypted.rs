@@ -172,12 +172,14 @@ async fn send(from: &exec::Sandbox, to: SocketAddr, text: &[u8]) {
 /// A datagram that a stranger on the LAN puts into a network's tunnel to board 1, where a task listens; then one of the third
 /// board's task. What the listener got, in order.
 async fn forge(tasks: &[exec::Sandbox], vni: u32) -> Vec<String> {
+    // No fixed port: a child that another test is forking can still hold the last call's socket.
     let listener = inside(Some(&tasks[0].namespace), || {
-        let socket = UdpSocket::bind("0.0.0.0:90").unwrap();
+        let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
         socket
     })
     .await;
+    let port = listener.local_addr().unwrap().port();
     let (stranger, listens, mac) = (at(vni, 12), at(vni, 11), if vni == APP { "01" } else { "00" });
     sh(&format!(
         "ip link add forged type vxlan id {vni} dstport 4789 local {}; ip link set forged up
@@ -187,9 +189,9 @@ async fn forge(tasks: &[exec::Sandbox], vni: u32) -> Vec<String> {
         lan(0),
     ));
     let socket = UdpSocket::bind((stranger, 0)).unwrap();
-    socket.send_to(b"forged", (listens, 90)).unwrap();
+    socket.send_to(b"forged", (listens, port)).unwrap();
     sh("ip link del forged");
-    send(&tasks[2], (listens, 90).into(), b"genuine").await;
+    send(&tasks[2], (listens, port).into(), b"genuine").await;
     let mut got = Vec::new();
     while got.last().is_none_or(|last| last != "genuine") {
         let mut buffer = [0; 100];
