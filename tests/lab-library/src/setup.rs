@@ -63,8 +63,10 @@ const NEEDED: [(&str, Sign); 27] = [
 ];
 
 /// Packages for QEMU machines and their cards.
-const MACHINES: [(&str, Sign); 7] = [
+const MACHINES: [(&str, Sign); 9] = [
+    ("busybox-static", Sign::Package),
     ("device-tree-compiler", Sign::Program("fdtput")),
+    ("docker-registry", Sign::Program("docker-registry")),
     ("mtools", Sign::Program("mcopy")),
     ("openssh-client", Sign::Program("ssh")),
     ("qemu-system-arm", Sign::Program("qemu-system-aarch64")),

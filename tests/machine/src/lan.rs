@@ -2,12 +2,12 @@
 //!
 //! Every machine has one network card, as a Pi has. A further QEMU, without a processor (`-machine none`), plugs its user network
 //! in: that is the LAN's DHCP server and the way in for the test, by ports of 127.0.0.1. `restrict=on` lets nothing out. A web server
-//! is there too: a process for each request.
+//! is there too, a process for each request, and a forwarded port for a registry.
 
 use std::{
     collections::BTreeMap,
     fs,
-    net::{Ipv4Addr, TcpListener},
+    net::{Ipv4Addr, SocketAddr, TcpListener},
     os::unix::fs::symlink,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -18,6 +18,7 @@ use lab::{CommandOutput, Name, join_lab, run, run_with, typed};
 
 use super::{
     qemu::QEMU,
+    registry::Registry,
     switch::{Mac, Switch},
 };
 
@@ -48,6 +49,8 @@ pub struct Lan {
     key: PathBuf,
     /// The folder of the web server.
     web: PathBuf,
+    /// The address on this machine that [`Registry::ADDRESS`] leads to.
+    pub(super) registry: SocketAddr,
 }
 
 impl Lan {
@@ -81,6 +84,9 @@ impl Lan {
                 held.push(listener);
             }
         }
+        let registry = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let (guest, port) = (Registry::ADDRESS, registry.port());
+        user.push_str(&format!(",guestfwd=tcp:{guest}-cmd:busybox nc 127.0.0.1 {port}"));
         drop(held);
         let log = fs::File::create(dir.join("lan.log"))?;
         let uplink = Command::new("setpriv")
@@ -102,6 +108,7 @@ impl Lan {
             forwarded,
             key,
             web,
+            registry,
         })
     }
 

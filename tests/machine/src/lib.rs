@@ -15,6 +15,7 @@ mod lan;
 mod machine;
 mod player;
 mod qemu;
+mod registry;
 mod site;
 mod switch;
 
@@ -23,4 +24,5 @@ pub use console::last_line;
 pub use machine::Machine;
 pub use player::Ended;
 pub use qemu::{Hardware, Kind};
+pub use registry::Registry;
 pub use site::Site;

@@ -10,6 +10,7 @@ use super::{
     lan::Lan,
     machine::Machine,
     qemu::Hardware,
+    registry::Registry,
 };
 
 /// The partition that holds what the card says.
@@ -96,6 +97,14 @@ impl Site {
     /// When it can't be linked to.
     pub fn serve(&self, file: &Path) -> Result<String> {
         self.lan.serve(file)
+    }
+
+    /// Starts a registry on the LAN.
+    ///
+    /// # Errors
+    /// When docker-registry does not start.
+    pub fn start_registry(&self) -> Result<Registry> {
+        Registry::start(&self.name, self.lan.registry)
     }
 
     /// A machine, counted from 1.

@@ -8,6 +8,7 @@ mod imager;
 mod old_eeprom;
 mod raspi3b;
 mod rolling;
+mod shell;
 mod update;
 mod update_cuts;
 mod updating;

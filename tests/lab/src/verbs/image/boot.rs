@@ -2,20 +2,30 @@
 
 use anyhow::{Result, ensure};
 use lab::Stopwatch;
-use machine::{Hardware, Machine, Site};
+use machine::{Hardware, Machine, Registry, Site};
 
 use super::{
     Task,
     checks::{DEED, JOIN_KEY, PAGE, card_of, checked, comes_up, create, fetched, keep, load_image, running},
+    shell,
     story::StepReport,
 };
 
 /// Memory that the limited container may have, in bytes.
 const LIMIT: &str = "33554432";
 
+/// A container's limit of open files, although containerd's own is over a billion on Debian 13.
+const OPEN_FILES: u32 = 1_048_576;
+
 pub fn boot(task: &Task, story: &mut StepReport) -> Result<()> {
     let mut site = Site::new("image-boot")?;
-    let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
+    let _registry = site.start_registry()?;
+    let card = format!(
+        "{}insecure-registries = [{:?}]\n",
+        card_of("one", 1),
+        Registry::ADDRESS
+    );
+    let machine = site.add(&task.image, Hardware::VIRT, &card)?;
     let since = Stopwatch::now();
     machine.power_on()?;
     comes_up(machine, story)?;
@@ -28,6 +38,9 @@ pub fn boot(task: &Task, story: &mut StepReport) -> Result<()> {
         println!("     {line}");
     }
     story.step("an image is loaded from an archive", &log, || load_image(machine))?;
+    story.step("docker login lasts until a push", &log, || {
+        shell::logs_in_and_pushes(machine)
+    })?;
     story.step(
         "a service runs, in its limits, and answers at its port",
         &log,
@@ -57,11 +70,12 @@ fn serves(machine: &Machine) -> Result<()> {
     create(machine, "web", &flags, PAGE)?;
     running(machine, "web", 1)?;
     fetched(machine, 8080)?;
-    let asked = "for file in memory.max cpu.max; do docker exec $(docker ps -q --filter name=web) cat /sys/fs/cgroup/$file; done";
+    let asked = "docker exec $(docker ps -q --filter name=web) sh -c \
+        'cd /sys/fs/cgroup; cat memory.max cpu.max; ulimit -n; awk \"/open files/ { print \\$4 }\" /proc/1/limits'";
     let seen = machine.sh(asked).ok()?;
     ensure!(
-        seen == format!("{LIMIT}\n50000 100000"),
-        "memory.max and cpu.max are {seen:?}"
+        seen == format!("{LIMIT}\n50000 100000\n{OPEN_FILES}\n{OPEN_FILES}"),
+        "memory.max, cpu.max, and the open files of an exec and of the task are {seen:?}"
     );
     Ok(())
 }

@@ -13,7 +13,7 @@ pub const BOOT: Duration = Duration::from_secs(600);
 pub const DEED: Duration = Duration::from_secs(600);
 
 /// Name of the image that [`load_image`] puts on a board.
-const BUSYBOX: &str = "lab/busybox:1";
+pub const BUSYBOX: &str = "lab/busybox:1";
 
 /// The card of a cluster.
 pub fn card_of(cluster: &str, boards: usize) -> String {

@@ -27,6 +27,10 @@ backup_disk_is_mounted() {
     losetup --detach "$loop" && rm /tmp/disk && return $mounted
 }
 replicated_volumes() { timeout 60 sh -c 'until docker info --format "{{.Plugins.Volume}}" | grep -w replicated; do sleep 1; done'; }
+home_lasts() { echo kept >/root/note && grep kept /data/root/note && rm /root/note && stat -c %a /root | grep -x 700; }
+own_name_resolves() { getent hosts "$(hostname).local" && resolvectl mdns | grep -E '^Link.*\(e.*: resolve'; }
+memory_maps() { sysctl -n vm.max_map_count | grep -x 1048576; }
+drivers() { modinfo --field name snd-usb-audio uvcvideo dvb-usb-rtl28xxu rtl2832 btusb hci_uart ahci r8169 igc xfs; }
 tables() { nft list tables | grep .; }
 slot() { cat /run/bramble/boot; }
 memory() { free -m | busybox awk '/Mem:/ { print "used " $3 " of " $2 " MB" }'; }
@@ -51,6 +55,11 @@ check no-login nobody_logs_in
 check backup-disk backup_disk_is_mounted
 check replicated-volumes replicated_volumes
 check connections connections
+check home home_lasts
+check compose docker compose version
+check mdns own_name_resolves
+check memory-maps memory_maps
+check drivers drivers
 check slot slot
 check memory memory
 check boot clock
