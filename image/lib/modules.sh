@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The kernel's modules: a headless board needs few of them.
 
-# Removes what image/modules.drop names, but not what a kept module depends on.
+# Removes what image/modules.drop names, but not drivers of USB devices, and not what a kept module depends on.
 slim_modules() {
     local kernel
     kernel=$(kernel_version)
@@ -13,10 +13,17 @@ slim_modules() {
     (cd "$modules" && find kernel -name '*.ko*' | sort) >"$work/modules.all"
     reads_our_root "$modules"
     grep -v -E -f "$work/modules.drop" "$work/modules.all" >"$work/modules.wanted"
+    usb_drivers "$modules" >>"$work/modules.wanted"
     with_dependencies "$modules" <"$work/modules.wanted" >"$work/modules.kept"
     (cd "$modules" && comm -23 "$work/modules.all" "$work/modules.kept" | xargs -r rm -f && find kernel -type d -empty -delete)
     [[ $base != debian ]] || make_tryboot_module "$kernel"
     depmod -b "$tree" "$kernel"
+}
+
+# usb_drivers FOLDER: paths of the modules that the kernel loads for a USB device, as anything may be plugged into a board.
+usb_drivers() {
+    awk 'FILENAME ~ /modules\.alias$/ { if ($2 ~ /^usb:/) usb[$3]; next }
+         { name = $0; gsub(/.*\/|\.ko.*/, "", name); gsub(/-/, "_", name); if (name in usb) print }' "$1/modules.alias" "$work/modules.all"
 }
 
 # reads_our_root FOLDER: the root is erofs with dm-verity; a kernel without them would start and find nothing.

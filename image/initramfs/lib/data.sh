@@ -35,8 +35,8 @@ has_superblock() {
 
 # Folders, identity, mounts: README's "What lasts".
 last_things() {
-    mkdir -p /new/data/bramble /new/data/containerd /new/data/rauc /new/data/timesync /new/data/setup /new/data/update
-    chmod 700 /new/data/bramble /new/data/setup
+    mkdir -p /new/data/bramble /new/data/containerd /new/data/rauc /new/data/timesync /new/data/setup /new/data/update /new/data/root
+    chmod 700 /new/data/bramble /new/data/setup /new/data/root
     identity
     # What is not bound below is gone with the next start. The tmpfs stays hidden behind the overlay.
     mkdir -p /memory
@@ -48,6 +48,8 @@ last_things() {
     mount -o bind /new/data/containerd /new/var/lib/containerd
     mount -o bind /new/data/rauc /new/var/lib/rauc
     mount -o bind /new/data/timesync /new/var/lib/systemd/timesync
+    # The docker command saves its logins there.
+    mount -o bind /new/data/root /new/root
     mount -o bind /new/data/machine-id /new/etc/machine-id
     # It holds secrets until they are used: for root only.
     mount -t vfat -o ro,nodev,nosuid,noexec,umask=0077 "$(part "$disk" 1)" /new/boot/firmware ||
