@@ -245,7 +245,8 @@ pub(crate) fn with_server(router: axum::Router, work: impl FnOnce(&str)) {
     let (runtime, stop) = (Runtime::new().unwrap(), CancellationToken::new());
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
-    let serving = runtime.spawn(httpserver::serve_tcp(listener, router, stop.clone()));
+    let serving = axum::serve(listener, router).into_future();
+    let serving = runtime.spawn(stop.clone().run_until_cancelled_owned(serving));
     work(&url);
     stop.cancel();
     runtime.block_on(serving).unwrap();

@@ -9,14 +9,17 @@ use containers::Stream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::errdefs::Error;
 use serde::de::DeserializeOwned;
+use std::time::Duration;
 
 /// Largest body, in bytes: a service with its configs' references is a few KiB; swarmkit takes 1.5 MiB.
 pub const MAX_BODY: usize = 4 << 20;
+/// For such a body to arrive. Uploads are streams, and may take any time.
+const BODY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Reads a body.
 ///
 /// # Errors
-/// 413 if it is too large, before it is read where its length is announced.
+/// 413 if it is too large, before it is read where its length is announced; 400 if it does not arrive in time.
 pub async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, Error> {
     let too_large = || {
         Error::TooLarge(format!(
@@ -26,9 +29,13 @@ pub async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, Error> {
     if announced(headers).is_some_and(|length| length > MAX_BODY as u64) {
         return Err(too_large());
     }
-    axum::body::to_bytes(body, MAX_BODY)
-        .await
-        .map_err(|_| too_large())
+    match tokio::time::timeout(BODY_TIMEOUT, axum::body::to_bytes(body, MAX_BODY)).await {
+        Ok(read) => read.map_err(|_| too_large()),
+        Err(_) => Err(Error::Invalid(format!(
+            "the request's body did not arrive within {} seconds",
+            BODY_TIMEOUT.as_secs()
+        ))),
+    }
 }
 
 /// The length that a body announces, in bytes.
@@ -88,4 +95,16 @@ pub fn incoming(body: Body) -> Stream<Bytes> {
         body.into_data_stream()
             .map(|piece| piece.map_err(|error| error.to_string())),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_body_that_stalls_is_refused() {
+        let stalled = stream(Box::pin(futures::stream::pending()));
+        let refused = read(&HeaderMap::new(), stalled).await.unwrap_err();
+        assert!(refused.to_string().contains("did not arrive"), "{refused}");
+    }
 }

@@ -1,26 +1,31 @@
 //! Listeners and their connections.
 
+use crate::gate::{API_HEAD, Admission, BROWSER_HEAD, Gate};
 use crate::hijack;
+use crate::refusal::{self, Format};
 use crate::unread_body::UnreadBody;
+use admission::{Limited, Source};
+use axum::Router;
 use axum::extract::ConnectInfo;
-use axum::http::{Method, Version};
-use axum::{Extension, Router};
+use axum::http::{Method, Request, Version};
+use axum::response::Response;
+use futures::future::BoxFuture;
+use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use model::LastMessage;
 use nix::sys::socket::{setsockopt, sockopt};
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener, UnixStream};
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// Connections at the same time, of one listener; more wait to be accepted.
-const CONNECTIONS: usize = 512;
+/// A stranger's connection takes no new request this long before its lifetime ends, so that a sign-in is not cut off.
+const LAST_REQUEST_MARGIN: Duration = Duration::from_secs(10);
 /// For a request's head, and between two requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// Seconds between two questions whether a silent client is still there, and how many of them may stay unanswered (Go's numbers,
@@ -67,27 +72,19 @@ pub async fn listen_when_free(address: SocketAddr) -> TcpListener {
 }
 
 /// Accepts connections until shutdown, each served by a task of its own; those for which `serve` has no task are closed.
-pub(crate) async fn accept_each<T, A, S>(
+async fn accept_each<T, A>(
     shutdown: &CancellationToken,
     accept: impl Fn() -> A,
-    serve: impl Fn(T) -> Option<S>,
+    serve: impl Fn(T) -> Option<BoxFuture<'static, ()>>,
 ) where
     A: Future<Output = std::io::Result<T>>,
-    S: Future<Output = ()> + Send + 'static,
 {
-    let (places, connections) = (Arc::new(Semaphore::new(CONNECTIONS)), TaskTracker::new());
-    while let Ok(place) = places.clone().acquire_owned().await {
-        let accepted = tokio::select! {
-            () = shutdown.cancelled() => break,
-            accepted = accept() => accepted,
-        };
+    let connections = TaskTracker::new();
+    while let Some(accepted) = shutdown.run_until_cancelled(accept()).await {
         match accepted {
             Ok(stream) => {
                 if let Some(connection) = serve(stream) {
-                    connections.spawn(async move {
-                        connection.await;
-                        drop(place);
-                    });
+                    connections.spawn(connection);
                 }
             }
             Err(error) => {
@@ -101,18 +98,23 @@ pub(crate) async fn accept_each<T, A, S>(
     connections.wait().await;
 }
 
-/// The same for a TCP port.
+/// The same for a TCP port, whose connections pass `gate`.
 pub(crate) async fn accept_each_tcp<S>(
     listener: TcpListener,
+    gate: Gate,
     shutdown: &CancellationToken,
-    serve: impl Fn((TcpStream, SocketAddr)) -> Option<S>,
+    serve: impl Fn(Limited<TcpStream>, SocketAddr, Admission) -> Option<S>,
 ) where
     S: Future<Output = ()> + Send + 'static,
 {
     if let Err(error) = notice_lost_clients(&listener) {
         tracing::warn!(%error, "clients that vanish will keep their connections");
     }
-    accept_each(shutdown, || listener.accept(), serve).await;
+    let admit = |(stream, from): (TcpStream, SocketAddr)| {
+        let source = Source::new(from.ip(), stream.local_addr().ok()?.ip());
+        gate.admit(stream, source, |stream, admission| serve(stream, from, admission))
+    };
+    accept_each(shutdown, || listener.accept(), admit).await;
 }
 
 /// Ends the connections of clients that vanish without a word, such as a laptop that falls asleep: one that follows events would keep its
@@ -126,91 +128,132 @@ fn notice_lost_clients(listener: &TcpListener) -> nix::Result<()> {
     setsockopt(listener, sockopt::TcpKeepCount, &questions)
 }
 
-/// Serves a router at a unix socket until shutdown.
+/// Serves the Engine API at a unix socket until shutdown.
 pub async fn serve(listener: UnixListener, router: Router, shutdown: CancellationToken) {
-    let serve = |(stream, _): (UnixStream, _)| Some(connection(stream, router.clone(), shutdown.clone()));
-    accept_each(&shutdown, || listener.accept(), serve).await;
+    let gate = Gate::api_socket();
+    let admit = |(stream, _): (UnixStream, _)| admit_local(&gate, stream, &router, &shutdown);
+    accept_each(&shutdown, || listener.accept(), admit).await;
 }
 
-/// Serves a router at a TCP port until shutdown. Requests say from which address they are ([`ConnectInfo`]).
+/// The task for a client of a unix socket, whose permissions have authenticated it.
+fn admit_local(
+    gate: &Gate,
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    router: &Router,
+    shutdown: &CancellationToken,
+) -> Option<BoxFuture<'static, ()>> {
+    let (router, shutdown) = (router.clone(), shutdown.clone());
+    gate.admit(stream, Source::LOCAL, |stream, admission| {
+        Some(authenticated(stream, admission, router, shutdown))
+    })
+}
+
+/// Serves short answers to strangers at a TCP port until shutdown, with the limits of port 80.
 pub async fn serve_tcp(listener: TcpListener, router: Router, shutdown: CancellationToken) {
-    let serve = |(stream, from): (TcpStream, SocketAddr)| {
-        let router = router.clone().layer(Extension(ConnectInfo(from)));
-        Some(connection(stream, router, shutdown.clone()))
+    let serve = |stream: Limited<TcpStream>, from: SocketAddr, admission: Admission| {
+        let browser = Some(Browser { from, admission });
+        Some(answer_all(stream, router.clone(), browser, shutdown.clone()))
     };
-    accept_each_tcp(listener, &shutdown, serve).await;
+    accept_each_tcp(listener, Gate::port_80(), &shutdown, serve).await;
 }
 
-/// Answers what comes on one connection.
+/// Serves an authenticated client of the Engine API, or refuses it if there are too many.
+pub(crate) async fn authenticated(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    admission: Admission,
+    router: Router,
+    shutdown: CancellationToken,
+) {
+    match admission.trust().await {
+        Ok(()) => Box::pin(connection(stream, router, shutdown)).await,
+        Err(refusal) => refusal::send(stream, refusal, Format::Json).await,
+    }
+}
+
+/// Answers the requests on one connection to the Engine API.
 pub async fn connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     router: Router,
     shutdown: CancellationToken,
 ) {
-    let known = tower::service_fn(move |request: axum::http::Request<hyper::body::Incoming>| {
-        let router = router.clone();
-        async move {
-            let is_post = request.method() == Method::POST;
-            let (request, unread_body) = UnreadBody::of(request);
-            let mut answer = tower::ServiceExt::oneshot(router, request).await?;
-            if is_post && hijack::is_session(&answer) {
-                // Then hyper sends the body without a frame around its pieces, and closes the connection behind it.
-                *answer.version_mut() = Version::HTTP_10;
-            }
-            if answer.status().is_client_error() || answer.status().is_server_error() {
-                unread_body.discard().await;
-            }
-            Ok::<_, Infallible>(answer)
-        }
-    });
-    let connection = hyper::server::conn::http1::Builder::new()
+    answer_all(stream, router, None, shutdown).await;
+}
+
+/// A client that is a stranger until a handler trusts its [`Admission`].
+#[derive(Clone)]
+pub(crate) struct Browser {
+    pub from: SocketAddr,
+    pub admission: Admission,
+}
+
+/// Answers the requests on one connection: of a browser, or else of a client of the Engine API.
+pub(crate) async fn answer_all(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    router: Router,
+    browser: Option<Browser>,
+    shutdown: CancellationToken,
+) {
+    let max_head = if browser.is_some() { BROWSER_HEAD } else { API_HEAD };
+    let ticket = browser.as_ref().map(|browser| browser.admission.ticket.clone());
+    let service = tower::service_fn(move |request| answer(router.clone(), browser.clone(), request));
+    let mut connection = hyper::server::conn::http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
-        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(known))
+        .max_header_size(max_head)
+        .max_buf_size(max_head)
+        .serve_connection(TokioIo::new(stream), TowerToHyperService::new(service))
         .with_upgrades();
-    tokio::pin!(connection);
-    let done = tokio::select! {
-        done = connection.as_mut() => done,
-        () = shutdown.cancelled() => {
-            connection.as_mut().graceful_shutdown();
-            tokio::time::timeout(SHUTDOWN_TIMEOUT, connection).await.unwrap_or(Ok(()))
+    let mut expiring = pin!(async {
+        if let Some(ticket) = &ticket {
+            ticket.ends_within(LAST_REQUEST_MARGIN).await;
+        }
+    });
+    let mut may_expire = ticket.is_some();
+    let done = loop {
+        tokio::select! {
+            done = &mut connection => break done,
+            () = &mut expiring, if may_expire => {
+                may_expire = false;
+                std::pin::Pin::new(&mut connection).graceful_shutdown();
+            }
+            () = shutdown.cancelled() => {
+                std::pin::Pin::new(&mut connection).graceful_shutdown();
+                break tokio::time::timeout(SHUTDOWN_TIMEOUT, &mut connection).await.unwrap_or(Ok(()));
+            }
         }
     };
-    if let Err(error) = done {
-        tracing::debug!(%error, "connection ended");
+    let Err(error) = done else { return };
+    tracing::debug!(%error, "connection ended");
+    if error.is_parse_too_large() {
+        let stream = connection.into_parts().map(|parts| parts.io.into_inner());
+        if let Some(stream) = stream {
+            Box::pin(refusal::linger(stream)).await;
+        }
     }
+}
+
+async fn answer(
+    router: Router,
+    browser: Option<Browser>,
+    request: Request<Incoming>,
+) -> Result<Response, Infallible> {
+    let is_post = request.method() == Method::POST;
+    let (mut request, unread_body) = UnreadBody::of(request);
+    if let Some(Browser { from, admission }) = browser {
+        request.extensions_mut().insert(ConnectInfo(from));
+        request.extensions_mut().insert(admission);
+    }
+    let mut answer = tower::ServiceExt::oneshot(router, request).await?;
+    if is_post && hijack::is_session(&answer) {
+        // Then hyper sends the body without a frame around its pieces, and closes the connection behind it.
+        *answer.version_mut() = Version::HTTP_10;
+    }
+    if answer.status().is_client_error() || answer.status().is_server_error() {
+        unread_body.discard().await;
+    }
+    Ok(answer)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use nix::sys::socket::getsockopt;
-
-    #[tokio::test]
-    async fn an_address_that_is_not_there_yet_is_listened_at() {
-        // It is for documentation, and no machine has it.
-        let address = SocketAddr::from(([192, 0, 2, 1], 0));
-        let listener = listen(address).unwrap();
-        assert_eq!(listener.local_addr().unwrap().ip(), address.ip());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn an_address_that_another_program_leaves_is_listened_at() {
-        let other = listen(SocketAddr::from(([127, 0, 0, 1], 0))).unwrap();
-        let address = other.local_addr().unwrap();
-        let mut listening = std::pin::pin!(listen_when_free(address));
-        assert!(futures::poll!(&mut listening).is_pending());
-        drop(other);
-        assert_eq!(listening.await.local_addr().unwrap(), address);
-    }
-
-    #[tokio::test]
-    async fn silent_clients_are_asked_whether_they_are_still_there() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        notice_lost_clients(&listener).unwrap();
-        let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (accepted, _) = listener.accept().await.unwrap();
-        assert!(getsockopt(&accepted, sockopt::KeepAlive).unwrap());
-        assert_eq!(getsockopt(&accepted, sockopt::TcpKeepIdle).unwrap(), KEEP_ALIVE.0);
-    }
-}
+#[path = "server_tests.rs"]
+mod tests;

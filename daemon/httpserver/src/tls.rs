@@ -1,8 +1,10 @@
 //! TLS: with client certificates, and for browsers.
 
-use crate::server;
-use axum::extract::ConnectInfo;
-use axum::{Extension, Router};
+use crate::gate::{Admission, Gate};
+use crate::server::{self, Browser};
+use admission::Limited;
+use axum::Router;
+use nix::sys::socket::{setsockopt, sockopt};
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 use std::net::SocketAddr;
@@ -17,6 +19,8 @@ use tokio_util::sync::CancellationToken;
 
 /// For a handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The kernel's send buffer for each browser, in bytes. It would grow to megabytes for a client that sends requests and reads no answers.
+const BROWSER_SEND_BUFFER: usize = 32 << 10;
 
 /// Gives the router for whoever holds the certificate at the head of a chain that TLS has verified; none if it is nobody's.
 pub type Authenticate = Arc<dyn Fn(&[CertificateDer<'_>]) -> Option<Router> + Send + Sync>;
@@ -29,7 +33,7 @@ pub async fn serve_tls(
     authenticate: Authenticate,
     shutdown: CancellationToken,
 ) {
-    let serve = |(stream, from): (TcpStream, SocketAddr)| {
+    let serve = |stream: Limited<TcpStream>, from: SocketAddr, admission: Admission| {
         let config = tls.borrow().clone()?;
         let (authenticate, shutdown) = (authenticate.clone(), shutdown.clone());
         Some(async move {
@@ -40,26 +44,26 @@ pub async fn serve_tls(
             let Some(router) = authenticate(chain) else {
                 return tracing::debug!(%from, "a certificate without a role");
             };
-            server::connection(stream, router, shutdown).await;
+            server::authenticated(stream, admission, router, shutdown).await;
         })
     };
-    server::accept_each_tcp(listener, &shutdown, serve).await;
+    server::accept_each_tcp(listener, Gate::api_tls(), &shutdown, serve).await;
 }
 
 /// Begins TLS on a connection; none if that fails, takes too long, or has not happened before shutdown.
 async fn handshake(
     config: Arc<ServerConfig>,
-    stream: TcpStream,
+    stream: Limited<TcpStream>,
     from: SocketAddr,
     shutdown: &CancellationToken,
-) -> Option<TlsStream<TcpStream>> {
-    let accepted = TlsAcceptor::from(config).accept(stream);
+) -> Option<Box<TlsStream<Limited<TcpStream>>>> {
+    let accepted = Box::pin(TlsAcceptor::from(config).accept(stream));
     let accepted = tokio::select! {
         () = shutdown.cancelled() => return None,
         accepted = timeout(HANDSHAKE_TIMEOUT, accepted) => accepted,
     };
     match accepted {
-        Ok(Ok(stream)) => return Some(stream),
+        Ok(Ok(stream)) => return Some(Box::new(stream)),
         Ok(Err(error)) => tracing::debug!(%from, %error, "handshake failed"),
         Err(_) => tracing::debug!(%from, "handshake took too long"),
     }
@@ -67,38 +71,43 @@ async fn handshake(
 }
 
 /// The first byte of a TLS connection.
-const TLS: u8 = 0x16;
+pub(crate) const HANDSHAKE_RECORD: u8 = 0x16;
 
 /// Serves a router at a TCP port until shutdown, by HTTP, and by HTTPS while there are settings for that: a connection's first byte tells
-/// which. Requests say from which address they are ([`ConnectInfo`]).
+/// which. Requests have their address ([`axum::extract::ConnectInfo`]) and their [`Admission`] as extensions.
 pub async fn serve_both(
     listener: TcpListener,
     tls: watch::Receiver<Option<Arc<ServerConfig>>>,
     router: Router,
     shutdown: CancellationToken,
 ) {
-    let serve = |(stream, from): (TcpStream, SocketAddr)| {
-        let router = router.clone().layer(Extension(ConnectInfo(from)));
+    if let Err(error) = setsockopt(&listener, sockopt::SndBuf, &BROWSER_SEND_BUFFER) {
+        tracing::warn!(%error, "limiting the web page's send buffers failed");
+    }
+    let serve = |stream: Limited<TcpStream>, from: SocketAddr, admission: Admission| {
+        let (router, browser) = (router.clone(), Some(Browser { from, admission }));
         let (config, shutdown) = (tls.borrow().clone(), shutdown.clone());
         Some(async move {
             let mut first = [0];
             // Browsers open connections in advance, and say nothing on them: none of these may hold up the end.
             let begun = tokio::select! {
                 () = shutdown.cancelled() => return,
-                begun = timeout(HANDSHAKE_TIMEOUT, stream.peek(&mut first)) => begun,
+                begun = timeout(HANDSHAKE_TIMEOUT, stream.get_ref().peek(&mut first)) => begun,
             };
             match (begun, config) {
-                (Ok(Ok(_)), _) if first[0] != TLS => server::connection(stream, router, shutdown).await,
+                (Ok(Ok(_)), _) if first[0] != HANDSHAKE_RECORD => {
+                    server::answer_all(stream, router, browser, shutdown).await
+                }
                 (Ok(Ok(_)), Some(config)) => {
                     if let Some(stream) = handshake(config, stream, from, &shutdown).await {
-                        server::connection(stream, router, shutdown).await;
+                        server::answer_all(stream, router, browser, shutdown).await;
                     }
                 }
                 _ => tracing::debug!(%from, "a connection without a request"),
             }
         })
     };
-    server::accept_each_tcp(listener, &shutdown, serve).await;
+    server::accept_each_tcp(listener, Gate::page(), &shutdown, serve).await;
 }
 
 #[cfg(test)]

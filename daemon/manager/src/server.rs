@@ -59,7 +59,7 @@ pub fn services(
     callers: Arc<Callers>,
     promises: Arc<dyn Promises>,
     engine_api: Arc<dyn EngineApi>,
-) -> tonic::transport::server::Router {
+) -> tonic::service::Routes {
     use wire::proto::door_server::DoorServer;
     use wire::proto::membership_server::MembershipServer;
     use wire::proto::sessions_server::SessionsServer;
@@ -78,12 +78,7 @@ pub fn services(
         current: current.clone(),
         callers: callers.clone(),
     };
-    tonic::transport::Server::builder()
-        .http2_keepalive_interval(Some(std::time::Duration::from_secs(5)))
-        .http2_keepalive_timeout(Some(std::time::Duration::from_secs(5)))
-        .max_concurrent_streams(wire::MAX_STREAMS)
-        .initial_stream_window_size(wire::STREAM_WINDOW)
-        .initial_connection_window_size(wire::CONNECTION_WINDOW)
+    tonic::service::Routes::default()
         .add_service(RaftServer::new(raft).max_decoding_message_size(wire::MAX_MESSAGE))
         .add_service(
             SessionsServer::new(dispatcher::Service(current, callers))

@@ -1,6 +1,15 @@
 //! The listeners for other boards, and their connections.
+//!
+//! ```text
+//!  accept ──→ handshake ──┬─→ members
+//!                         ├─→ strangers: no certificate, or that of a removed node
+//!                         └─→ refused: every call gets RESOURCE_EXHAUSTED
+//! ```
+//! Each of the three has an HTTP/2 server of its own, as streams and windows are settings of a server. `daemon/OPERATING.md` lists the limits.
 
 use crate::Caller;
+use admission::{Limited, Overflow, Pool, Source};
+use futures::FutureExt as _;
 use model::LastMessage;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -9,35 +18,60 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+use tonic::service::Routes;
+use tonic::transport::Server;
 use tonic::transport::server::Connected;
 
-/// Bytes that a caller who is no member may send on one connection, which it makes for one short call. What it calls checks it only
-/// when a whole message is in memory, and it could send hundreds of those at the same time.
-const STRANGER_BYTES: usize = 256 << 10;
+/// Bytes that a handshake may take, and again a stranger's calls: a request to join has about 2 KiB. Handlers check their caller only once a
+/// whole message is in memory.
+const STRANGER_BYTES: usize = 32 << 10;
+/// Concurrent calls on a stranger's connection.
+const STRANGER_STREAMS: u32 = 4;
+/// A stranger's flow control windows: the smallest that HTTP/2 has for a connection.
+const STRANGER_WINDOW: u32 = 65_535;
+/// A stranger's headers of one call, uncompressed, in bytes.
+const STRANGER_HEADERS: u32 = 4 << 10;
+/// For a refused caller to make its call, and again to read the refusal.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Between two pings of a member, and for their answers.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// After a connection could not be accepted.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Limits for callers that have not proved anything yet.
+/// The limits of connections, by what is known of their callers.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Connections at the same time.
-    pub connections: usize,
-    /// Those of them whose callers are no members: they must leave room for the cluster.
-    pub strangers: usize,
-    /// Time for a handshake.
-    pub handshake: Duration,
+    /// During the TLS handshake.
+    pub handshakes: admission::Limits,
+    /// Of callers that are no members.
+    pub strangers: admission::Limits,
+    /// Of members.
+    pub members: admission::Limits,
 }
 
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            connections: 512,
-            strangers: 128,
-            handshake: Duration::from_secs(5),
+            handshakes: admission::Limits {
+                total: 256,
+                per_source: 64,
+                overflow: Overflow::Evict,
+                lifetime: Some(Duration::from_secs(5)),
+                bytes: Some(STRANGER_BYTES),
+            },
+            strangers: admission::Limits {
+                total: 128,
+                per_source: 32,
+                overflow: Overflow::RefuseSource,
+                lifetime: Some(Duration::from_secs(30)),
+                bytes: Some(STRANGER_BYTES),
+            },
+            members: admission::Limits::trusted(512, 128),
         }
     }
 }
@@ -75,7 +109,7 @@ async fn accept_at(listener: Option<&TcpListener>) -> std::io::Result<(TcpStream
     }
 }
 
-/// Accepts connections until `shutdown` ends, and lets `router` answer. A new identity in `tls` holds for connections made after it; a node
+/// Accepts connections until `shutdown` ends, and lets `routes` answer. A new identity in `tls` holds for connections made after it; a node
 /// that `trust` bars, or whose certificate expires, is refused from its next request on.
 ///
 /// # Errors
@@ -84,32 +118,81 @@ pub async fn serve(
     listeners: Listeners,
     tls: watch::Receiver<Arc<rustls::ServerConfig>>,
     trust: pki::Trust,
-    router: tonic::transport::server::Router,
+    routes: Routes,
     limits: Limits,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> Result<(), tonic::transport::Error> {
-    let (ready, incoming) = mpsc::channel(16);
-    let accepting = tokio::spawn(accept(listeners, tls, trust, limits, ready));
-    let incoming = tokio_stream::StreamExt::map(ReceiverStream::new(incoming), Ok::<_, std::io::Error>);
-    let served = router.serve_with_incoming_shutdown(incoming, shutdown).await;
+    let shutdown = shutdown.shared();
+    let start = |mut server: Server, routes: Routes| {
+        let (ready, incoming) = mpsc::channel::<Connection>(16);
+        let incoming = tokio_stream::StreamExt::map(ReceiverStream::new(incoming), Ok::<_, std::io::Error>);
+        let router = server.add_routes(routes);
+        let serving = router.serve_with_incoming_shutdown(incoming, shutdown.clone());
+        (ready, Box::pin(serving))
+    };
+    let (to_members, members) = start(member_server(), routes.clone());
+    let (to_strangers, strangers) = start(stranger_server(), routes);
+    let refusing = stranger_server()
+        .max_connection_age(REFUSAL_TIMEOUT)
+        .max_connection_age_grace(REFUSAL_TIMEOUT);
+    let (to_refused, refused) = start(refusing, refusals());
+    let gate = Gate {
+        trust,
+        handshakes: Pool::new("TLS handshakes at the cluster's port", limits.handshakes),
+        strangers: Pool::new("strangers at the cluster's port", limits.strangers),
+        members: Pool::new("connections of members", limits.members),
+        to_members,
+        to_strangers,
+        to_refused,
+    };
+    let accepting = tokio::spawn(accept(listeners, tls, Arc::new(gate)));
+    let served = tokio::try_join!(members, strangers, refused);
     accepting.abort();
-    served
+    served.map(drop)
 }
 
-async fn accept(
-    mut listeners: Listeners,
-    tls: watch::Receiver<Arc<rustls::ServerConfig>>,
+fn member_server() -> Server {
+    Server::builder()
+        .http2_keepalive_interval(Some(PING_INTERVAL))
+        .http2_keepalive_timeout(Some(PING_INTERVAL))
+        .max_concurrent_streams(crate::MAX_STREAMS)
+        .initial_stream_window_size(crate::STREAM_WINDOW)
+        .initial_connection_window_size(crate::CONNECTION_WINDOW)
+}
+
+fn stranger_server() -> Server {
+    Server::builder()
+        .max_concurrent_streams(STRANGER_STREAMS)
+        .initial_stream_window_size(STRANGER_WINDOW)
+        .initial_connection_window_size(STRANGER_WINDOW)
+        .http2_max_header_list_size(STRANGER_HEADERS)
+}
+
+/// Routes that refuse every call.
+fn refusals() -> Routes {
+    let refuse = || {
+        let status = Status::resource_exhausted(
+            "the board has too many connections, from this address or in all: try again in a moment",
+        );
+        std::future::ready(status.into_http::<tonic::body::Body>())
+    };
+    Routes::default().into_axum_router().fallback(refuse).into()
+}
+
+/// The pools of connections, and the ways to their servers.
+struct Gate {
     trust: pki::Trust,
-    limits: Limits,
-    ready: mpsc::Sender<Connection>,
-) {
-    let connections = Arc::new(Semaphore::new(limits.connections));
-    let strangers = Arc::new(Semaphore::new(limits.strangers));
+    handshakes: Pool,
+    strangers: Pool,
+    members: Pool,
+    to_members: mpsc::Sender<Connection>,
+    to_strangers: mpsc::Sender<Connection>,
+    to_refused: mpsc::Sender<Connection>,
+}
+
+async fn accept(mut listeners: Listeners, tls: watch::Receiver<Arc<rustls::ServerConfig>>, gate: Arc<Gate>) {
     let mut last_error = LastMessage::default();
     loop {
-        let Ok(permit) = connections.clone().acquire_owned().await else {
-            return;
-        };
         let (stream, address) = match listeners.accept().await {
             Ok(accepted) => {
                 last_error.clear();
@@ -124,43 +207,49 @@ async fn accept(
                 continue;
             }
         };
-        let (config, trust, ready) = (tls.borrow().clone(), trust.clone(), ready.clone());
-        let permits = (permit, strangers.clone());
+        let Ok(local) = stream.local_addr() else { continue };
+        let Ok(ticket) = gate.handshakes.admit(Source::new(address.ip(), local.ip())) else {
+            continue;
+        };
+        let (config, gate) = (tls.borrow().clone(), gate.clone());
         tokio::spawn(async move {
-            match tokio::time::timeout(
-                limits.handshake,
-                handshake(stream, address, config, &trust, permits),
-            )
-            .await
-            {
-                Ok(Ok(connection)) => drop(ready.send(connection).await),
-                Ok(Err(error)) => tracing::debug!(%address, %error, "handshake failed"),
-                Err(_) => tracing::debug!(%address, "handshake took too long"),
+            match handshake(Limited::new(stream, ticket), address, config, &gate.trust).await {
+                Ok(connection) => gate.pass(connection).await,
+                Err(error) => tracing::debug!(%address, %error, "handshake failed"),
             }
         });
     }
 }
 
+impl Gate {
+    /// Hands a connection to the server for its kind of caller.
+    async fn pass(&self, connection: Connection) {
+        let peer = connection.caller.member_or_expired();
+        let (pool, server) = match peer.is_some_and(|peer| !(self.trust.barred)(&peer.node_id)) {
+            true => (&self.members, &self.to_members),
+            false => (&self.strangers, &self.to_strangers),
+        };
+        let ticket = connection.stream.get_ref().0.ticket().clone();
+        let server = match ticket.move_to(pool, Duration::ZERO).await {
+            Ok(()) => server,
+            Err(_) => &self.to_refused,
+        };
+        // Fails only at shutdown.
+        let _ = server.send(connection).await;
+    }
+}
+
 async fn handshake(
-    stream: TcpStream,
+    stream: Limited<TcpStream>,
     address: SocketAddr,
     config: Arc<rustls::ServerConfig>,
     trust: &pki::Trust,
-    (permit, strangers): (OwnedSemaphorePermit, Arc<Semaphore>),
 ) -> std::io::Result<Connection> {
-    stream.set_nodelay(true)?;
-    let stream = TlsAcceptor::from(config).accept(stream).await?;
+    stream.get_ref().set_nodelay(true)?;
+    let stream = Box::new(TlsAcceptor::from(config).accept(stream).await?);
     let (_, session) = stream.get_ref();
     let chain = session.peer_certificates().unwrap_or_default();
     let certificate = pki::PeerCertificate::of(chain);
-    let stranger = match certificate {
-        Some(_) => None,
-        None => Some(
-            strangers
-                .try_acquire_owned()
-                .map_err(|_| std::io::Error::other("too many callers that are no members"))?,
-        ),
-    };
     let exporter = pki::exporter(session).map_err(std::io::Error::other)?;
     Ok(Connection {
         stream,
@@ -170,18 +259,13 @@ async fn handshake(
             address,
             trust: trust.clone(),
         },
-        received: 0,
-        _permits: (permit, stranger),
     })
 }
 
-/// An accepted connection; its places come free when it is dropped.
+/// An accepted connection; its seat is freed when it is dropped.
 struct Connection {
-    stream: TlsStream<TcpStream>,
+    stream: Box<TlsStream<Limited<TcpStream>>>,
     caller: Caller,
-    /// Bytes, of a stranger.
-    received: usize,
-    _permits: (OwnedSemaphorePermit, Option<OwnedSemaphorePermit>),
 }
 
 impl Connected for Connection {
@@ -198,17 +282,7 @@ impl AsyncRead for Connection {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<std::io::Result<()>> {
-        let before = buf.filled().len();
-        let read = Pin::new(&mut self.stream).poll_read(cx, buf);
-        if self.caller.certificate.is_none() {
-            self.received += buf.filled().len() - before;
-            if self.received > STRANGER_BYTES {
-                return Poll::Ready(Err(std::io::Error::other(
-                    "too much from a caller that is no member",
-                )));
-            }
-        }
-        read
+        Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
 
@@ -231,85 +305,5 @@ impl AsyncWrite for Connection {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    use tokio_rustls::TlsConnector;
-
-    /// Accepts strangers, which call at the address.
-    async fn listen(limits: Limits) -> (SocketAddr, mpsc::Receiver<Connection>) {
-        let clock = pki::Clock::system();
-        let identity = pki::Identity::provisional("a", clock.now()).unwrap();
-        let trust = pki::Trust {
-            clock,
-            ..pki::Trust::default()
-        };
-        let tls = pki::tls::server_config(&identity, &trust, &[crate::ALPN]).unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let (ready, accepted) = mpsc::channel(16);
-        let listeners = Listeners {
-            first: listener,
-            loopback: None,
-            second: watch::channel(None).1,
-        };
-        let tls = watch::channel(tls).1;
-        tokio::spawn(accept(listeners, tls, trust, limits, ready));
-        (address, accepted)
-    }
-
-    async fn connect(address: SocketAddr) -> tokio_rustls::client::TlsStream<TcpStream> {
-        let config = pki::tls::bootstrap_client_config(None, &pki::Clock::system(), &[crate::ALPN]).unwrap();
-        let stream = TcpStream::connect(address).await.unwrap();
-        let connector = TlsConnector::from(config);
-        connector.connect(pki::tls::server_name(), stream).await.unwrap()
-    }
-
-    #[tokio::test]
-    async fn a_board_is_called_at_each_of_its_listeners() {
-        let bind = async || TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (first, loopback, second) = (bind().await, bind().await, bind().await);
-        let addresses = [&first, &loopback, &second].map(|listener| listener.local_addr().unwrap());
-        let mut listeners = Listeners {
-            first,
-            loopback: Some(loopback),
-            second: watch::channel(Some(Arc::new(second))).1,
-        };
-        for address in addresses {
-            let (accepted, called) = tokio::join!(listeners.accept(), TcpStream::connect(address));
-            assert_eq!(accepted.unwrap().0.local_addr().unwrap(), address);
-            assert!(called.is_ok());
-        }
-    }
-
-    #[tokio::test]
-    async fn strangers_leave_room_for_members() {
-        let limits = Limits {
-            strangers: 1,
-            ..Limits::default()
-        };
-        let (address, mut accepted) = listen(limits).await;
-        let _one = connect(address).await;
-        let first = accepted.recv().await.unwrap();
-        assert!(connect(address).await.read_u8().await.is_err());
-        drop(first);
-        let _other = connect(address).await;
-        assert!(accepted.recv().await.is_some());
-    }
-
-    #[tokio::test]
-    async fn strangers_send_little() {
-        let (address, mut accepted) = listen(Limits::default()).await;
-        for (bytes, taken) in [(STRANGER_BYTES, true), (STRANGER_BYTES + 1, false)] {
-            let mut stranger = connect(address).await;
-            let mut connection = accepted.recv().await.unwrap();
-            let sent = async {
-                stranger.write_all(&vec![0; bytes]).await.unwrap();
-                stranger.shutdown().await.unwrap();
-            };
-            let mut nowhere = tokio::io::sink();
-            let (read, ()) = tokio::join!(tokio::io::copy(&mut connection, &mut nowhere), sent);
-            assert_eq!(read.is_ok(), taken);
-        }
-    }
-}
+#[path = "server_tests.rs"]
+mod tests;

@@ -13,7 +13,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("allocator", &["model", "ipam", "draft"]),
     ("plan", &["model", "syntax", "state", "draft", "allocator"]),
     ("exec", &["model"]),
-    ("wire", &["model", "pki"]),
+    ("admission", &[]),
+    ("wire", &["model", "pki", "admission"]),
     ("pki", &["model", "files"]),
     ("discovery", &[]),
     ("store", &["model", "state"]),
@@ -71,7 +72,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
         &["model", "exec", "filter", "names", "netstate", "files"],
     ),
     ("containers", &["model", "syntax"]),
-    ("httpserver", &["model", "syntax", "containers"]),
+    ("httpserver", &["model", "syntax", "containers", "admission"]),
     ("apiserver", &["model", "syntax", "containers", "httpserver"]),
     (
         "swarmapi",
