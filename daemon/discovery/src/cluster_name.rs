@@ -4,11 +4,12 @@
 //! answers any more, the next one does. That question takes the place of mdns-sd's own (RFC 6762, section 8.1), which would announce another
 //! name instead: `home-2.local`, which is a board's.
 
+use crate::addresses;
 use crate::host::{Host, label};
 use crate::query::addresses_of;
 use mdns_sd::{IfPredicate, ServiceDaemon, ServiceInfo};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -25,8 +26,8 @@ const STRANGER_AFTER: u32 = 2;
 pub struct ClusterName {
     /// Its first label: `home`.
     pub name: String,
-    /// The port of the board's page.
-    pub port: u16,
+    /// The address at which the board's page listens.
+    pub page: SocketAddr,
     /// Addresses of the cluster's other managers, which may have the name.
     pub members: BTreeSet<IpAddr>,
 }
@@ -40,10 +41,14 @@ struct Entry {
 }
 
 impl Entry {
-    fn new(host: Host, cluster: &ClusterName) -> Option<Self> {
+    fn new(mut host: Host, cluster: &ClusterName) -> Option<Self> {
+        host.addresses = addresses::of_page(&host.addresses, cluster.page.ip());
+        if host.addresses.is_empty() {
+            return None;
+        }
         Some(Self {
             label: label(&cluster.name)?,
-            port: cluster.port,
+            port: cluster.page.port(),
             host,
         })
     }
@@ -96,7 +101,7 @@ fn decide(
     }
 }
 
-/// Answers to the cluster's name whenever that is wanted and nobody else does, at the addresses of this board's host name.
+/// Answers to the cluster's name whenever that is wanted and nobody else does, at the addresses of this board's page.
 pub(crate) async fn keep(
     daemon: ServiceDaemon,
     interfaces: IfPredicate,

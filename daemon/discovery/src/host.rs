@@ -4,6 +4,7 @@
 //! The first one to have a name keeps it (RFC 6762, section 9); the other is then `kitchen-4f2a1c.local`, by its key, until the first one has
 //! been gone for a while. mdns-sd would count on instead, and make a second `home-1` the `home-2` that is another board.
 
+use crate::addresses;
 use crate::query::{FreshDaemon, addresses_of};
 use mdns_sd::{DaemonEvent, IfPredicate, Receiver, ServiceDaemon, ServiceInfo};
 use std::net::IpAddr;
@@ -168,7 +169,7 @@ fn register(daemon: &ServiceDaemon, host: &Host, name: &str) -> Result<(), mdns_
         SERVICE,
         &host.board,
         name,
-        &host.addresses[..],
+        &addresses::of_host(&host.addresses)[..],
         PORT,
         &no_texts[..],
     )?)

@@ -37,7 +37,7 @@ fn a_host_name_becomes_one_of_dns() {
 
 /// A board on this machine's loopback, at an address of its own there.
 fn board(key: &str, hostname: &str, address: &str) -> Discovery {
-    let mut board = Discovery::start(|name, _| name == "lo", key.into()).unwrap();
+    let board = Discovery::start(|name, _| name == "lo", key.into()).unwrap();
     let announcement = Announcement {
         board: key.into(),
         hostname: hostname.into(),
@@ -46,9 +46,8 @@ fn board(key: &str, hostname: &str, address: &str) -> Discovery {
         port: 2377,
         ..Announcement::default()
     };
-    board
-        .announce(announcement, vec![address.parse().unwrap()])
-        .unwrap();
+    let address = address.parse().unwrap();
+    board.announce(announcement, vec![address], address);
     board
 }
 
@@ -181,7 +180,7 @@ async fn one_board_at_a_time_answers_to_the_cluster_s_name() {
     let second = board(&format!("{run}ffffff"), &format!("second{run}"), "127.0.0.6");
     let wanted = ClusterName {
         name: cluster,
-        port: 2378,
+        page: ([0, 0, 0, 0], 2378).into(),
         members: BTreeSet::new(),
     };
     first.answer_to(Some(wanted.clone()));

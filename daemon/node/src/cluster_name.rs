@@ -4,10 +4,11 @@ use crate::candidates;
 use crate::node::Node;
 use discovery::{Announcement, ClusterName, Role};
 use model::NodeRole;
+use std::net::SocketAddr;
 
-/// The name, if this board may answer to it: as a manager that shows the page, at `port`. Only a name that a card gave: others are all
+/// The name, if this board may answer to it: as a manager that shows the page, at `page`. Only a name that a card gave: others are all
 /// called alike. Workers don't, as they may have to ask others whether somebody may come in.
-pub(crate) fn wanted(node: &Node, own: &Announcement, port: u16) -> Option<ClusterName> {
+pub(crate) fn wanted(node: &Node, own: &Announcement, page: SocketAddr) -> Option<ClusterName> {
     let name = node.config.cluster.as_deref()?;
     let view = node.store().filter(|_| manages(own, name))?.view();
     let mut members = view.nodes();
@@ -20,7 +21,7 @@ pub(crate) fn wanted(node: &Node, own: &Announcement, port: u16) -> Option<Clust
     let addresses = others.flat_map(|member| candidates::of_node(node, member.id.as_str()));
     Some(ClusterName {
         name: name.to_owned(),
-        port,
+        page,
         members: addresses.map(|address| address.ip()).collect(),
     })
 }

@@ -6,6 +6,7 @@ use crate::status::LocalNodeState;
 use discovery::{Announcement, Discovery, Peer, Role};
 use model::{Condition, ConditionKind, NodeId};
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -26,11 +27,11 @@ const ANNOUNCED: [ConditionKind; 7] = [
     ConditionKind::UnlistedContainers,
 ];
 
-/// Announces this board until shutdown. `page`: the port of the web page while it is shown on the LAN.
+/// Announces this board until shutdown. `page`: the address of the web page while it is shown on the LAN.
 pub async fn announce(
     node: Arc<Node>,
-    mut discovery: Discovery,
-    mut page: watch::Receiver<Option<u16>>,
+    discovery: Discovery,
+    mut page: watch::Receiver<Option<SocketAddr>>,
     shutdown: CancellationToken,
 ) {
     let (mut state, mut saved, mut managers, mut conditions) = (
@@ -47,13 +48,11 @@ pub async fn announce(
     }
     let mut reached = node.own.reached.clone();
     while !shutdown.is_cancelled() {
-        let (addresses, port) = (reached.borrow_and_update().clone(), *page.borrow_and_update());
+        let (addresses, shown) = (reached.borrow_and_update().clone(), *page.borrow_and_update());
         let announcement = announcement(&node);
-        discovery.answer_to(port.and_then(|port| cluster_name::wanted(&node, &announcement, port)));
-        if !addresses.is_empty()
-            && let Err(error) = discovery.announce(announcement, addresses)
-        {
-            tracing::warn!(%error, "announcing this board by mDNS failed");
+        discovery.answer_to(shown.and_then(|page| cluster_name::wanted(&node, &announcement, page)));
+        if !addresses.is_empty() {
+            discovery.announce(announcement, addresses, node.config.listen.ip());
         }
         tokio::select! {
             () = shutdown.cancelled() => break,
@@ -64,7 +63,6 @@ pub async fn announce(
             Ok(()) = reached.changed() => {}
             Ok(()) = page.changed() => {}
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
-            () = discovery.readdressed() => {}
         }
     }
     discovery.close().await;

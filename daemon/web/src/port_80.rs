@@ -5,11 +5,15 @@ use crate::guard::host;
 use axum::Router;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use std::net::SocketAddr;
 use tokio::sync::watch;
 
-/// Answers everything with the way to the page, which is at this port; or says that there is none.
-pub fn port_80(page: watch::Receiver<Option<u16>>) -> Router {
-    Router::new().fallback(move |headers: HeaderMap| std::future::ready(answer(*page.borrow(), &headers)))
+/// Answers everything with the way to the page, which is at this address; or says that there is none.
+pub fn port_80(page: watch::Receiver<Option<SocketAddr>>) -> Router {
+    Router::new().fallback(move |headers: HeaderMap| {
+        let port = page.borrow().map(|address| address.port());
+        std::future::ready(answer(port, &headers))
+    })
 }
 
 fn answer(page: Option<u16>, headers: &HeaderMap) -> Response {

@@ -24,8 +24,8 @@ pub struct WebPage {
     socket: PathBuf,
     /// The usual port, which is left to those who publish it.
     pub port: Arc<PagePort>,
-    /// The port while the page is shown on the LAN.
-    pub shown: watch::Sender<Option<u16>>,
+    /// The address while the page is shown on the LAN.
+    pub shown: watch::Sender<Option<SocketAddr>>,
     /// The packet filter leads callers of port 80 here while nobody else has that.
     port_80: Option<TcpListener>,
 }
@@ -110,7 +110,7 @@ impl WebPage {
 
 async fn serve_port_80(
     listener: Option<TcpListener>,
-    shown: watch::Receiver<Option<u16>>,
+    shown: watch::Receiver<Option<SocketAddr>>,
     shutdown: CancellationToken,
 ) {
     if let Some(listener) = listener {
@@ -122,7 +122,7 @@ async fn serve_port_80(
 struct Page<'a> {
     router: Router,
     tls: watch::Receiver<Option<Arc<ServerConfig>>>,
-    shown: &'a watch::Sender<Option<u16>>,
+    shown: &'a watch::Sender<Option<SocketAddr>>,
 }
 
 impl Page<'_> {
@@ -141,7 +141,7 @@ impl Page<'_> {
         };
         let address = listener.local_addr().ok();
         let address = address.filter(|address| !address.ip().is_loopback());
-        self.shown.send_replace(address.map(|address| address.port()));
+        self.shown.send_replace(address);
         httpserver::serve_both(listener, self.tls.clone(), self.router.clone(), stop).await;
         self.shown.send_replace(None);
     }
