@@ -46,6 +46,8 @@ pub(crate) struct Access {
     guesses: Arc<Mutex<SignInThrottle>>,
     /// One password is worked through at a time: that is what bounds guesses from many addresses, and the work that they make.
     checking: Arc<tokio::sync::Mutex<()>>,
+    /// Addresses that have guessed wrong queue here first, so they can't keep others waiting.
+    retrying: tokio::sync::Mutex<()>,
     credentials: tokio::sync::Mutex<Option<(Instant, Arc<Credentials>)>>,
 }
 
@@ -95,6 +97,7 @@ impl Access {
             engine: engine.with_role(AccessRole::Admin),
             guesses: Arc::default(),
             checking: Arc::default(),
+            retrying: tokio::sync::Mutex::default(),
             credentials: tokio::sync::Mutex::default(),
         })
     }
@@ -163,7 +166,13 @@ impl Access {
 
     /// The role that a password opens, and its credential.
     async fn prove(&self, password: String, from: IpAddr) -> Result<(AccessRole, String), Error> {
-        let checking = self.checking.clone().lock_owned().await;
+        let mut checking = self.checking.clone().lock_owned().await;
+        let has_failed = locked(&self.guesses).has_failed(from);
+        if has_failed {
+            drop(checking);
+            let _turn = self.retrying.lock().await;
+            checking = self.checking.clone().lock_owned().await;
+        }
         let wait = locked(&self.guesses).wait(from, Instant::now());
         if let Some(wait) = wait {
             let seconds = wait.as_secs() + 1;

@@ -121,6 +121,19 @@ async fn who_guesses_has_to_wait() {
 }
 
 #[tokio::test]
+async fn an_owner_does_not_queue_behind_addresses_that_guess() {
+    let access = access(json!({}), "home");
+    let first = password::first(&Hidden::new("key".to_owned())).reveal().clone();
+    // Four guesses from each of five addresses, then the owner.
+    let guesses = (0..20).map(|number| ("guess".to_owned(), IpAddr::from([192, 0, 2, number / 4])));
+    let attempts = guesses.chain([(first, FROM)]);
+    let attempts = attempts.map(|(password, from)| access.sign_in(password, from));
+    let attempts: futures::stream::FuturesUnordered<_> = attempts.collect();
+    let outcomes: Vec<_> = futures::StreamExt::collect(attempts).await;
+    assert_eq!(outcomes.iter().position(Result::is_ok), Some(5));
+}
+
+#[tokio::test]
 async fn a_lesser_password_gives_no_more_guesses() {
     let record = password::record(&Hidden::new("only looking".to_owned())).unwrap();
     let access = access(json!({ (password::label(AccessRole::View)): record }), "home");

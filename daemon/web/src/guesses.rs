@@ -28,6 +28,11 @@ impl SignInThrottle {
         (!left.is_zero()).then_some(left)
     }
 
+    /// True if an address has sent a wrong password since its last right one.
+    pub fn has_failed(&self, from: IpAddr) -> bool {
+        self.0.contains_key(&network(from))
+    }
+
     /// Counts a wrong password.
     pub fn wrong(&mut self, from: IpAddr, now: Instant) {
         self.0

@@ -21,13 +21,14 @@ use axum::body::Body;
 use axum::extract::{ConnectInfo, FromRequest as _, Path, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
-use axum::middleware;
+use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Form, Router};
 use bytes::Bytes;
 use futures::StreamExt as _;
 use httpserver::body::announced;
+use httpserver::{Admission, refusal_status};
 use maud::Markup;
 use model::{AccessRole, Hidden, Timestamp};
 use serde::Deserialize;
@@ -96,8 +97,25 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .route("/logs/{kind}/{id}", get(log))
         .route("/shell/containers/{id}", post(shell_in))
         .route("/shell/input/{name}", post(keys))
+        .layer(middleware::from_fn_with_state(page.clone(), admit))
         .layer(middleware::from_fn(guard))
         .with_state(page))
+}
+
+/// Lifts the limits for strangers from a connection that shows a valid session.
+async fn admit(State(page): State<Arc<Page>>, request: Request, next: Next) -> Response {
+    let admission = request.extensions().get::<Admission>().cloned();
+    let has_token = request.headers().contains_key(header::AUTHORIZATION);
+    if let Some(admission) = admission.filter(|admission| has_token && !admission.is_trusted()) {
+        let headers = request.headers().clone();
+        if page.access.role(&headers).await.is_ok()
+            && let Err(refusal) = admission.trust().await
+        {
+            let close = [(header::CONNECTION, "close")];
+            return (refusal_status(&refusal), close, refusal.to_string()).into_response();
+        }
+    }
+    next.run(request).await
 }
 
 fn markup(markup: Markup) -> Response {
@@ -296,10 +314,6 @@ async fn start_stack(State(page): State<Arc<Page>>, request: Request) -> Result<
     let ready = form.get("ready").and_then(|id| stack::find(id));
     let board = form.get("BOARD").map_or("BOARD", String::as_str);
     let hints = ready.map(|ready| ready.hints_for(board));
-    if hints.is_some() {
-        // Nobody has looked at it yet: what is wrong with the answers is said before anything is made.
-        page.stacks.check(role, form.clone()).await?;
-    }
     page.stacks.start(role, form).await?;
     page.observer.note_change();
     let mut answer = vec!["It starts: boards get its images first, which may take minutes.".to_owned()];
