@@ -64,6 +64,12 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 
 /// A volume, or a folder of the board. That has to be there already, as for any service: an empty one on another board would be a surprise.
 fn mount(line: &str) -> Result<Mount, Error> {
+    if line.starts_with(['.', '~', '$']) {
+        return Err(Error::Invalid(format!(
+            "invalid volume specification: '{line}': a folder can't be relative here. Write a volume's name, such as data:/data, or the full \
+             path of a board's folder."
+        )));
+    }
     let mount = api::volume_option(line)?;
     let options = mount.bind_options.map(|options| BindOptions {
         create_mountpoint: None,

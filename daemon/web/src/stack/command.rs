@@ -3,6 +3,7 @@
 //! The command reads files that a stack file names, so it runs as a user that owns nothing, with bounded memory and where the board's
 //! files are not (`confined.sh`). It reaches the Engine API by a socket that exists for this run only, with the role of whoever asked.
 
+use super::folders;
 use api::Error;
 use axum::Router;
 use std::collections::BTreeMap;
@@ -29,6 +30,11 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const OUTPUT: u64 = 64 << 10;
 /// A remark on the command's own options, which nobody has chosen here.
 const REMARKS: [&str; 2] = ["Since --detach=false", "In a future release, --detach"];
+
+/// The advice for a stack file that names other files.
+const OTHER_FILES: &str = "Here a stack file can't name other files. Write the lines of an env_file under environment:. Create a secret or a config \
+                           by docker secret create or docker config create, and write external: true for it. Or type docker stack deploy \
+                           where the files are.";
 
 /// A stack to start.
 pub(super) struct Stack<'a> {
@@ -66,11 +72,12 @@ pub(super) async fn deploy(
     let child = Command::new("unshare")
         .args(["--mount", "--", "sh", "-c", CONFINED, "confined"])
         .args([folder.as_os_str(), OsStr::new(&USER.to_string())])
+        .arg(folders::working_directory())
         .args(["stack", "deploy", "--compose-file", "-", "--", stack.name])
         .env_clear()
         .envs(stack.answers)
         .env("PATH", std::env::var_os("PATH").unwrap_or_default())
-        .env("HOME", "/run")
+        .env("HOME", folders::home_directory())
         .env("DOCKER_CONFIG", "/run")
         .env("DOCKER_HOST", "unix:///run/docker.sock")
         .current_dir(folder)
@@ -103,13 +110,10 @@ fn refusal(code: Option<i32>, mut said: Vec<String>) -> Error {
         let text = "The docker command was ended: reading this file takes too much time or memory.";
         return Error::Invalid(text.to_owned());
     }
-    if said
-        .iter()
-        .any(|line| line.ends_with("no such file or directory"))
-    {
-        said.push(
-            "Here a stack file can't name other files: type docker stack deploy where they are.".to_owned(),
-        );
+    let is_about_file =
+        |line: &String| line.ends_with("no such file or directory") || line.ends_with("is a directory");
+    if said.iter().any(is_about_file) {
+        said.push(OTHER_FILES.to_owned());
     }
     Error::Invalid(said.join("\n"))
 }
@@ -142,7 +146,7 @@ async fn finish(mut child: Child, file: &str) -> std::io::Result<(ExitStatus, Ve
     let ((), _, said, status) = tokio::join!(write, read(output), read(errors), child.wait());
     let lines = said.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines = lines.filter(|line| !REMARKS.iter().any(|remark| line.starts_with(remark)));
-    Ok((status?, lines.map(str::to_owned).collect()))
+    Ok((status?, lines.map(folders::as_written).collect()))
 }
 
 /// Reads a bounded piece; who writes more finds the pipe closed.

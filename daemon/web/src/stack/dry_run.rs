@@ -1,5 +1,6 @@
 //! A dry run: the docker command asks for a stack and gets the usual answers, but nothing happens. Its requests are kept.
 
+use super::folders;
 use super::plan::{Step, refusal};
 use crate::refusal::readable;
 use api::{Engine, Error};
@@ -14,6 +15,7 @@ use httpserver::read_list;
 use model::{Service, ServiceSpec};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Largest request, in bytes: a config has at most 1 MB.
@@ -25,6 +27,8 @@ pub(super) struct DryRun {
     asked: Mutex<Vec<(Step, Listed)>>,
     /// Answers of registries about images that they don't have.
     missing_images: Mutex<Vec<String>>,
+    /// Relative folders that services mount, each with a remedy.
+    relative_folders: Mutex<BTreeSet<String>>,
 }
 
 /// A secret or a config in a list, as far as the docker command looks at it. There may be many, with much data.
@@ -50,6 +54,7 @@ impl DryRun {
             engine,
             asked: Mutex::default(),
             missing_images: Mutex::default(),
+            relative_folders: Mutex::default(),
         })
     }
 
@@ -63,6 +68,16 @@ impl DryRun {
     pub fn missing_images(&self) -> Vec<String> {
         let missing = self.missing_images.lock();
         missing.unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The refusal of all relative folders that were asked for, if there are any.
+    pub fn refused_folders(&self) -> Option<String> {
+        folders::refusal(
+            &self
+                .relative_folders
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        )
     }
 
     /// Answers whoever looks, and notes what others want. Answers have the shape of the Engine API's.
@@ -89,9 +104,12 @@ impl DryRun {
 
     async fn note(&self, kind: &str, changes: bool, request: Request) -> Result<Response, Error> {
         let body = read(request.into_body()).await?;
-        if kind == "services"
-            && let Ok(spec) = serde_json::from_value::<ServiceSpec>(body.clone())
-        {
+        if kind == "services" {
+            let spec = ServiceSpec::deserialize(&body).map_err(|error| Error::Invalid(error.to_string()))?;
+            self.relative_folders
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .extend(folders::relative(&spec));
             let services: Vec<Service> = self.engine.list("/services").await?;
             if let Some(refused) = refusal(&spec, &services) {
                 return Err(Error::Invalid(refused));

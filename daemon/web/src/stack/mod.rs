@@ -7,6 +7,7 @@
 
 mod command;
 mod dry_run;
+mod folders;
 mod plan;
 mod ready;
 mod variables;
@@ -49,12 +50,23 @@ impl Stacks {
     /// The effects that a form's stack would have. Nothing happens.
     ///
     /// # Errors
-    /// In the docker command's words.
-    pub async fn check(&self, role: AccessRole, form: Form) -> Result<Plan, Error> {
+    /// In the docker command's words, or if the file has relative folders.
+    pub async fn check(&self, role: AccessRole, mut form: Form) -> Result<Plan, Error> {
         let dry_run = DryRun::new(Engine::new(self.engine_api.clone(), role));
         let answer = middleware::from_fn_with_state(dry_run.clone(), DryRun::answer);
         let without_value = form.get("file").and_then(|file| variables::warning(file));
+        if let Some(file) = form.get_mut("file") {
+            if let Some(path) = folders::too_far_up(file) {
+                return Err(Error::Invalid(format!(
+                    "{path} is a relative path. Write a volume's name, or the full path of a board's folder."
+                )));
+            }
+            *file = variables::mark_empty_folders(file);
+        }
         let said = self.run(self.engine_api.clone().layer(answer), role, form).await;
+        if let Some(refusal) = dry_run.refused_folders() {
+            return Err(Error::Invalid(refusal));
+        }
         let said = said.map_err(|error| match (error, &without_value) {
             // Of `${FOLDER}:/data`, the docker command only says that `:/data` is wrong.
             (Error::Invalid(text), Some(warning)) => Error::Invalid(format!("{text}\n{warning}")),
@@ -73,11 +85,12 @@ impl Stacks {
         })
     }
 
-    /// Starts a form's stack.
+    /// Starts a form's stack, if it passes the check. The browser may not have asked for one.
     ///
     /// # Errors
-    /// In the docker command's words.
+    /// Those of [`Self::check`].
     pub async fn start(&self, role: AccessRole, form: Form) -> Result<(), Error> {
+        self.check(role, form.clone()).await?;
         self.run(self.engine_api.clone(), role, form).await.map(drop)
     }
 

@@ -1,5 +1,6 @@
 //! Variables of a stack file that have no value. Pure.
 
+use super::folders;
 use std::collections::BTreeSet;
 
 /// A warning with their names. The docker command puts nothing in their places, even in that of a password, and does not say so. Compose would
@@ -35,9 +36,54 @@ fn without_value(line: &str) -> Vec<&str> {
     names
 }
 
+/// The file with a marker for each empty variable at the beginning of a path. Without it, `${DATA}/etc` could not be told from `/etc`.
+pub(super) fn mark_empty_folders(file: &str) -> String {
+    let mut parts = file.split('$');
+    let mut marked = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let begins_word = marked.ends_with(|letter: char| letter.is_whitespace() || "\"'[,".contains(letter));
+        match empty_folder(part).filter(|_| begins_word) {
+            Some((name, rest)) => marked.extend([folders::empty_variable(name).as_str(), rest]),
+            None => marked.extend(["$", part]),
+        }
+    }
+    marked
+}
+
+/// The name and the rest of `DATA/etc`, `{DATA}/etc` and `{DATA:-}/etc`.
+fn empty_folder(text: &str) -> Option<(&str, &str)> {
+    let (name, rest) = match text.strip_prefix('{') {
+        Some(text) => text.split_once('}')?,
+        None => text.split_at(text.find('/')?),
+    };
+    let name = name.trim_end_matches([':', '-']);
+    let is_name = !name.is_empty()
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    (is_name && rest.starts_with('/')).then_some((name, rest))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_empty_variables_at_the_beginning_of_a_path_are_marked() {
+        let marked = format!("- {}/etc:/x", folders::empty_variable("DATA"));
+        for file in ["- $DATA/etc:/x", "- ${DATA}/etc:/x", "- ${DATA:-}/etc:/x"] {
+            assert_eq!(mark_empty_folders(file), marked);
+        }
+        for file in [
+            "- ${DATA:-/srv}/etc:/x",
+            "a: $$HOME/x",
+            "a: my${X}/y",
+            "a: $X\nb: /c",
+            "$",
+        ] {
+            assert_eq!(mark_empty_folders(file), file);
+        }
+    }
 
     #[test]
     fn variables_without_a_value_are_named_once() {
