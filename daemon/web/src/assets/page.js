@@ -14,6 +14,8 @@ const lost = document.querySelectorAll(".lost");
 let hangUp = () => undefined;
 /** The number of the last sign-in: what was asked for an earlier one counts no more. */
 let turn = 0;
+/** The time of the board's last answer. */
+let heard;
 
 /** Shows the cluster for as long as the session is good. */
 async function follow() {
@@ -48,6 +50,7 @@ async function follow() {
             // The board was updated, and has other files now.
             if (edition && edition !== document.documentElement.dataset.edition && !isBusy()) location.reload();
             disconnect();
+            heard = new Date();
             seconds = 1;
         } catch (error) {
             if (!signedIn()) break;
@@ -55,7 +58,7 @@ async function follow() {
             seen = "";
             // Somebody has left the page, or come back.
             if (isGivenUp) continue;
-            disconnect(`${reason(error)} Trying again …`);
+            disconnect(`${reason(error)} ${outdate()}Trying again …`);
             await pause(seconds);
             seconds = Math.min(seconds * 2, 8);
         }
@@ -65,10 +68,18 @@ async function follow() {
 
 /** Says why nothing new comes, or no more. */
 function disconnect(why = "") {
+    document.body.classList.toggle("stale", Boolean(why) && !page.hidden);
     for (const one of lost) {
         if (one.textContent !== why) one.textContent = why;
         one.hidden = !why;
     }
+}
+
+/** Takes back the summary, and says how old the rest is. */
+function outdate() {
+    if (page.hidden || !heard) return "";
+    page.querySelector(".top .state")?.replaceChildren("State unknown");
+    return `No news since ${heard.toLocaleString([], { dateStyle: "medium", timeStyle: "short" })}. `;
 }
 
 /** Waits until somebody looks. */
@@ -81,8 +92,8 @@ function visible() {
 function enter(why = "") {
     turn += 1;
     leave(Boolean(why));
-    disconnect(why);
     page.hidden = true;
+    disconnect(why);
     page.replaceChildren();
     entrance.hidden = false;
     entrance.password.focus();
