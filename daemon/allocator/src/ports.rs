@@ -4,12 +4,14 @@
 //! numbers are chosen, and a number once given stays.
 
 use draft::{Draft, Reason};
-use model::{EndpointSpec, PortConfig, PortProtocol, PublishMode, Service};
+use model::{PortConfig, PortProtocol, PortSpan, PublishMode, Service};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// Numbers that are chosen from.
 const DYNAMIC: RangeInclusive<u16> = 30_000..=32_767;
+/// The same for ranges, which go on into the numbers that Docker chooses from where they find no room below.
+const DYNAMIC_RANGES: RangeInclusive<u16> = 30_000..=60_999;
 
 type TakenPorts = BTreeSet<(PortProtocol, u16)>;
 
@@ -47,67 +49,73 @@ fn is_settled(service: &Service) -> bool {
 
 /// True if a number is to be chosen. Ports of a task's own board are chosen there.
 fn is_open(port: &PortConfig) -> bool {
-    port.publish_mode.unwrap_or_default() == PublishMode::Ingress && number(port).is_none()
-}
-
-fn number(port: &PortConfig) -> Option<u16> {
-    port.published_port.filter(|number| *number != 0)
+    port.publish_mode.unwrap_or_default() == PublishMode::Ingress && port.published().is_none()
 }
 
 /// Numbers that a service has or asks for, in host mode too: the mesh can't have such a number on the boards of the service's tasks.
-fn numbers(service: &Service) -> Vec<(PortProtocol, u16)> {
-    let asked = service
+fn numbers(service: &Service) -> impl Iterator<Item = (PortProtocol, u16)> {
+    let ports = service
         .spec
-        .endpoint_spec
-        .as_ref()
-        .and_then(|spec: &EndpointSpec| spec.ports.as_deref());
-    asked
-        .unwrap_or_default()
+        .ports()
         .iter()
-        .chain(service.endpoint.ports.as_deref().unwrap_or_default())
-        .filter_map(|port| Some((port.protocol.unwrap_or_default(), number(port)?)))
-        .collect()
+        .chain(service.endpoint.ports.iter().flatten());
+    ports
+        .filter_map(PortConfig::published_span)
+        .flat_map(PortSpan::ports)
+}
+
+/// The lowest number from which on all of a port's numbers are free.
+fn free(port: &PortConfig, taken: &TakenPorts) -> Option<u16> {
+    let pool = if port.is_range() { DYNAMIC_RANGES } else { DYNAMIC };
+    let mut first = *pool.start();
+    loop {
+        let span = PortSpan::new(port.protocol.unwrap_or_default(), first, port.following);
+        if !pool.contains(&span.last) {
+            return None;
+        }
+        match taken.range(span.bounds()).next_back() {
+            Some((_, number)) => first = number + 1,
+            None => return Some(first),
+        }
+    }
 }
 
 fn choose(service: &Service, taken: &mut TakenPorts) -> (Vec<PortConfig>, Vec<Reason>) {
-    let asked = service
-        .spec
-        .endpoint_spec
-        .as_ref()
-        .and_then(|spec| spec.ports.as_deref())
-        .unwrap_or_default();
     // As `controlapi` writes them: tasks are compared with them.
-    let asked: Vec<PortConfig> = asked.iter().map(PortConfig::with_defaults).collect();
-    let mut had: Vec<PortConfig> = service.endpoint.ports.clone().unwrap_or_default();
+    let asked: Vec<PortConfig> = service
+        .spec
+        .ports()
+        .iter()
+        .map(PortConfig::with_defaults)
+        .collect();
+    let had = service
+        .endpoint
+        .ports
+        .iter()
+        .flatten()
+        .filter(|old| old.is_of_mesh());
     // A number that the spec names itself is not handed on to another of its ports.
-    had.retain(|old| {
-        !asked
-            .iter()
-            .any(|port| number(port).is_some() && number(port) == number(old))
-    });
+    let mut given: TakenPorts = asked
+        .iter()
+        .filter_map(PortConfig::published_span)
+        .flat_map(PortSpan::ports)
+        .collect();
     let (mut ports, mut reasons) = (Vec::new(), Vec::new());
     for mut port in asked {
         if is_open(&port) {
-            let protocol = port.protocol.unwrap_or_default();
-            let same = |old: &PortConfig| {
-                old.target_port == port.target_port
-                    && old.protocol.unwrap_or_default() == protocol
-                    && old.publish_mode.unwrap_or_default() == PublishMode::Ingress
-                    && number(old).is_some_and(|number| DYNAMIC.contains(&number))
+            let span = |first| PortSpan::new(port.protocol.unwrap_or_default(), first, port.following);
+            let is_chosen = |first: &u16| {
+                DYNAMIC_RANGES.contains(first) && given.range(span(*first).bounds()).next().is_none()
             };
             let kept = had
-                .iter()
-                .position(same)
-                .map(|at| had.swap_remove(at))
-                .and_then(|old| number(&old));
+                .clone()
+                .filter_map(|old| old.published_for(&port))
+                .find(is_chosen);
             let (name, target) = (service.spec.name.clone(), port.target_port);
-            match kept.or_else(|| {
-                DYNAMIC
-                    .clone()
-                    .find(|number| !taken.contains(&(protocol, *number)))
-            }) {
+            match kept.or_else(|| free(&port, taken)) {
                 Some(chosen) => {
-                    taken.insert((protocol, chosen));
+                    taken.extend(span(chosen).ports());
+                    given.extend(span(chosen).ports());
                     port.published_port = Some(chosen);
                     if kept.is_none() {
                         reasons.push(Reason::Port {
@@ -131,6 +139,7 @@ fn choose(service: &Service, taken: &mut TakenPorts) -> (Vec<PortConfig>, Vec<Re
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::EndpointSpec;
 
     /// A service that publishes one port.
     fn publishing(port: PortConfig) -> Service {
@@ -154,7 +163,7 @@ mod tests {
             target_port: 80,
             ..PortConfig::default()
         });
-        let mut taken: TakenPorts = numbers(&of_boards).into_iter().collect();
+        let mut taken: TakenPorts = numbers(&of_boards).collect();
         let (ports, _) = choose(&open, &mut taken);
         assert_eq!(ports[0].published_port, Some(30_001));
     }
@@ -173,5 +182,22 @@ mod tests {
         service.endpoint.ports = Some(given.clone());
         let (ports, _) = choose(&service, &mut TakenPorts::new());
         assert_eq!(ports, given);
+    }
+
+    #[test]
+    fn a_range_gets_consecutive_free_numbers_and_keeps_them() {
+        let mut service = publishing(PortConfig {
+            target_port: 10_000,
+            following: 10_000,
+            ..PortConfig::default()
+        });
+        let mut taken = TakenPorts::from([(PortProtocol::Tcp, 30_500), (PortProtocol::Udp, 31_000)]);
+        let (first, _) = choose(&service, &mut taken);
+        assert_eq!(first[0].published_port, Some(30_501));
+        assert_eq!(choose(&service, &mut taken).0[0].published_port, Some(40_502));
+        assert_eq!(choose(&service, &mut taken).0[0].published_port, Some(50_503));
+        assert_eq!(choose(&service, &mut taken).0[0].published_port, None);
+        service.endpoint.ports = Some(first.clone());
+        assert_eq!(choose(&service, &mut taken).0, first);
     }
 }

@@ -3,7 +3,7 @@
 //! A published port is one container's at a time, and so is an address: whoever is started first has it, as with Docker.
 
 use crate::{ClusterContainer, Containers, Error};
-use model::{LocalState, NodeState, PortConfig, PortProtocol, Task};
+use model::{LocalState, NodeState, PortConfig, PortSpan, Task};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -109,19 +109,22 @@ fn lacks_address(task: &Task) -> bool {
 
 /// Containers that publish a port which another one does, and that port.
 fn sharing<'a>(
-    own: &'a ClusterContainer,
+    own: &ClusterContainer,
     all: &'a [ClusterContainer],
-) -> Vec<(&'a PortConfig, &'a ClusterContainer)> {
+) -> Vec<(PortConfig, &'a ClusterContainer)> {
     // There may be thousands: a telephone exchange publishes ten thousand.
     let mut ports: BTreeMap<_, Vec<&PortConfig>> = BTreeMap::new();
     for port in &own.task.origin.ports {
-        if let Some(number) = number(port) {
+        for number in port.published_span().into_iter().flat_map(PortSpan::ports) {
             ports.entry(number).or_default().push(port);
         }
     }
     let shared = |theirs: &PortConfig| {
-        let mut same = ports.get(&number(theirs)?)?.iter().copied();
-        same.find(|port| conflicts(port, theirs))
+        let mut same = ports.range(theirs.published_span()?.bounds());
+        same.find_map(|((_, number), own)| {
+            let port = own.iter().find(|port| share_address(port, theirs))?;
+            port.unfolded().find(|single| single.published() == Some(*number))
+        })
     };
     let others = all.iter().filter(|other| other.id != own.id);
     others
@@ -129,15 +132,9 @@ fn sharing<'a>(
         .collect()
 }
 
-/// The board's port that leads to a container's; none if it is not chosen yet.
-fn number(port: &PortConfig) -> Option<(PortProtocol, u16)> {
-    Some((port.protocol.unwrap_or_default(), port.published()?))
-}
-
-/// True if only one of two ports can be published. At different addresses both can.
-fn conflicts(one: &PortConfig, other: &PortConfig) -> bool {
-    let apart = matches!((one.host_ip, other.host_ip), (Some(one), Some(other)) if one != other);
-    number(one).is_some() && number(one) == number(other) && !apart
+/// True if two ports with the same number exclude each other. At different addresses both can be published.
+fn share_address(one: &PortConfig, other: &PortConfig) -> bool {
+    !matches!((one.host_ip, other.host_ip), (Some(one), Some(other)) if one != other)
 }
 
 #[cfg(test)]
@@ -178,7 +175,26 @@ mod tests {
             ..PortConfig::default()
         };
         let (any, loopback, lan) = (at(None), at(Some([127, 0, 0, 1])), at(Some([10, 9, 0, 11])));
-        assert!(conflicts(&any, &loopback) && conflicts(&lan, &any) && conflicts(&lan, &lan.clone()));
-        assert!(!conflicts(&loopback, &lan));
+        assert!(
+            share_address(&any, &loopback) && share_address(&lan, &any) && share_address(&lan, &lan.clone())
+        );
+        assert!(!share_address(&loopback, &lan));
+    }
+
+    #[test]
+    fn overlapping_ranges_share_their_first_common_port() {
+        let mut all = [
+            container("new", 100),
+            container("old", 150),
+            container("apart", 201),
+        ];
+        all.iter_mut()
+            .for_each(|one| one.task.origin.ports[0].following = 100);
+        let shared = sharing(&all[0], &all);
+        let shared: Vec<_> = shared
+            .iter()
+            .map(|(port, with)| (port.published(), with.id.as_str()))
+            .collect();
+        assert_eq!(shared, [(Some(150), "old")]);
     }
 }

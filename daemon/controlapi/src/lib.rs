@@ -30,6 +30,7 @@ pub mod networks;
 pub mod node_images;
 pub mod nodes;
 pub mod operations;
+mod port_ranges;
 mod refusal;
 pub mod secrets_configs;
 mod service_names;

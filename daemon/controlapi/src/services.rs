@@ -1,7 +1,10 @@
 //! Services: create, update, roll back, remove.
 
 use crate::name_conflict::name_conflict;
-use crate::{Refusal, networks, secrets_configs, service_names, size_limits, standalone, validate, volumes};
+use crate::{
+    Refusal, networks, port_ranges, secrets_configs, service_names, size_limits, standalone, validate,
+    volumes,
+};
 use model::{
     Endpoint, Hidden, JobStatus, Meta, NodeId, PortConfig, Service, ServiceId, ServiceSpec, Standalone,
     Timestamp, UpdateState, UpdateStatus, Version,
@@ -57,7 +60,7 @@ pub fn create(
     let ServiceRequest {
         mut spec,
         registry_auth,
-        standalone,
+        mut standalone,
         node,
         id,
     } = asked.into();
@@ -79,6 +82,7 @@ pub fn create(
     exists(view, &mut spec)?;
     waits_for_itself(view, &spec)?;
     networks::ports(view, None, &spec, standalone.is_some())?;
+    port_ranges::of_new(view, &mut spec, standalone.as_mut());
     fill_in(&mut spec);
     if let Some(other) = view.services().find(|other| other.spec.name == spec.name) {
         return Err(name_conflict(view, other));
@@ -141,6 +145,7 @@ pub fn update(
     exists(view, &mut spec)?;
     waits_for_itself(view, &spec)?;
     networks::ports(view, Some(id), &spec, false)?;
+    port_ranges::of_update(view, &mut spec, &old.spec);
     networks::for_services(view, &spec)?;
     fill_in(&mut spec);
     keeps_identity(&old.spec, &spec)?;
@@ -331,12 +336,13 @@ fn keep_chosen(mut new: Endpoint, old: &Endpoint) -> Endpoint {
         .flatten()
         .filter(|port| port.published_port.unwrap_or(0) == 0)
     {
-        let same = old.ports.iter().flatten().find(|old| {
-            old.target_port == port.target_port
-                && old.protocol == port.protocol
-                && old.publish_mode == port.publish_mode
-        });
-        port.published_port = same.and_then(|old| old.published_port).or(port.published_port);
+        let mut same_mode = old
+            .ports
+            .iter()
+            .flatten()
+            .filter(|old| old.publish_mode == port.publish_mode);
+        let kept = same_mode.find_map(|old| old.published_for(port));
+        port.published_port = kept.or(port.published_port);
     }
     new
 }

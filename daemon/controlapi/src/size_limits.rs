@@ -3,7 +3,7 @@
 //!
 //! A service is kept with the spec before. Each of its tasks has a copy of the spec, of the service's labels and of its networks, and a status.
 
-use super::Refusal;
+use super::{Refusal, port_ranges};
 use model::{PortConfig, Service};
 use state::{Change, Key, Object, Transaction, View, size};
 use std::collections::HashMap;
@@ -48,7 +48,7 @@ impl Sizes {
             let (Change::Create(object) | Change::Update(object)) = change else {
                 continue;
             };
-            alone(object)?;
+            alone(view, object)?;
             if let Object::Service(service) = object {
                 check_tasks(view, service)?;
             }
@@ -126,14 +126,13 @@ fn check_tasks(view: &View, service: &Service) -> Result<(), Refusal> {
     if all <= most {
         return Ok(());
     }
-    let [first, second, third] = copies(view, service);
-    let (size, largest) = first.max(second).max(third);
+    let (size, largest) = copies(view, service).into_iter().max().unwrap_or_default();
     Err(Refusal::precondition(format!(
         "the managers have no memory for {} tasks of {}: all tasks of the cluster would take {} MB, and may take {} MB; ask for fewer replicas, \
          or shorten {largest}, which each task copies ({} kB); large data belongs into configs or volumes",
         wanted(view, service),
         service.spec.name,
-        all / 1_000_000,
+        all.div_ceil(1_000_000),
         most / 1_000_000,
         size / 1_000
     )))
@@ -157,7 +156,7 @@ fn wanted(view: &View, service: &Service) -> usize {
 }
 
 /// The sizes of what each task of a service copies, in words of a user.
-fn copies(view: &View, service: &Service) -> [(usize, &'static str); 3] {
+fn copies(view: &View, service: &Service) -> [(usize, &'static str); 4] {
     let (spec, ports) = (&service.spec, &service.endpoint.ports);
     let in_mesh = ports.iter().flatten().any(PortConfig::is_of_mesh);
     let networks = view.networks().filter(|network| {
@@ -165,31 +164,50 @@ fn copies(view: &View, service: &Service) -> [(usize, &'static str); 3] {
         network.is_ingress() && in_mesh || joined.any(|config| config.target() == network.id.as_str())
     });
     let networks = networks.map(size).fold(0, usize::saturating_add);
-    let container = [size(&spec.task_template), size(ports), size(&service.standalone)];
-    let container = container.into_iter().fold(0, usize::saturating_add);
+    let container = size(&spec.task_template).saturating_add(size(&service.standalone));
     [
         (container, "its environment, arguments and container labels"),
+        (size(ports), "its list of ports"),
         (size(&spec.labels), "its labels"),
         (networks, "the labels of its networks"),
     ]
 }
 
-fn alone(object: &Object) -> Result<(), Refusal> {
-    let (size, holds) = match object {
-        Object::Service(service) => (size(&service.spec), holds(service)),
-        _ => (size(object), true),
+/// The limit that an object exceeds, in words; none if the store can hold it.
+fn excess(object: &Object) -> Option<String> {
+    let (spec, stored) = match object {
+        Object::Service(service) => (size(&service.spec), size(service)),
+        _ => (size(object), 0),
     };
-    if size <= OBJECT && holds {
-        return Ok(());
+    if spec > OBJECT {
+        let (has, most) = (spec.div_ceil(1_000), OBJECT / 1_000);
+        return Some(format!("its specification has {has} kB, and may have {most} kB"));
     }
+    let (takes, most) = (stored.div_ceil(1_000), SERVICE / 1_000);
+    (stored > SERVICE).then(|| format!("it takes {takes} kB in the store, and may take {most} kB"))
+}
+
+fn alone(view: &View, object: &Object) -> Result<(), Refusal> {
+    let Some(excess) = excess(object) else {
+        return Ok(());
+    };
     let what = match object.name() {
         "" => object.key().to_string(),
         name => name.to_owned(),
     };
+    let advice = match object {
+        Object::Service(service) if port_ranges::could_fold(service) => port_ranges::obstacle(view),
+        _ => None,
+    };
+    let advice = advice.as_deref().unwrap_or(match object {
+        // A service has its list of ports three times.
+        Object::Service(service) if size(&service.endpoint) > size(service) / 2 => {
+            "publish fewer single ports: only consecutive ports that lead to consecutive ports are stored as one range"
+        }
+        _ => "put large data into configs or volumes",
+    });
     Err(Refusal::invalid(format!(
-        "{what} is too large: its specification has {} kB, and may have {} kB; put large data into configs or volumes",
-        size / 1_000,
-        OBJECT / 1_000
+        "{what} is too large: {excess}; {advice}"
     )))
 }
 
@@ -231,7 +249,15 @@ mod tests {
         assert_eq!(refusal(&view, service(1_200, 1_200)), None);
         let refused = refusal(&view, service(1_600, 1)).unwrap();
         assert!(refused.contains("web is too large"), "{refused}");
-        assert!(refusal(&view, service(1_500, 1_500)).is_some());
+        assert!(
+            refused.contains("its specification has 1601 kB, and may have 1572 kB"),
+            "{refused}"
+        );
+        let refused = refusal(&view, service(1_500, 1_500)).unwrap();
+        assert!(
+            refused.contains("it takes 3001 kB in the store, and may take 2621 kB"),
+            "{refused}"
+        );
     }
 
     fn config(id: usize, kilobytes: usize) -> Config {

@@ -4,12 +4,16 @@
 
 use super::{Refusal, container_spec};
 use model::{
-    ContainerSpec, EndpointMode, EndpointSpec, Placement, ResourceRequirements, RestartPolicy, ServiceSpec,
-    TaskSpec, UpdateConfig,
+    ContainerSpec, EndpointMode, EndpointSpec, Placement, PortConfig, ResourceRequirements, RestartPolicy,
+    ServiceSpec, TaskSpec, UpdateConfig,
 };
 use std::collections::BTreeSet;
 use syntax::{Constraint, LabelOptions};
 
+/// All ports of TCP and UDP. Answers list each port, so ranges must not stand for any number of them.
+const MAX_PORTS: usize = 2 << 16;
+/// Ports without a published number: free numbers are chosen from 30000 to 60999, in mode `host` from 32768 on.
+const MAX_OPEN_PORTS: usize = 28_000;
 /// Swarm's limit of a service's name: what a DNS label holds.
 const NAME_LENGTH: usize = 63;
 /// Docker has no limit for networks' names; this is what a file's name holds.
@@ -213,9 +217,39 @@ fn update(config: &UpdateConfig) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn ports(endpoint: &EndpointSpec) -> Result<(), Refusal> {
+fn ranges(ports: &[PortConfig]) -> Result<(), Refusal> {
+    let count = |port: &PortConfig| usize::from(port.following) + 1;
+    if ports.iter().map(count).sum::<usize>() > MAX_PORTS {
+        return Err(Refusal::invalid(format!(
+            "EndpointSpec: at most {MAX_PORTS} ports can be published"
+        )));
+    }
+    let first = |port: &PortConfig| port.target_port.max(port.published().unwrap_or_default());
+    if ports
+        .iter()
+        .any(|port| first(port).checked_add(port.following).is_none())
+    {
+        return Err(Refusal::invalid(
+            "EndpointSpec: a range of ports goes beyond port 65535",
+        ));
+    }
+    let open: usize = ports
+        .iter()
+        .filter(|port| port.published().is_none())
+        .map(count)
+        .sum();
+    if open > MAX_OPEN_PORTS {
+        return Err(Refusal::invalid(format!(
+            "EndpointSpec: numbers can be chosen for {MAX_OPEN_PORTS} ports, not for {open}: name the published ports"
+        )));
+    }
+    Ok(())
+}
+
+pub(crate) fn ports(endpoint: &EndpointSpec) -> Result<(), Refusal> {
+    ranges(endpoint.ports.as_deref().unwrap_or_default())?;
     let mut seen = BTreeSet::new();
-    for port in endpoint.ports.iter().flatten() {
+    for port in endpoint.ports.iter().flatten().flat_map(PortConfig::unfolded) {
         if port.target_port == 0 {
             return Err(Refusal::invalid("EndpointSpec: target port must be 1 to 65535"));
         }

@@ -3,13 +3,13 @@
 use crate::Error;
 use async_trait::async_trait;
 use model::network_map::NetworkMap;
-use model::{LanLink, NetworkId, PortProtocol, Subnet, TaskId, WireguardKey};
+use model::{LanLink, NetworkId, PortProtocol, PortSpan, Subnet, TaskId, WireguardKey};
 use serde::{Deserialize, Serialize};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// A port of the board that leads to a task's.
+/// A port of the board that leads to a task's, or a range of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostPort {
     /// Protocol.
@@ -18,6 +18,15 @@ pub struct HostPort {
     pub published: u16,
     /// In the task.
     pub target: u16,
+    /// The number of ports after this one in a range.
+    pub following: u16,
+}
+
+impl HostPort {
+    /// The ports on the board.
+    pub fn span(&self) -> PortSpan {
+        PortSpan::new(self.protocol, self.published, self.following)
+    }
 }
 
 /// A task's own place in an overlay network.

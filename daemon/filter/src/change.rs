@@ -41,7 +41,7 @@ impl<'a> Change<'a> {
             let types = |(name, set): (&&'static str, &Set)| (*name, set.key, set.data);
             before.sets.iter().map(types).eq(after.sets.iter().map(types))
         };
-        if before.id != after.id || !same_sets() {
+        if before.id != after.id || !same_sets() || before.shifts != after.shifts {
             return None;
         }
         let mut change = Change {

@@ -28,5 +28,5 @@ mod value;
 pub use apply::{apply, by_netlink, by_nft, has_table, remove};
 pub use change::{Change, Elements};
 pub use error::{Error, KernelError};
-pub use table::{Balance, Chain, Data, DataType, Family, Rule, Set, Table, TableId, Values};
+pub use table::{Balance, Chain, Data, DataType, Family, Rule, Set, Shift, Table, TableId, Values};
 pub use value::{Type, Value};

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use crate::{
-    Balance, Chain, Change, Data, DataType, Elements, Family, Rule, Set, Table, TableId, Value, Values,
+    Balance, Chain, Change, Data, DataType, Elements, Family, Rule, Set, Shift, Table, TableId, Value,
+    Values,
     value::{text, type_names},
 };
 
@@ -15,6 +16,9 @@ impl fmt::Display for Table {
         writeln!(f, "{}table {id} {{", removal(id))?;
         for (name, set) in &self.sets {
             write_set(f, name, set)?;
+        }
+        for shift in &self.shifts {
+            write_shift(f, *shift)?;
         }
         for (name, chain) in &self.chains {
             write_chain(f, id.family, name, chain)?;
@@ -73,6 +77,17 @@ fn write_set(f: &mut fmt::Formatter<'_>, name: &str, set: &Set) -> fmt::Result {
         f.write_str("\t\t}\n")?;
     }
     f.write_str("\t}\n")
+}
+
+fn write_shift(f: &mut fmt::Formatter<'_>, shift: Shift) -> fmt::Result {
+    writeln!(
+        f,
+        "\tmap {shift} {{\n\t\ttype inet_service : inet_service\n\t\telements = {{"
+    )?;
+    for (from, to) in (shift.first..=shift.last).zip(shift.to..=u16::MAX) {
+        writeln!(f, "\t\t\t{from} : {to},")?;
+    }
+    f.write_str("\t\t}\n\t}\n")
 }
 
 fn write_chain(f: &mut fmt::Formatter<'_>, family: Family, name: &str, chain: &Chain) -> fmt::Result {

@@ -41,8 +41,28 @@ pub struct Table {
     pub id: TableId,
     /// Sets and maps by their names.
     pub sets: BTreeMap<&'static str, Set>,
+    /// Maps that move ranges of ports.
+    pub shifts: BTreeSet<Shift>,
     /// Chains by their names.
     pub chains: BTreeMap<Cow<'static, str>, Chain>,
+}
+
+/// A map from a range of ports to another one. nft can't add to a port, so the kernel gets an element for each; the table has only the bounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Shift {
+    /// The lowest key.
+    pub first: u16,
+    /// The highest key.
+    pub last: u16,
+    /// The port that the lowest key leads to.
+    pub to: u16,
+}
+
+/// The map's name.
+impl fmt::Display for Shift {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "shift_{}_{}_{}", self.first, self.last, self.to)
+    }
 }
 
 /// Joined values, like a protocol and a port.
@@ -131,6 +151,7 @@ impl Table {
         Table {
             id,
             sets: BTreeMap::new(),
+            shifts: BTreeSet::new(),
             chains: BTreeMap::new(),
         }
     }

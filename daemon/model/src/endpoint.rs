@@ -28,7 +28,7 @@ pub enum EndpointMode {
     Dnsrr,
 }
 
-/// A port to publish.
+/// A port to publish, or a range of them.
 #[serde_with::apply(_ => #[serde(deserialize_with = "crate::null_is_default")])]
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +47,14 @@ pub struct PortConfig {
     /// The one address at which boards listen, a loopback one perhaps; any if absent. Only of standalone containers.
     #[serde(rename = "BrambleHostIP")]
     pub host_ip: Option<Ipv4Addr>,
+    /// The number of ports after this one in a range, in the container and on the boards alike. Answers of the Engine API have single ports.
+    #[serde(rename = "BrambleFollowing", skip_serializing_if = "is_single")]
+    pub following: u16,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref)] // serde calls it so.
+pub(crate) fn is_single(following: &u16) -> bool {
+    *following == 0
 }
 
 impl PortConfig {
@@ -65,7 +73,7 @@ impl PortConfig {
         self.publish_mode.unwrap_or_default() == PublishMode::Ingress
     }
 
-    /// Its number on the boards, if it has one yet.
+    /// Its number on the boards, if it has one yet; of a range the first.
     pub fn published(&self) -> Option<u16> {
         self.published_port.filter(|number| *number != 0)
     }

@@ -12,7 +12,7 @@ mod change;
 
 pub use change::NetworkMapChange;
 
-use crate::{DualStack, NetworkId, NodeId, PortProtocol, ServiceId, TaskId, WireguardKey};
+use crate::{DualStack, NetworkId, NodeId, PortProtocol, PortSpan, ServiceId, TaskId, WireguardKey};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -196,6 +196,16 @@ pub struct MeshPort {
     pub target: u16,
     /// The service.
     pub service: ServiceId,
+    /// The number of ports after this one in a range. The [`Target`] of a range names its first port.
+    #[serde(default, skip_serializing_if = "crate::endpoint::is_single")]
+    pub following: u16,
+}
+
+impl MeshPort {
+    /// The ports on the boards.
+    pub fn span(&self) -> PortSpan {
+        PortSpan::new(self.protocol, self.published, self.following)
+    }
 }
 
 /// A port that is published at one address: it answers on the board that has it, and at a loopback address on every board, for that

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// The newest format of the store that this release reads (`state::Format`).
-pub const STORE_FORMAT: u8 = 4;
+pub const STORE_FORMAT: u8 = 5;
 /// The node label of a board that `bramble update` has drained: its availability before. Local volumes stay on such a board.
 pub const UPDATING: &str = "bramble.updating";
 /// The most names in [`NodeDescription::volumes`].
@@ -146,6 +146,9 @@ pub struct NodeDescription {
     /// True if it prepares a task without the ports and volumes of the task's [`Handover`](crate::Handover).
     #[serde(rename = "BrambleHandsOver", skip_serializing_if = "std::ops::Not::not")]
     pub hands_over: bool,
+    /// True if it reads ranges of ports in tasks and network maps. An earlier release would take a range for its first port.
+    #[serde(rename = "BramblePortRanges", skip_serializing_if = "std::ops::Not::not")]
+    pub port_ranges: bool,
     /// True if its prunes keep the images and volumes that services refer to.
     #[serde(rename = "BramblePrunesSafely", skip_serializing_if = "std::ops::Not::not")]
     pub prunes_safely: bool,

@@ -6,7 +6,8 @@
 //! reach.
 
 use crate::{
-    BRIDGE, CreateRequest, HostConfig, NetworkAttachmentConfig, Platform, ResourceRequirements, Restart,
+    BRIDGE, BindingRange, CreateRequest, HostConfig, NetworkAttachmentConfig, Platform, PortSpan,
+    ResourceRequirements, Restart,
 };
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +34,12 @@ pub struct Standalone {
     /// containers that an earlier release made.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request: Option<Box<CreateRequest>>,
+    /// Ranges that were taken out of the request's `ExposedPorts`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exposed_ranges: Vec<PortSpan>,
+    /// Ranges that were taken out of the request's `PortBindings`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub binding_ranges: Vec<BindingRange>,
     /// Names of networks that were removed while it was in them. It does not start before it is taken out of them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lost_networks: Vec<String>,

@@ -167,7 +167,7 @@ pub struct TaskOrigin {
 pub struct Handover {
     /// The running task.
     pub predecessor: TaskId,
-    /// Published ports of mode `host`.
+    /// Published ports of mode `host`; of a range the first.
     pub host_ports: Vec<u16>,
     /// Names of replicated volumes.
     pub volumes: Vec<String>,

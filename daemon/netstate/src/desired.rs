@@ -134,11 +134,11 @@ impl DesiredState {
         self.bound_program_ports.difference(&before).copied().collect()
     }
 
-    /// Ports that are published at one address, but for those that programs of the board have.
+    /// Ports that are published at one address, but for single ones that programs of the board have.
     pub fn bound_ports(&self) -> impl Iterator<Item = &BoundPort> {
         let of_program = |bound: &&BoundPort| {
             let port = (bound.address, bound.port.protocol, bound.port.published);
-            !self.bound_program_ports.contains(&port)
+            bound.port.following > 0 || !self.bound_program_ports.contains(&port)
         };
         self.network_map.bound_ports.iter().filter(of_program)
     }
@@ -296,7 +296,7 @@ pub fn is_id(id: &str) -> bool {
 }
 
 fn same_place(one: &HostPort, other: &HostPort) -> bool {
-    (one.protocol, one.published) == (other.protocol, other.published)
+    one.span().overlaps(other.span())
 }
 
 fn check(options: &SandboxOptions) -> Result<(), Error> {
@@ -315,7 +315,7 @@ fn check(options: &SandboxOptions) -> Result<(), Error> {
         }
         if options.host_ports[..n]
             .iter()
-            .any(|other| same_place(other, port) && other.target != port.target)
+            .any(|other| same_place(other, port) && other != port)
         {
             return refuse("one host port cannot lead to two ports");
         }

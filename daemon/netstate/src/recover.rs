@@ -31,6 +31,9 @@ struct SavedAttachment {
     /// Protocol, published, target.
     #[serde(default)]
     host_ports: Vec<(PortProtocol, u16, u16)>,
+    /// The same of ranges, and the number of following ports.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    host_ranges: Vec<(PortProtocol, u16, u16, u16)>,
     #[serde(default, rename = "seats")]
     local_endpoints: Vec<LocalEndpoint>,
     #[serde(default)]
@@ -75,9 +78,15 @@ impl From<&Attachment> for SavedAttachment {
         let port = |p: &HostPort| (p.protocol, p.published, p.target);
         // Those of a task that is being detached may be another's already.
         let host_ports = attachment.host_ports.iter().filter(|_| !attachment.is_detaching);
+        let range = |p: &HostPort| (p.protocol, p.published, p.target, p.following);
         SavedAttachment {
             address: attachment.address,
-            host_ports: host_ports.map(port).collect(),
+            host_ports: host_ports
+                .clone()
+                .filter(|p| p.following == 0)
+                .map(port)
+                .collect(),
+            host_ranges: host_ports.filter(|p| p.following > 0).map(range).collect(),
             local_endpoints: attachment.local_endpoints.clone(),
             in_bridge: attachment.in_bridge,
             internal_only: attachment.internal_only,
@@ -89,14 +98,24 @@ impl From<&Attachment> for SavedAttachment {
 
 impl From<&SavedAttachment> for Attachment {
     fn from(saved: &SavedAttachment) -> Self {
-        let port = |&(protocol, published, target): &_| HostPort {
+        let port = |(protocol, published, target, following)| HostPort {
             protocol,
             published,
             target,
+            following,
         };
+        let singles = saved
+            .host_ports
+            .iter()
+            .map(|&(protocol, published, target)| (protocol, published, target, 0));
+        let mut host_ports: Vec<HostPort> = singles
+            .chain(saved.host_ranges.iter().copied())
+            .map(port)
+            .collect();
+        host_ports.sort_unstable();
         Attachment {
             address: saved.address,
-            host_ports: saved.host_ports.iter().map(port).collect(),
+            host_ports,
             is_detaching: false,
             local_endpoints: saved.local_endpoints.clone(),
             in_bridge: saved.in_bridge,
@@ -172,6 +191,7 @@ mod tests {
             protocol: PortProtocol::Tcp,
             published: *p,
             target: 80,
+            following: 0,
         };
         Attachment {
             address: Ipv4Addr::new(172, 30, 0, last),

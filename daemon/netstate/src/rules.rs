@@ -4,6 +4,7 @@
 
 mod board;
 mod policy_routes;
+mod ranges;
 mod task;
 
 use filter::Table;

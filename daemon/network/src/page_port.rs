@@ -121,17 +121,13 @@ impl PagePort {
 
     fn is_of_task(&self, options: &SandboxOptions) -> bool {
         let mut ports = options.host_ports.iter();
-        ports.any(|port| self.is(port.protocol, port.published))
+        ports.any(|port| port.span().contains(PortProtocol::Tcp, self.port))
     }
 
     fn is_of_cluster(&self, network_map: &NetworkMap) -> bool {
         let bound = network_map.bound_ports.iter().map(|bound| &bound.port);
         let mut ports = network_map.ports.iter().chain(bound);
-        ports.any(|port| self.is(port.protocol, port.published))
-    }
-
-    fn is(&self, protocol: PortProtocol, published: u16) -> bool {
-        protocol == PortProtocol::Tcp && published == self.port
+        ports.any(|port| port.span().contains(PortProtocol::Tcp, self.port))
     }
 }
 

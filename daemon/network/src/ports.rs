@@ -5,12 +5,13 @@
 //! heard the LAN, would for that moment take the calls of a port that the mesh serves, and they would be lost.
 
 use std::{
+    collections::BTreeSet,
     net::{Ipv4Addr, SocketAddrV4},
     os::fd::{AsRawFd, OwnedFd},
 };
 
 use exec::HostPort;
-use model::PortProtocol;
+use model::{PortProtocol, PortSpan};
 use netstate::Error;
 use nix::{
     errno::Errno,
@@ -28,7 +29,41 @@ pub const OTHER_PROGRAM: &str = "another program";
 /// # Errors
 /// [`Error::PortTaken`] by [`OTHER_PROGRAM`].
 pub fn unused_by_programs(port: &HostPort) -> Result<(), Error> {
-    unused_at(Ipv4Addr::UNSPECIFIED, port.protocol, port.published)
+    let listed = if port.following > 0 {
+        listed()
+    } else {
+        BTreeSet::new()
+    };
+    let mut ports = suspects(port.span(), &listed).into_iter();
+    ports.try_for_each(|(protocol, number)| unused_at(Ipv4Addr::UNSPECIFIED, protocol, number))
+}
+
+/// The ports that are worth a bind: a single one, or those of a range that are [`listed`].
+pub fn suspects(span: PortSpan, listed: &BTreeSet<(PortProtocol, u16)>) -> Vec<(PortProtocol, u16)> {
+    match span.first == span.last {
+        true => vec![(span.protocol, span.first)],
+        false => listed.range(span.bounds()).copied().collect(),
+    }
+}
+
+/// The ports at which the kernel lists a socket that waits for callers, at any address.
+pub fn listed() -> BTreeSet<(PortProtocol, u16)> {
+    // The states of a listening socket, and of one without a peer.
+    let kinds = [(PortProtocol::Tcp, "0A"), (PortProtocol::Udp, "07")];
+    let mut ports = BTreeSet::new();
+    for (protocol, waiting) in kinds {
+        for family in ["", "6"] {
+            let table = std::fs::read_to_string(format!("/proc/thread-self/net/{protocol}{family}"));
+            let port = |line: &str| {
+                let mut fields = line.split_whitespace();
+                let (local, state) = (fields.nth(1)?, fields.nth(1)?);
+                let number = u16::from_str_radix(local.split_once(':')?.1, 16).ok()?;
+                (state == waiting).then_some((protocol, number))
+            };
+            ports.extend(table.unwrap_or_default().lines().filter_map(port));
+        }
+    }
+    ports
 }
 
 /// Succeeds if no program on the board is bound to a port at an address; at any if that is unspecified.
@@ -77,6 +112,7 @@ mod tests {
             protocol,
             published,
             target: 80,
+            following: 0,
         };
         unused_by_programs(&port).is_err()
     }
@@ -94,6 +130,26 @@ mod tests {
             assert!(taken(PortProtocol::Udp, port), "{place}");
             drop(socket);
             assert!(!taken(PortProtocol::Udp, port), "{place}");
+        }
+    }
+
+    #[test]
+    fn a_program_s_port_is_found_within_a_range() {
+        let (listener, socket) = (
+            TcpListener::bind("[::]:0").unwrap(),
+            UdpSocket::bind("127.0.0.1:0").unwrap(),
+        );
+        for (protocol, at) in [
+            (PortProtocol::Tcp, listener.local_addr()),
+            (PortProtocol::Udp, socket.local_addr()),
+        ] {
+            let range = HostPort {
+                protocol,
+                published: at.unwrap().port() - 20,
+                target: 80,
+                following: 20,
+            };
+            assert!(unused_by_programs(&range).is_err(), "{protocol}");
         }
     }
 

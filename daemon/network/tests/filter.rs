@@ -106,6 +106,7 @@ fn tables(news: &News) -> [Table; 2] {
         published,
         target: 80,
         service: format!("s{service}").as_str().into(),
+        following: 0,
     };
     let mut desired = DesiredState::new("bramble0", BridgeSubnet::LOCAL);
     desired.apply(&NetworkMap {
@@ -126,6 +127,7 @@ fn tables(news: &News) -> [Table; 2] {
         protocol: PROTOCOLS[usize::from(published % 3)],
         published: *published,
         target: 80,
+        following: 0,
     };
     let options = SandboxOptions {
         task: "own".into(),

@@ -218,6 +218,7 @@ fn a_port_of_the_board_leads_to_a_task_of_internal_networks() {
             protocol,
             published: 5353,
             target: 80,
+            following: 0,
         };
         let asked = SandboxOptions {
             host_ports: [PortProtocol::Tcp, PortProtocol::Udp].map(port).into(),

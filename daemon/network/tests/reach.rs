@@ -48,6 +48,7 @@ fn a_host_port_is_reached_from_everywhere() {
             protocol: PortProtocol::Udp,
             published: 5353,
             target: 80,
+            following: 0,
         });
         let a = network.attach(&asked).await.unwrap();
         let b = network.attach(&options("b", &[])).await.unwrap();
@@ -131,6 +132,7 @@ fn datagrams_that_keep_coming_find_each_task_that_has_the_port() {
                 protocol: PortProtocol::Udp,
                 published: 5140,
                 target: 80,
+                following: 0,
             };
             let asked = SandboxOptions {
                 host_ports: vec![port],
@@ -202,6 +204,7 @@ fn sctp_ports_are_accepted_by_the_filter() {
             protocol: PortProtocol::Sctp,
             published: 9899,
             target: 99,
+            following: 0,
         };
         let a = network
             .attach(&SandboxOptions {

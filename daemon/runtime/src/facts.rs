@@ -45,6 +45,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         lan: None,
         renumbers: true,
         hands_over: true,
+        port_ranges: true,
         prunes_safely: true,
         reads_volumes: !labels.contains_key(TRIAL_LABEL),
         store_format: (!labels.contains_key(TRIAL_LABEL)).then_some(model::STORE_FORMAT),

@@ -1,6 +1,6 @@
-//! Formats of the store. Each adds kinds of objects that earlier releases can't read, so the store takes those only once every manager reads them.
+//! Formats of the store. Each adds objects that earlier releases can't read, so the store takes those only once every manager reads them.
 
-use crate::View;
+use crate::{Object, View};
 use model::{Node, NodeRole, STORE_FORMAT};
 use std::sync::Arc;
 
@@ -14,11 +14,18 @@ pub enum Format {
     /// Adds replicated volumes.
     ReplicatedVolumes = 3,
     /// Adds local volumes and operations.
-    Operations = STORE_FORMAT,
+    Operations = 4,
+    /// Adds ranges of ports in services and tasks. An earlier release would keep only the first port of each.
+    PortRanges = STORE_FORMAT,
 }
 
 impl Format {
-    const ALL: [Self; 3] = [Self::First, Self::ReplicatedVolumes, Self::Operations];
+    const ALL: [Self; 4] = [
+        Self::First,
+        Self::ReplicatedVolumes,
+        Self::Operations,
+        Self::PortRanges,
+    ];
 
     /// The format with this version byte; none if a later release wrote the byte.
     pub fn from_byte(byte: u8) -> Option<Self> {
@@ -30,12 +37,33 @@ impl Format {
         match self {
             Self::First => true,
             Self::ReplicatedVolumes => node.description.reads_volumes,
-            Self::Operations => node.description.store_format >= Some(self as u8),
+            Self::Operations | Self::PortRanges => node.description.store_format >= Some(self as u8),
+        }
+    }
+}
+
+impl Object {
+    /// The oldest format that holds the object.
+    pub(crate) fn format(&self) -> Format {
+        match self {
+            Self::Service(service) if service.has_port_ranges() => Format::PortRanges,
+            Self::Task(task) if task.has_port_ranges() => Format::PortRanges,
+            _ => self.key().format(),
         }
     }
 }
 
 impl View {
+    /// The oldest format that holds all objects of this view.
+    pub fn format(&self) -> Format {
+        let has_ranges = self.services().any(|service| service.has_port_ranges())
+            || self.tasks().any(|task| task.has_port_ranges());
+        match has_ranges {
+            true => Format::PortRanges.max(self.format_of_kinds()),
+            false => self.format_of_kinds(),
+        }
+    }
+
     /// A manager that keeps the store from taking objects of this format; none if the store can take them.
     pub fn manager_before(&self, format: Format) -> Option<&Arc<Node>> {
         // A node that can't read such a store never gets it.

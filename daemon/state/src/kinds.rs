@@ -177,8 +177,8 @@ macro_rules! kinds {
                 usize::from(self.tables.cluster.is_some()) $(+ self.tables.$all.len())*
             }
 
-            /// The oldest format that holds all objects of this view.
-            pub fn format(&self) -> Format {
+            /// The oldest format that has the kinds of all objects of this view.
+            pub(crate) fn format_of_kinds(&self) -> Format {
                 let used = [$((!self.tables.$all.is_empty()).then_some(Format::$format)),*];
                 used.into_iter().flatten().max().unwrap_or_default()
             }

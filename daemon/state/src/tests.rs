@@ -180,3 +180,18 @@ fn later_kinds_wait_until_every_manager_reads_them() {
     write_view(&view, &mut snapshot).unwrap();
     assert_eq!(read_view(&snapshot[..], &View::default()).unwrap(), view);
 }
+
+#[test]
+fn a_store_with_a_range_of_ports_is_not_read_by_an_earlier_release() {
+    let mut service = Service::default();
+    service.endpoint.ports = Some(vec![model::PortConfig {
+        following: 100,
+        ..model::PortConfig::default()
+    }]);
+    let created = with(|t| t.create(service));
+    let view = View::default().apply(1, &created).unwrap();
+    assert_eq!([created.format(), view.format()], [Format::PortRanges; 2]);
+    let mut earlier = Node::default();
+    earlier.description.store_format = Some(Format::Operations as u8);
+    assert!(!view.format().is_read_by(&earlier));
+}

@@ -60,7 +60,10 @@ impl Transaction {
 
     /// The oldest format that holds all its changes.
     pub fn format(&self) -> Format {
-        let formats = self.changes.iter().map(|change| change.key().format());
+        let formats = self.changes.iter().map(|change| match change {
+            Change::Create(object) | Change::Update(object) => object.format(),
+            Change::Remove(key, _) => key.format(),
+        });
         formats.max().unwrap_or_default()
     }
 

@@ -9,6 +9,7 @@ mod secrets_configs;
 mod services;
 mod swarm;
 mod tasks;
+mod unfolded;
 mod warnings;
 
 pub use logs::options as log_options;

@@ -4,6 +4,7 @@ use crate::creations::new_id;
 use crate::find::find;
 use crate::roles::Client;
 use crate::state::ApiState;
+use crate::unfolded::Unfolded;
 use crate::{Error, registry_auth, warnings};
 use axum::Json;
 use axum::extract::{Path, Request, State};
@@ -28,7 +29,7 @@ pub(crate) async fn all(state: &ApiState) -> Result<Vec<Service>, Error> {
 pub(crate) async fn list(
     State(state): State<ApiState>,
     query: Query,
-) -> Result<JsonList<Service>, HttpError> {
+) -> Result<JsonList<Unfolded<Service>>, HttpError> {
     let filters = query.filters(&["id", "name", "label", "mode", "runtime"])?;
     let mut services = all(&state).await?;
     services.retain(|service| {
@@ -49,7 +50,7 @@ pub(crate) async fn list(
             service.service_status = Some(status(service, own.into_iter()));
         }
     }
-    Ok(JsonList(services.into_iter().map(shown).collect()))
+    Ok(JsonList(services.into_iter().map(shown).map(Unfolded).collect()))
 }
 
 /// A service with the words that Docker's engine shows where a client said nothing. Without the mode of its endpoint Traefik finds no virtual
@@ -188,12 +189,12 @@ pub(crate) async fn inspect(
     State(state): State<ApiState>,
     Path(id): Path<String>,
     query: Query,
-) -> Result<Json<Service>, HttpError> {
+) -> Result<Json<Unfolded<Service>>, HttpError> {
     let mut service = shown(find(all(&state).await?, &id)?);
     if query.flag("insertDefaults") {
         service.spec = with_defaults(service.spec);
     }
-    Ok(Json(service))
+    Ok(Json(Unfolded(service)))
 }
 
 /// The spec with Docker's defaults, as `docker service inspect` shows it.

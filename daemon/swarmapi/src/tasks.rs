@@ -4,6 +4,7 @@ use crate::Error;
 use crate::find::{Named, find};
 use crate::services;
 use crate::state::ApiState;
+use crate::unfolded::Unfolded;
 use axum::Json;
 use axum::extract::{Path, State};
 use httpserver::{HttpError, JsonList, Query};
@@ -12,7 +13,10 @@ use std::collections::HashMap;
 use syntax::Filters;
 
 /// `GET /tasks`
-pub(crate) async fn list(State(state): State<ApiState>, query: Query) -> Result<JsonList<Task>, HttpError> {
+pub(crate) async fn list(
+    State(state): State<ApiState>,
+    query: Query,
+) -> Result<JsonList<Unfolded<Task>>, HttpError> {
     let known = [
         "id",
         "name",
@@ -33,7 +37,7 @@ pub(crate) async fn list(State(state): State<ApiState>, query: Query) -> Result<
     let mut tasks = state.backend.tasks(None).await?;
     let filter = TaskFilter::new(&filters, &services, &nodes)?;
     tasks.retain(|task| !task.is_standalone() && filter.matches(task));
-    Ok(JsonList(tasks.into_iter().map(shown).collect()))
+    Ok(JsonList(tasks.into_iter().map(shown).map(Unfolded).collect()))
 }
 
 /// The filters of a request, which tasks are compared with.
@@ -101,8 +105,11 @@ fn ids<'a, T: Named>(all: &'a [T], named: impl Iterator<Item = &'a str>) -> Resu
 pub(crate) async fn inspect(
     State(state): State<ApiState>,
     Path(id): Path<String>,
-) -> Result<Json<Task>, HttpError> {
-    Ok(Json(shown(find(state.backend.tasks(None).await?, &id)?)))
+) -> Result<Json<Unfolded<Task>>, HttpError> {
+    Ok(Json(Unfolded(shown(find(
+        state.backend.tasks(None).await?,
+        &id,
+    )?))))
 }
 
 /// Docker's engine shows an empty list of ports for a task that has none.

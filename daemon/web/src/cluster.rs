@@ -93,6 +93,19 @@ pub(crate) struct ContainerPort {
     pub protocol: String,
 }
 
+impl ContainerPort {
+    /// The same as a service has it.
+    pub fn config(&self) -> model::PortConfig {
+        model::PortConfig {
+            protocol: model::PortProtocol::parse(&self.protocol),
+            target_port: self.private_port,
+            published_port: self.public_port,
+            host_ip: self.ip.parse().ok(),
+            ..model::PortConfig::default()
+        }
+    }
+}
+
 impl ClusterState {
     /// True if boards run an image of ours, which can be updated.
     pub fn has_images(&self) -> bool {

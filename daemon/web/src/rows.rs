@@ -9,7 +9,7 @@ use model::{
     UpdateState,
 };
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::Ipv6Addr;
 use syntax::{LabelOptions, ServicePage};
 
 /// Boards that are named in a row.
@@ -156,8 +156,9 @@ fn short_name(spec: &ServiceSpec) -> String {
 
 /// Ports at which a service answers: on every board, and on those of its tasks alone.
 fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &str) -> Vec<Port> {
-    let published = service.endpoint.ports.iter().flatten();
-    let published: Vec<&PortConfig> = published.filter(|port| port.is_of_mesh()).collect();
+    let folded = |ports: &Option<Vec<PortConfig>>| model::fold_ports(ports.as_deref().unwrap_or_default());
+    let published = folded(&service.endpoint.ports).into_iter();
+    let published: Vec<PortConfig> = published.filter(|port| port.is_of_mesh()).collect();
     let address = |task: &Task| board_of(&state.nodes, task)?.status.addr.as_deref();
     let mut ports: Vec<Port> = published.iter().filter_map(|port| Port::of(port, host)).collect();
     for task in running {
@@ -165,8 +166,8 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
             .status
             .port_status
             .iter()
-            .flat_map(|status| status.ports.iter().flatten());
-        ports.extend(own.filter_map(|port| Port::of(port, address(task)?)));
+            .flat_map(|status| folded(&status.ports));
+        ports.extend(own.filter_map(|port| Port::of(&port, address(task)?)));
     }
     ports.dedup();
     if running.is_empty() {
@@ -176,7 +177,10 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
         return ports;
     }
     if let Some(page) = LabelOptions::checked(&service.spec.labels).page {
-        let is_everywhere = published.iter().any(|port| port.published() == Some(page.port));
+        let is_everywhere = published.iter().any(|port| {
+            port.published_span()
+                .is_some_and(|span| span.numbers().contains(&page.port))
+        });
         let at = match is_everywhere {
             true => Some(host),
             false => running.first().and_then(|task| address(task)),
@@ -271,8 +275,8 @@ fn of_container(container: &Container, host: &str, now: Timestamp) -> Row {
         "dead" => (Level::Bad, "its board is silent"),
         _ => (Level::Quiet, "stopped"),
     };
-    let mut ports: Vec<Port> = container
-        .ports
+    let published: Vec<PortConfig> = container.ports.iter().map(ContainerPort::config).collect();
+    let mut ports: Vec<Port> = model::fold_ports(&published)
         .iter()
         .filter_map(|port| Port::of_container(port, host))
         .collect();
@@ -313,15 +317,24 @@ fn since(container: &Container, now: Timestamp) -> String {
 impl Port {
     fn of(port: &PortConfig, host: &str) -> Option<Self> {
         let protocol = port.protocol.unwrap_or(PortProtocol::Tcp).to_string();
-        Some(Self::new(port.published()?, port.target_port, &protocol, host))
+        let span = port.published_span()?;
+        let mut shown = Self::new(span.first, port.target_port, &protocol, host);
+        if port.is_range() {
+            shown.url = None;
+            shown.text = shown.text.replacen(
+                &span.first.to_string(),
+                &format!("{}-{}", span.first, span.last),
+                1,
+            );
+        }
+        Some(shown)
     }
 
     /// One that is published at a single address answers at no other, and at a loopback one only to programs of the boards.
-    fn of_container(port: &ContainerPort, host: &str) -> Option<Self> {
-        let address: Option<IpAddr> = port.ip.parse().ok();
-        let single = address.filter(|address| !address.is_unspecified());
+    fn of_container(port: &PortConfig, host: &str) -> Option<Self> {
+        let single = port.host_ip.filter(|address| !address.is_unspecified());
         let host = single.map_or_else(|| host.to_owned(), |address| address.to_string());
-        let mut shown = Self::new(port.public_port?, port.private_port, &port.protocol, &host);
+        let mut shown = Self::of(port, &host)?;
         if single.is_some_and(|address| address.is_loopback()) {
             shown.url = None;
         }

@@ -258,7 +258,8 @@ fn a_port_at_one_address_is_opened_there() {
         ("127.0.0.1", None),
     ] {
         let port = json!({ "IP": address, "PrivatePort": 80, "PublicPort": 8080, "Type": "tcp" });
-        let port = Port::of_container(&serde_json::from_value(port).unwrap(), "home.local").unwrap();
+        let port: crate::cluster::ContainerPort = serde_json::from_value(port).unwrap();
+        let port = Port::of_container(&port.config(), "home.local").unwrap();
         assert_eq!((port.url.as_deref(), port.text.as_str()), (url, "8080"));
     }
 }
@@ -313,4 +314,21 @@ fn times_are_told_in_their_largest_unit() {
     let ended = Timestamp::from_second(7200).unwrap();
     assert_eq!(ago(Timestamp::UNIX_EPOCH, ended), "2 hours ago");
     assert_eq!(ago(ended, ended), "a moment ago");
+}
+
+#[test]
+fn a_range_of_ports_is_one_entry() {
+    let port =
+        |number: u16| json!({ "IP": "0.0.0.0", "PrivatePort": number, "PublicPort": number, "Type": "udp" });
+    let ports: Vec<Value> = (10_000..=10_100).map(port).collect();
+    let container: Container =
+        serde_json::from_value(json!({ "Id": "c1", "State": "running", "Ports": ports })).unwrap();
+    let range = Port {
+        url: None,
+        text: "10000-10100/udp".to_owned(),
+    };
+    assert_eq!(
+        of_container(&container, "home.local", Timestamp::UNIX_EPOCH).ports,
+        [range]
+    );
 }

@@ -138,6 +138,7 @@ fn desired(endpoints: u16, replaced: u16) -> Result<DesiredState> {
         published: 8000 + number,
         target: 80,
         service: service(number).as_str().into(),
+        following: 0,
     };
     let mut desired = DesiredState::new("bramble0", BridgeSubnet::LOCAL);
     desired.apply(&NetworkMap {

@@ -70,7 +70,7 @@ fn what_is_too_large_is_refused(board: &Board) -> Result<()> {
     )?;
     contains(
         &said,
-        "huge is too large: its specification has 1700 kB, and may have 1572 kB",
+        "huge is too large: its specification has 1701 kB, and may have 1572 kB",
     )
 }
 

@@ -1,10 +1,13 @@
 //! Published ports of a new container that depend on its image, and on what else is in the cluster.
 
 use super::new_container::NewContainer;
-use super::published_ports::{self, port};
+use super::published_ports::{self, exposed};
 use crate::{Containers, Error};
-use model::{EndpointMode, Network, NetworkAttachmentConfig, PortConfig};
+use model::{EndpointMode, Network, NetworkAttachmentConfig, PortConfig, PortSpan};
 use std::collections::BTreeSet;
+
+/// Bounds the work for ranges that overlap: every port of the three protocols, by the request and by the image.
+const MAX_EXPOSED: usize = 6 << 16;
 
 impl Containers {
     /// Chooses numbers for ports that are published somewhere in a range.
@@ -22,8 +25,10 @@ impl Containers {
             .iter()
             .flat_map(|service| service.endpoint.ports.iter().flatten());
         let of_containers = containers.iter().flat_map(|other| &other.task.origin.ports);
-        let number = |port: &PortConfig| Some((port.protocol.unwrap_or_default(), port.published()?));
-        let taken = of_services.chain(of_containers).filter_map(number).collect();
+        let spans = of_services
+            .chain(of_containers)
+            .filter_map(PortConfig::published_span);
+        let taken = spans.flat_map(PortSpan::ports).collect();
         let endpoint = new.spec.endpoint_spec.get_or_insert_default();
         published_ports::choose(endpoint.ports.get_or_insert_default(), &new.ranges, taken)
     }
@@ -71,7 +76,8 @@ pub(super) fn publish_all(new: &mut NewContainer, of_image: &[String]) {
     for port in own
         .iter()
         .chain(of_image)
-        .filter_map(|text| port(text, None).ok())
+        .flat_map(|text| exposed(text))
+        .take(MAX_EXPOSED)
     {
         if known.insert(served(&port)) {
             ports.push(port);

@@ -112,11 +112,23 @@ pub(super) fn numbers(text: &str) -> Result<Option<RangeInclusive<u16>>, Error> 
     }
 }
 
+/// The ports of `80/tcp` or `8000-8010/udp`, as images and older clients expose them; none for anything else.
+pub(super) fn exposed(text: &str) -> impl Iterator<Item = PortConfig> {
+    let (range, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
+    let protocol = PortProtocol::parse(protocol);
+    let targets = numbers(range).ok().flatten().filter(|_| protocol.is_some());
+    targets.into_iter().flatten().map(move |target_port| PortConfig {
+        protocol,
+        target_port,
+        ..PortConfig::default()
+    })
+}
+
 /// Reads `80/tcp`.
 ///
 /// # Errors
 /// 400 for what is no port.
-pub(super) fn port(text: &str, published: Option<u16>) -> Result<PortConfig, Error> {
+fn port(text: &str, published: Option<u16>) -> Result<PortConfig, Error> {
     let port = container_port(text).filter(|(_, number)| *number > 0);
     let (protocol, target_port) =
         port.ok_or_else(|| Error::Invalid(format!("invalid port specification: \"{text}\"")))?;
@@ -192,6 +204,19 @@ mod tests {
         assert!(
             refused.contains("8001 failed: port is already allocated"),
             "{refused}"
+        );
+    }
+
+    #[test]
+    fn an_exposed_range_stands_for_all_its_ports() {
+        let targets = |text| exposed(text).map(|port| port.target_port).collect::<Vec<_>>();
+        assert_eq!(targets("8000-8002/udp"), [8000, 8001, 8002]);
+        assert_eq!(targets("80"), [80]);
+        assert!(
+            ["0/tcp", "9-8/tcp", "80/http", "x"]
+                .map(targets)
+                .iter()
+                .all(Vec::is_empty)
         );
     }
 }

@@ -56,8 +56,8 @@ pub(super) fn bindings(container: &LocalContainer) -> Map<String, Value> {
         push(&mut all, port, binding);
     };
     if container.task.is_standalone() {
-        for port in &container.task.origin.ports {
-            bind(name(port), port.host_ip, port.published().unwrap_or_default());
+        for port in container.task.origin.ports.iter().flat_map(PortConfig::unfolded) {
+            bind(name(&port), port.host_ip, port.published().unwrap_or_default());
         }
     } else {
         for port in &container.ports {

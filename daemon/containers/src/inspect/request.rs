@@ -2,8 +2,8 @@
 
 use super::network;
 use model::{
-    ContainerSpec, CreateRequest, DeviceMapping, HostConfig, Labels, LocalContainer, LogConfig, Words,
-    container_labels,
+    ContainerSpec, CreateRequest, DeviceMapping, HostConfig, Labels, LocalContainer, LogConfig, Standalone,
+    Words, container_labels,
 };
 use syntax::LabelOptions;
 
@@ -18,11 +18,8 @@ pub(super) fn of(container: &LocalContainer) -> CreateRequest {
         .origin
         .standalone
         .as_ref()
-        .and_then(|standalone| standalone.request.as_deref());
-    let mut request = match kept {
-        Some(request) => request.clone(),
-        None => from_spec(container, spec),
-    };
+        .and_then(Standalone::unfolded_request);
+    let mut request = kept.unwrap_or_else(|| from_spec(container, spec));
     let mut env = match task.is_standalone() {
         true => spec.env.clone().unwrap_or_default(),
         false => expanded(container, spec),

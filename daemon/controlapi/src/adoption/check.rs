@@ -1,9 +1,9 @@
 //! Checks of what a board brings: it can be in this cluster, and is the board's own.
 
-use crate::{Refusal, networks, standalone, subnets};
+use crate::{Refusal, networks, standalone, subnets, validate};
 use ipam::TakenSubnets;
 use model::{FileKey, Network, NetworkId, Node, NodeId, Service, Task};
-use state::View;
+use state::{Format, View};
 use std::collections::BTreeMap;
 
 /// A network as it can be here: with other addresses, if somebody has its own. `is_member`: of [`super::JoiningBoard`].
@@ -119,11 +119,19 @@ pub(super) fn check(
     if of_users || holders.any(|holder| !is_own(holder)) {
         return refuse("another board has one with its id".to_owned());
     }
+    let has_ranges = service.has_port_ranges() || task.has_port_ranges();
+    if let Some(manager) = view.manager_before(Format::PortRanges).filter(|_| has_ranges) {
+        let manager = &manager.description.hostname;
+        return refuse(format!(
+            "it has a range of ports, which needs an update of manager {manager} (bramble update)"
+        ));
+    }
     let mut spec = service.spec.clone();
     if let (Some(asked), Some(given)) = (&mut spec.endpoint_spec, &service.endpoint.ports) {
         asked.ports = Some(given.clone());
     }
-    match networks::ports(view, Some(&service.id), &spec, true) {
+    let checked = spec.endpoint_spec.as_ref().map_or(Ok(()), validate::ports);
+    match checked.and_then(|()| networks::ports(view, Some(&service.id), &spec, true)) {
         Err(refusal) => refuse(refusal.text()),
         Ok(()) => Ok(()),
     }

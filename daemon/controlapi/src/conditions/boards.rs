@@ -45,6 +45,14 @@ fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
         let condition = Condition::new(ConditionKind::ManagerUnreachable, message).since(since);
         found.push(condition.advise("check that no firewall blocks its port 2377"));
     }
+    let services = inputs.view.services().map(|service| &**service);
+    if !node.description.port_ranges && !model::ranges_fit_unfolded(services) {
+        let message =
+            "its release is too old for so many published ports: it does not answer at ranges of ports";
+        found.push(
+            Condition::new(ConditionKind::RangesUnserved, message).advise("update it: \"bramble update\""),
+        );
+    }
     found
 }
 

@@ -457,3 +457,18 @@ fn a_volume_that_is_being_moved_has_no_twins() {
     cluster.change(|all| _ = all.create(model::Operation::new("o1".into(), spec, String::new(), at(0))));
     assert!(!cluster.kinds(0).contains(&VolumeTwins));
 }
+
+#[test]
+fn a_board_whose_release_cannot_serve_the_ranges_of_ports_is_named() {
+    for (following, boards) in [(10_000, 0), (30_000, 3)] {
+        let mut cluster = Cluster::new();
+        let ports = json!([{ "TargetPort": 10_000, "PublishedPort": 10_000, "BrambleFollowing": following }]);
+        let service = json!({ "ID": "s", "Endpoint": { "Ports": ports } });
+        cluster.change(|all| _ = all.create(serde_json::from_value::<model::Service>(service).unwrap()));
+        let kinds = cluster.kinds(0);
+        assert_eq!(
+            kinds.iter().filter(|kind| **kind == RangesUnserved).count(),
+            boards
+        );
+    }
+}

@@ -1,7 +1,7 @@
 //! Ports that services publish: one belongs to one service.
 
 use crate::Refusal;
-use model::{PortConfig, PortProtocol, PublishMode, Service, ServiceId, ServiceSpec};
+use model::{PortProtocol, PortSpan, PublishMode, Service, ServiceId, ServiceSpec};
 use state::View;
 use std::collections::BTreeSet;
 
@@ -28,15 +28,10 @@ pub fn ports(
     spec: &ServiceSpec,
     is_standalone: bool,
 ) -> Result<(), Refusal> {
-    let key = |port: &PortConfig| Some((port.protocol.unwrap_or_default(), port.published()?));
-    let asked = spec
-        .endpoint_spec
-        .iter()
-        .flat_map(|endpoint| endpoint.ports.iter().flatten());
     let (mut mesh, mut host) = (BTreeSet::new(), BTreeSet::new());
-    for port in asked {
+    for port in spec.ports() {
         let kind = if port.is_of_mesh() { &mut mesh } else { &mut host };
-        kind.extend(key(port));
+        kind.extend(port.published_span().into_iter().flat_map(PortSpan::ports));
     }
     if mesh.is_empty() && host.is_empty() {
         return Ok(());
@@ -54,22 +49,22 @@ pub fn ports(
         .services()
         .filter(|service| Some(&service.id) != own && !may_share(service));
     for service in others {
-        let in_spec = service
+        for port in service
             .spec
-            .endpoint_spec
+            .ports()
             .iter()
-            .flat_map(|endpoint| endpoint.ports.iter().flatten());
-        for port in in_spec.chain(service.endpoint.ports.iter().flatten()) {
-            let Some(number) = key(port) else { continue };
-            let (clashes, what) = match port.publish_mode.unwrap_or_default() {
-                // Several services may publish one port on their own boards.
-                PublishMode::Host => (mesh.contains(&number), "a host-published port"),
-                PublishMode::Ingress => (
-                    mesh.contains(&number) || host.contains(&number),
-                    "an ingress port",
-                ),
+            .chain(service.endpoint.ports.iter().flatten())
+        {
+            let Some(span) = port.published_span() else {
+                continue;
             };
-            if clashes {
+            let first_of = |asked: &BTreeSet<(PortProtocol, u16)>| asked.range(span.bounds()).next().copied();
+            let (clash, what) = match port.publish_mode.unwrap_or_default() {
+                // Several services may publish one port on their own boards.
+                PublishMode::Host => (first_of(&mesh), "a host-published port"),
+                PublishMode::Ingress => (first_of(&mesh).or_else(|| first_of(&host)), "an ingress port"),
+            };
+            if let Some(number) = clash {
                 return Err(Refusal::invalid(format!(
                     "port '{}' is already in use by service '{}' ({}) as {what}",
                     number.1, service.spec.name, service.id

@@ -85,7 +85,7 @@ impl Draft<'_> {
     pub fn store_format(&self) -> Format {
         let has_some = !self.local_volumes.is_empty() || !self.operations.is_empty();
         match has_some && self.older_manager().is_none() {
-            true => Format::Operations,
+            true => Format::Operations.max(self.view.format()),
             false => self.view.format(),
         }
     }

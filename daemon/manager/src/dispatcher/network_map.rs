@@ -1,5 +1,7 @@
 //! The cluster's networks as one node has to know them: a pure function of the store and of what nodes said since.
 
+mod port_ranges;
+
 use model::network_map::{BoundPort, Endpoint, MeshPort, NetworkMap, NetworkService, Overlay, Peer};
 use model::{
     EndpointMode, MTU_OPTION, Network, NetworkId, Node, NodeId, PortConfig, Service, Task, TaskState,
@@ -64,8 +66,7 @@ pub(super) fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap
                 .tasks_of_service(&service.id)
                 .any(|task| runs(status(task, reports)));
         let held = mesh_ports(service).filter(|_| holds);
-        for (address, port) in held.filter(|(at, port)| numbers.insert((*at, port.protocol, port.published)))
-        {
+        for (address, port) in held.filter(|(at, port)| numbers.insert((*at, port.span()))) {
             match address {
                 Some(address) => bound_ports.push(BoundPort { address, port }),
                 None => ports.push(port),
@@ -88,14 +89,18 @@ pub(super) fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap
     let (lans, networks): (Vec<_>, Vec<_>) = networks
         .into_values()
         .partition(|network| on_lan.contains(&network.id));
-    NetworkMap {
+    let mut network_map = NetworkMap {
         number: 0,
         key: own.and_then(|node| node.description.wireguard),
         networks,
         ports,
         bound_ports,
         lans,
+    };
+    if !own.is_some_and(|node| node.description.port_ranges) {
+        port_ranges::for_earlier_release(view, &mut network_map);
     }
+    network_map
 }
 
 /// The networks on the LAN that a node's tasks are in, without endpoints and services yet. The node itself has no address there.
@@ -176,14 +181,22 @@ fn targets(view: &View, task: &Task) -> Vec<model::network_map::Target> {
 }
 
 /// The port in a task that was made with these: the one that the number led to, or that it leads to now if the task had that
-/// published by another number. None if it had neither.
+/// published by another number. None if it had neither. A range goes by the first of the task's ports that it overlaps.
 fn target(made: &[PortConfig], port: &MeshPort) -> Option<u16> {
-    let same = |own: &&PortConfig| own.protocol.unwrap_or_default() == port.protocol;
-    let by_number = |own: &&PortConfig| own.published() == Some(port.published);
-    let by_target = |own: &&PortConfig| own.target_port == port.target;
-    let made = || made.iter().filter(same);
-    let own = made().find(by_number).or_else(|| made().find(by_target));
-    own.map(|own| own.target_port)
+    let by_number = |own: &PortConfig| {
+        let published = own.published_span().filter(|span| span.overlaps(port.span()))?;
+        let first = i32::from(own.target_port) + i32::from(port.published) - i32::from(published.first);
+        u16::try_from(first)
+            .ok()
+            .filter(|first| *first != 0 && first.checked_add(port.following).is_some())
+    };
+    let targets = model::PortSpan::new(port.protocol, port.target, port.following);
+    let by_target = || {
+        made.iter()
+            .any(|own| own.target_span().overlaps(targets))
+            .then_some(port.target)
+    };
+    made.iter().find_map(by_number).or_else(by_target)
 }
 
 /// The latest that its board has said of a task.
@@ -265,6 +278,7 @@ fn mesh_ports(service: &Service) -> impl Iterator<Item = (Option<Ipv4Addr>, Mesh
                 published: port.published()?,
                 target: port.target_port,
                 service: service.id.clone(),
+                following: port.following,
             };
             Some((port.host_ip, mesh))
         })

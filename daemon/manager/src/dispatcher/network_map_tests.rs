@@ -399,3 +399,39 @@ fn a_node_gets_the_names_in_its_networks_on_the_lan() {
     assert_eq!(carried.collect::<Vec<_>>(), ["mesh", "net"]);
     assert_eq!(of("c").lans, [], "it has no task there");
 }
+
+#[test]
+fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
+    let map = |following, port_ranges| {
+        let range = |published, target_port, following| PortConfig {
+            target_port,
+            published_port: Some(published),
+            following,
+            ..PortConfig::default()
+        };
+        let (view, reports) = world();
+        let mut task = (**view.task(&"t".into()).unwrap()).clone();
+        task.origin.ports = vec![range(20_050, 20_050, 100)];
+        let mut web = (**view.service(&"web".into()).unwrap()).clone();
+        web.endpoint.ports = Some(vec![range(20_000, 10_000, following)]);
+        let mut node = (**view.node(&"a".into()).unwrap()).clone();
+        node.description.port_ranges = port_ranges;
+        let view = view.apply(2, Transaction::new().update(task).update(web).update(node));
+        of_node(&view.unwrap(), &reports, &"a".into())
+    };
+    let new = map(10_000, true);
+    assert_eq!((new.ports.len(), new.ports[0].following), (1, 10_000));
+    let before_update = &new.networks[0].endpoints[0];
+    assert_eq!(
+        before_update.target(&new.ports[0]),
+        Some(20_000),
+        "it keeps its shift"
+    );
+    let earlier = map(10_000, false);
+    let last = earlier.ports.last().unwrap();
+    assert_eq!(
+        (earlier.ports.len(), last.published, last.target, last.following),
+        (10_001, 30_000, 20_000, 0)
+    );
+    assert_eq!(map(40_000, false).ports, []);
+}

@@ -88,6 +88,8 @@ kinds! {
     TwoClusters = "two-clusters", Warning;
     /// The LAN has the addresses of a network of the cluster.
     SubnetConflict = "subnet-conflict", Warning;
+    /// The board's release is too old for the cluster's ranges of published ports.
+    RangesUnserved = "ranges-unserved", Warning;
     /// The board has containers that the store does not list.
     UnlistedContainers = "unlisted-containers", Warning;
     /// The board waits for a manager to say whether a volume is replicated.

@@ -217,6 +217,7 @@ mod tests {
             published,
             target: 80,
             service: "s".into(),
+            following: 0,
         }
     }
 

@@ -10,7 +10,7 @@ use model::network_map::{Endpoint, MeshPort};
 
 use super::DesiredState;
 
-/// UDP ports of the board, and who may have the datagrams that come in there.
+/// UDP ports of the board, and who may have the datagrams that come in there. A range is listed by its first port.
 pub type UdpPorts = BTreeMap<u16, UdpBackends>;
 
 /// The tasks that may have what is sent to a port.
@@ -20,6 +20,8 @@ pub struct UdpBackends {
     pub new: BTreeSet<SocketAddrV4>,
     /// Only from who called them before.
     pub draining: BTreeSet<SocketAddrV4>,
+    /// The number of further ports in a range. Each leads to the backends' ports that are as much further.
+    pub following: u16,
 }
 
 /// The changed ports whose datagrams may still go to somebody who is not to have them: those that lead to tasks only now,
@@ -31,7 +33,10 @@ pub fn redirected(before: &UdpPorts, now: &UdpPorts) -> UdpPorts {
         let had = before.get(&port).unwrap_or(&nobody);
         let has = now.get(&port).unwrap_or(&nobody);
         let began = had.new.is_empty() && !has.new.is_empty();
-        (began || !had.new.is_subset(&has.new)).then(|| (port, has.clone()))
+        let mut takers =
+            (began || has.following > had.following || !had.new.is_subset(&has.new)).then(|| has.clone())?;
+        takers.following = has.following.max(had.following);
+        Some((port, takers))
     });
     redirected.collect()
 }
@@ -59,6 +64,7 @@ impl DesiredState {
             let takers = UdpBackends {
                 new: self.backends(port),
                 draining: draining.filter_map(|one| socket_of(one, port)).collect(),
+                following: port.following,
             };
             (port.published, takers)
         });
@@ -68,6 +74,7 @@ impl DesiredState {
             let takers = UdpBackends {
                 new: [SocketAddrV4::new(to, port.target)].into(),
                 draining: BTreeSet::new(),
+                following: port.following,
             };
             (port.published, takers)
         });
@@ -76,6 +83,7 @@ impl DesiredState {
         let bound = self.bound_ports().map(|bound| &bound.port);
         for port in bound.filter(|port| port.protocol == PortProtocol::Udp) {
             let takers = udp_ports.entry(port.published).or_default();
+            takers.following = takers.following.max(port.following);
             takers.new.extend(self.backends(port));
             let draining = self.tasks_of(port).filter(|one| !one.accepts_connections);
             takers
@@ -112,6 +120,7 @@ mod tests {
             let takers = UdpBackends {
                 new: tasks.iter().map(at).collect(),
                 draining: [at(&9)].into(),
+                following: 0,
             };
             [(514, takers)].into()
         };

@@ -9,6 +9,7 @@ fn tcp(published: u16) -> HostPort {
         protocol: PortProtocol::Tcp,
         published,
         target: 80,
+        following: 0,
     }
 }
 

@@ -11,6 +11,7 @@ use model::{
     network_map::{Overlay, TUNNEL_PORT},
 };
 
+use super::ranges::{self, add_ranges, jump};
 use super::{NO_TRIES, add_prompting};
 use crate::{
     desired::DesiredState,
@@ -30,14 +31,19 @@ const PORT: &[Type] = &[Type::Protocol, Type::Port];
 /// The complete table of the board.
 pub fn board_table(desired: &DesiredState) -> Table {
     let mut table = Table::new(BOARD_TABLE);
-    let host_ports = desired.host_ports().into_iter().map(|(port, address)| {
-        let from = port_values(port.protocol, port.published);
-        (from, vec![address.into(), port.target.into()])
-    });
+    let host_ports = desired
+        .host_ports()
+        .into_iter()
+        .filter(|(port, _)| port.following == 0)
+        .map(|(port, address)| {
+            let from = port_values(port.protocol, port.published);
+            (from, vec![address.into(), port.target.into()])
+        });
     let host_ports = Set::map(PORT, &[Type::Ipv4, Type::Port], host_ports);
     table.set("host_ports", host_ports);
     add_mesh(&mut table, desired);
     add_bound_ports(&mut table, desired);
+    add_ranges(&mut table, desired);
     for (name, own) in [
         ("own", desired.program_ports()),
         ("own_loopback", desired.loopback_ports()),
@@ -74,6 +80,9 @@ fn add_mesh(table: &mut Table, desired: &DesiredState) {
     for port in &desired.network_map().ports {
         let (protocol, published) = (port.protocol, port.published);
         match balance(protocol, &desired.backends(port)) {
+            // The daemon's server at port 80 goes by this set.
+            None if port.span().contains(PortProtocol::Tcp, 80) => unserved.push(port_values(protocol, 80)),
+            _ if port.following > 0 => {}
             None => unserved.push(port_values(protocol, published)),
             Some(rule) => {
                 let name = format!("mesh_{protocol}_{published}");
@@ -89,7 +98,7 @@ fn add_mesh(table: &mut Table, desired: &DesiredState) {
 /// The same for ports that are published at one address.
 fn add_bound_ports(table: &mut Table, desired: &DesiredState) {
     let mut served = Vec::new();
-    for bound in desired.bound_ports() {
+    for bound in desired.bound_ports().filter(|bound| bound.port.following == 0) {
         let (address, protocol, published) = (bound.address, bound.port.protocol, bound.port.published);
         if let Some(rule) = balance(protocol, &desired.backends(&bound.port)) {
             let name = format!("bound_{:08x}_{protocol}_{published}", u32::from(address));
@@ -160,37 +169,7 @@ fn add_translations(table: &mut Table, desired: &DesiredState) {
         "nat hook output priority -100",
         ["meta nfproto ipv4 fib daddr type local jump published".into()],
     );
-    // Only the board's own programs reach what is published at its loopback address.
-    // What programs of the board listen at stays theirs, whenever they begin: ssh is not to be cut off by a service. Kernels without the
-    // module for that, such as WSL's, give it to the service.
-    table.chain(
-        "arrived",
-        [
-            "dnat ip to meta l4proto . th dport map @host_ports".into(),
-            Rule::Optional("socket wildcard { 0, 1 } accept".into()),
-            "ip daddr != 127.0.0.0/8 ip daddr . meta l4proto . th dport vmap @bound".into(),
-            "meta l4proto . th dport vmap @mesh".into(),
-        ],
-    );
-    // Last: whoever publishes port 80, or listens at it, has it. A published port without containers is to refuse.
-    let port_80 = desired.port_80.map(|port| {
-        Rule::from(format!(
-            "tcp dport 80 meta l4proto . th dport != @unserved redirect to :{port}"
-        ))
-    });
-    table.chain("arrived", port_80);
-    table.chain(
-        "published",
-        [
-            "dnat ip to meta l4proto . th dport map @host_ports".into(),
-            "ip daddr . meta l4proto . th dport vmap @bound".into(),
-            "meta l4proto . th dport @own accept".into(),
-            // Programs such as systemd-resolved keep their ports at loopback addresses. At the board's other addresses these ports lead to
-            // services, such as a DNS server.
-            "ip daddr 127.0.0.0/8 meta l4proto . th dport @own_loopback accept".into(),
-            "meta l4proto . th dport vmap @mesh".into(),
-        ],
-    );
+    add_lookups(table, desired);
     table.base_chain(
         "leaving",
         "nat hook postrouting priority srcnat",
@@ -201,6 +180,41 @@ fn add_translations(table: &mut Table, desired: &DesiredState) {
             format!("oifname \"{bridge}\" ip saddr {subnet} ct status dnat masquerade").into(),
         ],
     );
+}
+
+/// The chains that find the task for a call to a port of the board: for calls from elsewhere, and for the board's own.
+fn add_lookups(table: &mut Table, desired: &DesiredState) {
+    let rule = |text: &'static str| Some(Rule::from(text));
+    // Only the board's own programs reach what is published at its loopback address.
+    // What programs of the board listen at stays theirs, whenever they begin: ssh is not to be cut off by a service. Kernels without the
+    // module for that, such as WSL's, give it to the service.
+    let arrived = [
+        rule("dnat ip to meta l4proto . th dport map @host_ports"),
+        jump(table, "", ranges::HOST),
+        Some(Rule::Optional("socket wildcard { 0, 1 } accept".into())),
+        rule("ip daddr != 127.0.0.0/8 ip daddr . meta l4proto . th dport vmap @bound"),
+        jump(table, "ip daddr != 127.0.0.0/8 ", ranges::BOUND),
+        rule("meta l4proto . th dport vmap @mesh"),
+        jump(table, "", ranges::MESH),
+        // Last: whoever publishes port 80, or listens at it, has it. A published port without containers is to refuse.
+        desired.port_80.map(|port| {
+            format!("tcp dport 80 meta l4proto . th dport != @unserved redirect to :{port}").into()
+        }),
+    ];
+    table.chain("arrived", arrived.into_iter().flatten());
+    let published = [
+        rule("dnat ip to meta l4proto . th dport map @host_ports"),
+        jump(table, "", ranges::HOST),
+        rule("ip daddr . meta l4proto . th dport vmap @bound"),
+        jump(table, "", ranges::BOUND),
+        rule("meta l4proto . th dport @own accept"),
+        // Programs such as systemd-resolved keep their ports at loopback addresses. At the board's other addresses these ports lead to
+        // services, such as a DNS server.
+        rule("ip daddr 127.0.0.0/8 meta l4proto . th dport @own_loopback accept"),
+        rule("meta l4proto . th dport vmap @mesh"),
+        jump(table, "", ranges::MESH),
+    ];
+    table.chain("published", published.into_iter().flatten());
 }
 
 /// Chains that decide which packets may come in, pass and leave.
@@ -256,7 +270,10 @@ fn add_filters(table: &mut Table, desired: &DesiredState) {
         "fib daddr type local meta l4proto . th dport @unserved jump gone".into(),
     ];
     let overlays = &desired.network_map().networks;
-    let entering = entering.into_iter().chain(tunnels(overlays));
+    let entering = entering
+        .into_iter()
+        .chain(jump(table, "", ranges::UNSERVED))
+        .chain(tunnels(overlays));
     table.base_chain("entering", "filter hook input priority filter", entering);
     // A task that calls a neighbour by the board's address must not get an ICMP redirect: its packets would go past the translation.
     let redirect = Rule::from(format!("oifname \"{bridge}\" icmp type redirect drop"));

@@ -5,12 +5,13 @@
 //! for an answer, so what leaves a published port has it by a route of its own. TCP has it by itself.
 
 use std::{
+    cmp::Ordering,
     collections::{BTreeMap, BTreeSet},
     net::Ipv4Addr,
 };
 
-use model::PortProtocol;
 use model::network_map::Overlay;
+use model::{PortProtocol, PortSpan};
 
 use crate::desired::{Attachment, DesiredState, link_name};
 
@@ -26,6 +27,12 @@ pub enum Selector {
     Connected,
     /// Those from a port.
     Port(PortProtocol, u16),
+    /// Those from a range of ports: its first and its last.
+    Ports(PortProtocol, u16, u16),
+    /// Those from any port below 65535, which take the main routes if no earlier rule is for them.
+    BelowLastPort(PortProtocol),
+    /// All that are left, so those from port 65535: the kernel takes no rule that names this port.
+    LastPort(PortProtocol),
 }
 
 /// A default route beside the main one. The table that it is in has the number of an address.
@@ -70,9 +77,7 @@ impl PolicyRoutes {
             policy_routes.add_ingress_node(gateway, "eth0".to_owned());
             let ports = attachment.host_ports.iter();
             for port in ports.filter(|port| port.protocol != PortProtocol::Tcp) {
-                let from_port = Selector::Port(port.protocol, port.target);
-                let rules = [(Selector::Connected, MAIN_TABLE), (from_port, gateway)];
-                policy_routes.rules.extend(rules);
+                policy_routes.add_ports(PortSpan::new(port.protocol, port.target, port.following), gateway);
             }
         }
         policy_routes
@@ -82,7 +87,7 @@ impl PolicyRoutes {
     pub fn ingress_nodes(&self) -> impl Iterator<Item = Ipv4Addr> {
         self.rules.iter().filter_map(|(selector, _)| match selector {
             Selector::Node(board) => Some(*board),
-            Selector::Connected | Selector::Port(..) => None,
+            _ => None,
         })
     }
 
@@ -103,6 +108,21 @@ impl PolicyRoutes {
         self.rules.insert((Selector::Node(board), board));
     }
 
+    /// Leads packets from these ports to a table, unless they are for a network of the task's own.
+    fn add_ports(&mut self, span: PortSpan, table: Ipv4Addr) {
+        let (protocol, first, last) = (span.protocol, span.first, span.last.min(u16::MAX - 1));
+        self.rules.insert((Selector::Connected, MAIN_TABLE));
+        self.rules.extend(match first.cmp(&last) {
+            Ordering::Less => Some((Selector::Ports(protocol, first, last), table)),
+            Ordering::Equal => Some((Selector::Port(protocol, first), table)),
+            Ordering::Greater => None,
+        });
+        if span.last == u16::MAX {
+            self.rules.insert((Selector::BelowLastPort(protocol), MAIN_TABLE));
+            self.rules.insert((Selector::LastPort(protocol), table));
+        }
+    }
+
     /// Packets that leave the ports that the mesh leads to have the endpoint's address.
     fn answers(
         &mut self,
@@ -120,10 +140,8 @@ impl PolicyRoutes {
         let ports = network_map.ports.iter().chain(bound);
         let ports = ports.filter(|port| port.service == own.service && port.protocol != PortProtocol::Tcp);
         for port in ports {
-            self.rules.insert((Selector::Connected, MAIN_TABLE));
             let target = own.target(port).unwrap_or(port.target);
-            self.rules
-                .insert((Selector::Port(port.protocol, target), address));
+            self.add_ports(PortSpan::new(port.protocol, target, port.following), address);
             let (gateway, link, source) = if attachment.internal_only {
                 (mesh.board, link.clone(), None)
             } else {

@@ -18,6 +18,7 @@ fn options(id: &str, host_ports: &[(Protocol, u16, u16)]) -> SandboxOptions {
         protocol,
         published,
         target,
+        following: 0,
     };
     SandboxOptions {
         task: id.into(),
@@ -143,6 +144,7 @@ fn applied(internal: bool) -> (DesiredState, NetworkMap) {
         published,
         target: 80,
         service: service.into(),
+        following: 0,
     };
     let network_map = NetworkMap {
         number: 1,
@@ -288,4 +290,42 @@ fn port_80_leads_to_the_page_after_all_others() {
         page,
         at("ip daddr != 127.0.0.0/8 ip daddr . meta l4proto . th dport vmap @bound") + 2
     );
+}
+
+#[test]
+fn a_range_is_one_rule_for_each_task_and_a_shifted_one_has_a_map() {
+    let (mut desired, mut network_map) = applied(false);
+    let range = |published, target, service: &str| MeshPort {
+        protocol: Protocol::Udp,
+        published,
+        target,
+        service: service.into(),
+        following: 10_000,
+    };
+    network_map.ports = vec![range(55_535, 55_535, "web"), range(40_000, 40_000, "idle")];
+    desired.apply(&network_map);
+    let (text, first, second) = (board_script(&desired), address(11), address(12));
+    for rule in [
+        format!("udp dport 55535-65535 numgen inc mod 2 0 dnat ip to {first}\n"),
+        format!("udp dport 55535-65535 dnat ip to {second}\n"),
+        "fib daddr type local udp dport 40000-50000 jump gone\n".to_owned(),
+    ] {
+        assert!(text.contains(&rule), "{rule}{text}");
+    }
+    assert!(text.len() < 8_000, "{text}");
+    let routes = PolicyRoutes::of(&desired, desired.remaining().next().unwrap());
+    for selector in [
+        Selector::Ports(Protocol::Udp, 55_535, 65_534),
+        Selector::LastPort(Protocol::Udp),
+    ] {
+        assert!(routes.rules.contains(&(selector, first)), "{routes:?}");
+    }
+
+    network_map.ports = vec![range(20_000, 10_000, "web")];
+    desired.apply(&network_map);
+    let text = board_script(&desired);
+    assert!(text.contains(&format!(
+        "dnat ip to {second} : udp dport map @shift_20000_30000_10000\n"
+    )));
+    assert!(text.contains("\t30000 : 20000,\n\t\t}"));
 }

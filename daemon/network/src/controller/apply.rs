@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, net::Ipv4Addr};
 
 use exec::NetworkFailure;
-use model::{PortProtocol, network_map::NetworkMap};
+use model::{PortProtocol, PortSpan, network_map::NetworkMap};
 
 use super::board_network::BoardNetwork;
 use crate::{Error, ports};
@@ -60,12 +60,28 @@ impl BoardNetwork {
     /// Leaves published ports to programs of the board that listen there.
     async fn set_program_ports(&mut self) {
         let network_map = self.desired.network_map();
-        let ports = network_map.ports.iter();
-        let ports = ports.map(|port| (port.protocol, port.published)).collect();
-        let bound = network_map.bound_ports.iter();
-        let bound = bound.map(|bound| (bound.address, bound.port.protocol, bound.port.published));
-        let bound = bound.collect();
-        self.leave_to_programs(ports, bound).await;
+        let has_ranges = network_map.ports.iter().any(|port| port.following > 0)
+            || network_map
+                .bound_ports
+                .iter()
+                .any(|bound| bound.port.following > 0);
+        let listed = match has_ranges {
+            true => tokio::task::spawn_blocking(ports::listed)
+                .await
+                .unwrap_or_default(),
+            false => Ports::new(),
+        };
+        let ports = network_map
+            .ports
+            .iter()
+            .flat_map(|port| ports::suspects(port.span(), &listed))
+            .collect();
+        let mut at_addresses = BoundPorts::new();
+        for bound in &network_map.bound_ports {
+            let suspects = ports::suspects(bound.port.span(), &listed).into_iter();
+            at_addresses.extend(suspects.map(|(protocol, port)| (bound.address, protocol, port)));
+        }
+        self.leave_to_programs(ports, at_addresses).await;
     }
 
     /// Serves published ports again that programs of the board have left. True if there are any. Other ports are not looked at: for a moment, any
@@ -95,8 +111,10 @@ impl BoardNetwork {
         let mut left = &had - self.desired.program_ports();
         left.extend(left_bound.into_iter().map(|(_, protocol, port)| (protocol, port)));
         // Datagrams that keep coming would still go to a program that has ended: they are redirected as if nobody had had the port.
-        self.udp_ports
-            .retain(|port, _| !left.contains(&(PortProtocol::Udp, *port)));
+        self.udp_ports.retain(|port, takers| {
+            let span = PortSpan::new(PortProtocol::Udp, *port, takers.following);
+            left.range(span.bounds()).next().is_none()
+        });
         !left.is_empty()
     }
 

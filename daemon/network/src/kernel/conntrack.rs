@@ -16,7 +16,7 @@ mod limits;
 
 use std::{
     collections::BTreeSet,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4},
     os::fd::{AsRawFd, OwnedFd},
     path::Path,
 };
@@ -77,11 +77,17 @@ impl ChangedPorts {
         let (IpAddr::V4(called), SocketAddr::V4(server)) = (entry.called.ip(), entry.server) else {
             return false;
         };
-        let misled =
-            |takers: &UdpBackends| !takers.new.contains(&server) && !takers.draining.contains(&server);
+        let port = entry.called.port();
+        let misled = |(first, takers): (&u16, &UdpBackends)| {
+            let offset = port - first;
+            let at_first = SocketAddrV4::new(*server.ip(), server.port().wrapping_sub(offset));
+            offset <= takers.following
+                && !takers.new.contains(&at_first)
+                && !takers.draining.contains(&at_first)
+        };
         entry.protocol == Protocol::Udp
-            && self.ports.get(&entry.called.port()).is_some_and(misled)
             && (called.is_loopback() || self.here.contains(&called))
+            && self.ports.range(..=port).any(misled)
     }
 }
 
@@ -259,10 +265,15 @@ mod tests {
         let takers = UdpBackends {
             new: ["10.0.0.7:514".parse().unwrap()].into(),
             draining: ["10.0.0.8:514".parse().unwrap()].into(),
+            following: 0,
+        };
+        let range = UdpBackends {
+            following: 100,
+            ..takers.clone()
         };
         let misdirected = ChangedPorts {
             here: [Ipv4Addr::new(192, 168, 0, 2)].into(),
-            ports: [(514, takers), (515, UdpBackends::default())].into(),
+            ports: [(514, takers), (515, UdpBackends::default()), (600, range)].into(),
         };
         let concerns = |protocol, called, server| {
             misdirected.concerns(&ConntrackEntry {
@@ -282,6 +293,19 @@ mod tests {
             ("127.0.0.1:514", "127.0.0.1:514", true, "also by the board itself"),
             ("192.168.0.2:514", "172.30.0.5:514", true, "that one left"),
             ("192.168.0.2:514", "10.0.0.7:80", true, "nothing listens there"),
+            (
+                "192.168.0.2:700",
+                "10.0.0.7:614",
+                false,
+                "the last port of a range",
+            ),
+            (
+                "192.168.0.2:700",
+                "192.168.0.2:700",
+                true,
+                "before the range was published",
+            ),
+            ("192.168.0.2:701", "192.168.0.2:701", false, "beyond the range"),
             ("192.168.0.2:513", "192.168.0.2:513", false, "no port of ours"),
             (
                 "8.8.8.8:514",

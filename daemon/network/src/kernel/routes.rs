@@ -25,6 +25,8 @@ use crate::Error;
 const BOARD: u32 = 0x6272;
 const NEAR: u32 = BOARD + 1;
 const PORT: u32 = BOARD + 2;
+const BELOW_LAST_PORT: u32 = BOARD + 3;
+const LAST_PORT: u32 = BOARD + 4;
 
 impl Links {
     /// The link by which an address is reached; none if there is no way to it.
@@ -178,16 +180,23 @@ fn message_of((selector, table): (Selector, Ipv4Addr)) -> RuleMessage {
         ],
         // All of the main table's routes but the default one.
         Selector::Connected => vec![RuleAttribute::Priority(NEAR), RuleAttribute::SuppressPrefixLen(0)],
-        Selector::Port(protocol, port) => vec![
-            RuleAttribute::Priority(PORT),
+        Selector::Port(protocol, port) => from_ports(PORT, protocol, port, port),
+        Selector::Ports(protocol, first, last) => from_ports(PORT, protocol, first, last),
+        Selector::BelowLastPort(protocol) => from_ports(BELOW_LAST_PORT, protocol, 1, u16::MAX - 1),
+        Selector::LastPort(protocol) => vec![
+            RuleAttribute::Priority(LAST_PORT),
             RuleAttribute::IpProtocol(number(protocol)),
-            RuleAttribute::SourcePortRange(RulePortRange {
-                start: port,
-                end: port,
-            }),
         ],
     });
     message
+}
+
+fn from_ports(priority: u32, protocol: PortProtocol, start: u16, end: u16) -> Vec<RuleAttribute> {
+    vec![
+        RuleAttribute::Priority(priority),
+        RuleAttribute::IpProtocol(number(protocol)),
+        RuleAttribute::SourcePortRange(RulePortRange { start, end }),
+    ]
 }
 
 /// The selector and table of a rule of ours; none for others.
@@ -198,19 +207,22 @@ fn rule_of(message: &RuleMessage) -> Option<(Selector, Ipv4Addr)> {
             RuleAttribute::Priority(number) => priority = *number,
             RuleAttribute::FwMark(number) => mark = Some(Ipv4Addr::from(*number)),
             RuleAttribute::IpProtocol(number) => protocol = Some(*number),
-            RuleAttribute::SourcePortRange(range) => port = Some(range.start),
+            RuleAttribute::SourcePortRange(range) => port = Some((range.start, range.end)),
             RuleAttribute::Table(number) => table = Some(Ipv4Addr::from(*number)),
             _ => {}
         }
     }
+    let all = [PortProtocol::Tcp, PortProtocol::Udp, PortProtocol::Sctp];
+    let protocol = all.into_iter().find(|one| Some(number(*one)) == protocol);
     let selector = match priority {
         BOARD => Selector::Node(mark?),
         NEAR => Selector::Connected,
-        PORT => {
-            let all = [PortProtocol::Tcp, PortProtocol::Udp, PortProtocol::Sctp];
-            let protocol = protocol?;
-            Selector::Port(all.into_iter().find(|one| number(*one) == protocol)?, port?)
-        }
+        PORT => match port? {
+            (first, last) if first == last => Selector::Port(protocol?, first),
+            (first, last) => Selector::Ports(protocol?, first, last),
+        },
+        BELOW_LAST_PORT => Selector::BelowLastPort(protocol?),
+        LAST_PORT => Selector::LastPort(protocol?),
         _ => return None,
     };
     Some((selector, table?))

@@ -358,6 +358,7 @@ fn published() -> Vec<MeshPort> {
         published,
         target: 80,
         service: service.into(),
+        following: 0,
     };
     vec![
         port(PortProtocol::Tcp, 8080, "web"),

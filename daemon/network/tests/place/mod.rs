@@ -129,6 +129,7 @@ pub fn options(task: &str, tcp: &[(u16, u16)]) -> SandboxOptions {
         protocol: PortProtocol::Tcp,
         published,
         target,
+        following: 0,
     };
     SandboxOptions {
         task: task.into(),

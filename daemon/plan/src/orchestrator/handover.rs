@@ -10,7 +10,7 @@
 use allocator::addresses;
 use draft::time::held_until;
 use draft::{Draft, HostState};
-use model::{Handover, NodeId, PortConfig, Service, Task, TaskState};
+use model::{Handover, NodeId, PortConfig, PortSpan, Service, Task, TaskState};
 use std::sync::Arc;
 
 /// The running task that `task` is to replace once it is prepared.
@@ -44,7 +44,7 @@ pub(crate) fn is_prepared(task: &Task) -> bool {
 
 /// The handover from `old` to a new task of the service.
 pub(crate) fn from(draft: &Draft<'_>, service: &Service, old: &Task) -> Handover {
-    let taken: Vec<u16> = host_ports(&old.origin.ports).collect();
+    let taken: Vec<PortSpan> = host_ports(&old.origin.ports).collect();
     let wanted = host_ports(service.endpoint.ports.as_deref().unwrap_or_default());
     let replicated = draft.volumes().map(|volume| &volume.spec.name);
     let template = &service.spec.task_template;
@@ -52,7 +52,8 @@ pub(crate) fn from(draft: &Draft<'_>, service: &Service, old: &Task) -> Handover
         predecessor: old.id.clone(),
         // On the board's network a program may listen on any port.
         host_ports: wanted
-            .filter(|port| old.is_on_host() || taken.contains(port))
+            .filter(|span| old.is_on_host() || taken.iter().any(|taken| taken.overlaps(*span)))
+            .map(|span| span.first)
             .collect(),
         volumes: replicated
             .filter(|name| old.spec.mounts_volume(name) && template.mounts_volume(name))
@@ -61,9 +62,9 @@ pub(crate) fn from(draft: &Draft<'_>, service: &Service, old: &Task) -> Handover
     }
 }
 
-fn host_ports(ports: &[PortConfig]) -> impl Iterator<Item = u16> {
+fn host_ports(ports: &[PortConfig]) -> impl Iterator<Item = PortSpan> {
     let ports = ports.iter().filter(|port| !port.is_of_mesh());
-    ports.filter_map(PortConfig::published)
+    ports.filter_map(PortConfig::published_span)
 }
 
 /// False if the old task's node runs an earlier release, which would reject the successor for a port in use.

@@ -27,6 +27,8 @@ pub(crate) enum Rejection {
     Devices,
     /// Its kernel has no WireGuard, and the task is in an encrypted network.
     Encryption,
+    /// Its release would take a range of ports for the first of them.
+    PortRanges,
     /// The image does not run on it.
     Platform,
     /// Tasks on another board use a replicated volume: the one at this place in the requirements.
@@ -65,6 +67,8 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
         Some(Rejection::Devices)
     } else if !constraint_enforcer::encrypts(requirements.encrypted, &node_info.node) {
         Some(Rejection::Encryption)
+    } else if requirements.port_ranges && !node_info.node.description.port_ranges {
+        Some(Rejection::PortRanges)
     } else {
         (!runs).then_some(Rejection::Platform)
     }
@@ -81,7 +85,7 @@ pub(crate) fn rejection(
     } else if requirements
         .host_ports
         .iter()
-        .any(|port| node_info.host_ports.contains(port))
+        .any(|span| node_info.host_ports.iter().any(|taken| taken.overlaps(*span)))
     {
         Some(Rejection::HostPort)
     } else if requirements.max_replicas > 0
@@ -164,6 +168,7 @@ pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requireme
         Rejection::Constraints => format!("scheduling constraints not satisfied on {nodes}"),
         Rejection::Devices => format!("device not found on {nodes}"),
         Rejection::Encryption => format!("no WireGuard for encrypted networks on {nodes}"),
+        Rejection::PortRanges => format!("release too old for ranges of ports on {nodes}"),
         Rejection::Platform => format!("unsupported platform on {nodes}"),
         Rejection::VolumeInUse(at) => {
             let (name, board) = volume(at);

@@ -7,7 +7,7 @@ use crate::orchestrator::restart::policy::is_failure;
 use draft::time::wait;
 use draft::{Draft, HostState, takes_tasks};
 use jiff::SignedDuration;
-use model::{Ailment, Node, NodeId, PortProtocol, ServiceId, Task, TaskState, Version};
+use model::{Ailment, Node, NodeId, PortSpan, ServiceId, Task, TaskState, Version};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub(crate) struct NodeInfo {
     /// Memory that is not reserved.
     pub(crate) memory: i64,
     pub(crate) generic_resources: GenericResources,
-    pub(crate) host_ports: BTreeSet<(PortProtocol, u16)>,
+    pub(crate) host_ports: BTreeSet<PortSpan>,
     /// Tasks that are wanted here.
     pub(crate) active: u64,
     copies: BTreeMap<ServiceId, Copies>,

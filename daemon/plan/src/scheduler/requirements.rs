@@ -4,7 +4,7 @@ use super::volumes::{self, MountedVolume};
 use crate::constraint_enforcer;
 use crate::local_volumes::Binding;
 use draft::Draft;
-use model::{DiscreteResource, Platform, PortProtocol, PublishMode, Task};
+use model::{DiscreteResource, Platform, PortConfig, PortSpan, Task};
 use syntax::{Constraint, LabelOptions};
 
 /// The requirements of tasks of one spec.
@@ -19,7 +19,9 @@ pub(crate) struct Requirements {
     pub(crate) nano_cpus: i64,
     pub(crate) memory: i64,
     pub(crate) generic_resources: Vec<DiscreteResource>,
-    pub(crate) host_ports: Vec<(PortProtocol, u16)>,
+    pub(crate) host_ports: Vec<PortSpan>,
+    /// It has ranges of ports.
+    pub(crate) port_ranges: bool,
     /// One of its networks is encrypted.
     pub(crate) encrypted: bool,
     /// On one board; 0: any number.
@@ -70,6 +72,7 @@ impl Requirements {
                 .filter_map(|resource| resource.discrete_resource_spec.clone())
                 .collect(),
             host_ports: host_ports(task),
+            port_ranges: task.has_port_ranges(),
             encrypted: constraint_enforcer::is_encrypted(task),
             max_replicas: placement
                 .and_then(|placement| placement.max_replicas)
@@ -90,17 +93,9 @@ impl Requirements {
 }
 
 /// Ports that a task takes on its board.
-pub(crate) fn host_ports(task: &Task) -> Vec<(PortProtocol, u16)> {
-    let ports = task.origin.ports.iter();
-    ports
-        .filter(|port| port.publish_mode == Some(PublishMode::Host))
-        .filter_map(|port| {
-            Some((
-                port.protocol.unwrap_or_default(),
-                port.published_port.filter(|number| *number != 0)?,
-            ))
-        })
-        .collect()
+pub(crate) fn host_ports(task: &Task) -> Vec<PortSpan> {
+    let ports = task.origin.ports.iter().filter(|port| !port.is_of_mesh());
+    ports.filter_map(PortConfig::published_span).collect()
 }
 
 impl ImagePlatform {

@@ -168,6 +168,7 @@ impl Controller for Container {
             publish_mode: Some(PublishMode::Host),
             name: None,
             host_ip: None,
+            following: port.following,
         };
         let running = matches!(process, Some((State::Running | State::Paused, _)));
         Ok(Observation {

@@ -4,7 +4,7 @@ use super::Container;
 use crate::container_files;
 use disk::threads::run_blocking;
 use exec::{Error, HostPort, LanEndpoint, Link, OverlayEndpoint, SandboxOptions};
-use model::{NetworkAttachment, PublishMode};
+use model::{NetworkAttachment, PortConfig, PublishMode};
 use oci::Joined;
 use std::net::Ipv4Addr;
 
@@ -111,18 +111,23 @@ impl Container {
             published: port
                 .published_port
                 .filter(|port| *port != 0)
-                .unwrap_or_else(|| self.own_port(port.target_port)),
+                .unwrap_or_else(|| self.own_port(port)),
             target: port.target_port,
+            following: port.following,
         })
         .collect()
     }
 
     /// A port for a service that asks for none in particular: spread by task, the same each time.
-    fn own_port(&self, target: u16) -> u16 {
-        let seed = self.id.bytes().fold(u32::from(target), |sum, byte| {
+    fn own_port(&self, port: &PortConfig) -> u16 {
+        let seed = self.id.bytes().fold(u32::from(port.target_port), |sum, byte| {
             sum.wrapping_mul(31).wrapping_add(byte.into())
         });
-        let width = u32::from(OWN_PORTS.end - OWN_PORTS.start);
+        let width = u32::from(
+            (OWN_PORTS.end - OWN_PORTS.start)
+                .saturating_sub(port.following)
+                .max(1),
+        );
         OWN_PORTS.start + u16::try_from(seed % width).unwrap_or(0)
     }
 

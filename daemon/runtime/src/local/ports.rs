@@ -1,21 +1,26 @@
 //! The ports of a container, for `docker ps` and `inspect`. Pure.
 
 use exec::HostPort;
-use model::{LocalContainer, LocalPort, Task, container_port};
+use model::{LocalContainer, LocalPort, PortConfig, Task, container_port};
 use std::collections::HashSet;
 
 /// The boards' ports that lead to a container: `host_ports` of its own board, and of a standalone one those of all boards. While nothing
 /// runs in it (`lives`), they are not published.
 pub(super) fn published(task: &Task, host_ports: &[HostPort], lives: bool) -> Vec<LocalPort> {
-    let own = host_ports.iter().map(|port| LocalPort {
-        protocol: port.protocol.as_str(),
-        target: port.target,
-        published: Some(port.published).filter(|_| lives),
-        host_ip: None,
+    let own = host_ports.iter().flat_map(|port| {
+        port.span()
+            .numbers()
+            .zip(port.target..=u16::MAX)
+            .map(move |(published, target)| LocalPort {
+                protocol: port.protocol.as_str(),
+                target,
+                published: Some(published).filter(|_| lives),
+                host_ip: None,
+            })
     });
     let mesh = task.origin.ports.iter();
     let mesh = mesh.filter(|port| task.is_standalone() && port.is_of_mesh());
-    let mesh = mesh.map(|port| LocalPort {
+    let mesh = mesh.flat_map(PortConfig::unfolded).map(|port| LocalPort {
         protocol: port.protocol.unwrap_or_default().as_str(),
         target: port.target_port,
         published: port.published().filter(|_| lives),
@@ -26,14 +31,18 @@ pub(super) fn published(task: &Task, host_ports: &[HostPort], lives: bool) -> Ve
 
 /// Adds the ports that a container, or its image, only exposes.
 pub(super) fn add_exposed(container: &mut LocalContainer) {
-    let request = container.task.origin.standalone.as_ref();
-    let request = request.and_then(|standalone| standalone.request.as_ref());
+    let standalone = container.task.origin.standalone.as_ref();
+    let ranges = standalone
+        .into_iter()
+        .flat_map(|standalone| &standalone.exposed_ranges);
+    let request = standalone.and_then(|standalone| standalone.request.as_ref());
     let configs = [request, Some(&container.image_config)].into_iter().flatten();
     let exposed = configs.flat_map(|config| config.exposed_ports.iter().flatten());
+    let exposed = exposed.filter_map(|(port, _)| container_port(port));
     let ports = &mut container.ports;
     // An image may expose thousands.
     let mut known: HashSet<_> = ports.iter().map(|port| (port.target, port.protocol)).collect();
-    for (protocol, target) in exposed.filter_map(|(port, _)| container_port(port)) {
+    for (protocol, target) in exposed.chain(ranges.flat_map(|span| span.ports())) {
         if known.insert((target, protocol.as_str())) {
             ports.push(LocalPort {
                 protocol: protocol.as_str(),
@@ -59,6 +68,7 @@ mod tests {
             protocol: PortProtocol::Tcp,
             published: 8080,
             target: 80,
+            following: 0,
         };
         let shown = |lives: bool| {
             let mut container = LocalContainer {

@@ -227,6 +227,7 @@ fn of_service(service: &Service, network: &Network, members: &Members) -> Value 
         .iter()
         .flatten()
         .filter(|_| network.is_ingress())
+        .flat_map(model::PortConfig::unfolded)
         .map(|port| {
             let published = port.published().unwrap_or_default();
             format!("Target: {}, Publish: {published}", port.target_port)

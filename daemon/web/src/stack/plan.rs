@@ -49,8 +49,13 @@ fn details(spec: &ServiceSpec) -> Vec<String> {
         Some(replicas) => Some(format!("{replicas} copies")),
         None => Some("on each board".to_owned()),
     };
-    let ports: BTreeSet<u16> = published(spec).collect();
-    let ports = ports.into_iter().map(|port| format!("port {port}"));
+    let ports = model::fold_ports(spec.ports());
+    let spans = ports.iter().filter_map(model::PortConfig::published_span);
+    let ports: BTreeSet<(u16, u16)> = spans.map(|span| (span.first, span.last)).collect();
+    let ports = ports.into_iter().map(|(first, last)| match first == last {
+        true => format!("port {first}"),
+        false => format!("ports {first}-{last}"),
+    });
     let mounts = container
         .into_iter()
         .flat_map(|container| container.mounts.iter().flatten());
@@ -70,14 +75,6 @@ fn details(spec: &ServiceSpec) -> Vec<String> {
         .collect()
 }
 
-fn published(spec: &ServiceSpec) -> impl Iterator<Item = u16> {
-    let ports = spec
-        .endpoint_spec
-        .iter()
-        .flat_map(|endpoint| endpoint.ports.iter().flatten());
-    ports.filter_map(model::PortConfig::published)
-}
-
 /// The refusal of a port that another service has, as the cluster says it when a service is made.
 pub(super) fn refusal(spec: &ServiceSpec, services: &[Service]) -> Option<String> {
     let others = services.iter().filter(|service| service.spec.name != spec.name);
@@ -90,7 +87,7 @@ pub(super) fn refusal(spec: &ServiceSpec, services: &[Service]) -> Option<String
             .filter(|port| port.is_of_mesh());
         ports.filter_map(move |port| Some((port.published()?, port.protocol.unwrap_or_default(), service)))
     });
-    let asked: Vec<(u16, model::PortProtocol)> = spec
+    let asked: BTreeSet<(u16, model::PortProtocol)> = spec
         .endpoint_spec
         .iter()
         .flat_map(|endpoint| endpoint.ports.iter().flatten())
