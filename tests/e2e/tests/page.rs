@@ -85,7 +85,8 @@ fn the_cluster_at_a_glance() -> Result<()> {
     board.cut()?;
     // Also in front of the page, where somebody is typing.
     browser.until("!document.querySelector('#panel .lost').hidden")?;
-    browser.sees("This board does not answer.")?;
+    browser.sees("This board does not answer. No news since")?;
+    browser.sees("State unknown")?;
     board.heal()?;
     browser.until("document.querySelector('#lost').hidden")?;
     // Another password ends the sessions of the one before, on every board.

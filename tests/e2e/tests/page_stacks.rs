@@ -91,6 +91,58 @@ pub fn a_stack_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
+pub fn relative_folders_are_refused_with_a_remedy(lab: &Lab) -> Result<()> {
+    const FILE: &str = "services:\n  web:\n    image: nginx:1.10\n    volumes:\n      - .:/a\n      - ./etc:/b\n      - ../usr:/c\n      \
+        - ~/photos:/d\n      - ${PWD}:/e\n      - ${DATA}/etc:/f\n      - {type: bind, source: var, target: /g}\n      - disk:/h\n\
+        volumes:\n  disk:\n    driver_opts: {type: none, o: bind, device: '${PWD}/srv'}\n";
+    let board = lab.board(1);
+    let mut browser = page::open(lab, board)?;
+    browser.click("[data-open='/panel/new/service']")?;
+    browser.click("[data-open='/panel/new/stack']")?;
+    browser.fill("#sheet [name=name]", "folders")?;
+    check(&mut browser, FILE)?;
+    for remedy in [
+        ".:/a → files:/a",
+        "./etc:/b → etc:/b",
+        "../usr:/c → usr:/c",
+        "~/photos:/d → photos:/d",
+        ".:/e → files:/e",
+        "$DATA/etc:/f → data-etc:/f",
+        "./var:/g → var:/g",
+        "device: $PWD/srv",
+    ] {
+        browser.sees(remedy)?;
+    }
+    browser.pictures("stack-relative-folders")?;
+    // A client that skips the check.
+    let start = format!(
+        "fetch('/stack', {{ method: 'POST', headers: {{ Authorization: `Bearer ${{localStorage.session}}` }}, \
+         body: new URLSearchParams({{ act: 'start', name: 'folders', file: {} }}) }}).then(({{ status }}) => (window.started = status)); 0",
+        json!(FILE)
+    );
+    browser.value(&start)?;
+    browser.until("window.started === 400")?;
+    let made = docker(board, "service ls")? + &docker(board, "network ls")?;
+    ensure!(!made.contains("folders"), "{made}");
+    let service = "services:\n  web:\n    image: nginx:1.10\n";
+    for (rest, said) in [
+        (
+            "    env_file: ./usr/lib/os-release\n",
+            "open ./usr/lib/os-release: no such file",
+        ),
+        (
+            "secrets:\n  key:\n    file: ../docker\n",
+            "open ../docker: no such file",
+        ),
+        ("configs:\n  site:\n    file: .\n", "write external: true"),
+        ("    volumes: ['/etc:/b']\n", "the board's folder /etc"),
+    ] {
+        check(&mut browser, &format!("{service}{rest}"))?;
+        browser.sees(said)?;
+    }
+    Ok(())
+}
+
 /// Removes what is in a part of the overview, and waits until that shows its name no more.
 fn remove(browser: &mut Browser, part: &str, name: &str) -> Result<()> {
     browser.click(&format!("{part} button.name"))?;

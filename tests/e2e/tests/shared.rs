@@ -3,8 +3,8 @@
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
     containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
-    networks, orchestration, page_address, page_roles, page_shell, page_size, page_slow, page_stacks, prune,
-    quickstart, registry, secrets_configs, stacks, standalone,
+    networks, orchestration, page_address, page_lost, page_roles, page_shell, page_size, page_slow,
+    page_stacks, prune, quickstart, registry, secrets_configs, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{manager_and_worker, part, script, until};
@@ -68,6 +68,9 @@ fn one_board_serves_the_web_page() -> Result<()> {
     let lab = &Lab::up("page-one", 1)?;
     // First: it measures the memory of a daemon that has done nothing else.
     part("its size", || page_size::the_page_is_small(lab))?;
+    part("a lost board", || {
+        page_lost::a_page_without_its_board_is_not_green(lab)
+    })?;
     part("port 80", || {
         page_address::port_80_is_the_page_s_while_nobody_else_has_it(lab)
     })?;
@@ -80,6 +83,10 @@ fn one_board_serves_the_web_page() -> Result<()> {
     clear(lab)?;
     part("a slow board", || {
         page_slow::a_slow_board_does_what_was_chosen_last(lab)
+    })?;
+    clear(lab)?;
+    part("relative folders", || {
+        page_stacks::relative_folders_are_refused_with_a_remedy(lab)
     })
 }
 

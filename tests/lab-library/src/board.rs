@@ -159,6 +159,14 @@ impl Board {
         self.sandbox.group.cpu_seconds()
     }
 
+    /// Caps the memory of all that runs on the board. Call it before the start: memory that is taken already may not be counted.
+    ///
+    /// # Errors
+    /// When the machine can't limit memory.
+    pub fn cap_memory(&self, megabytes: u64) -> Result<()> {
+        self.sandbox.group.cap_memory(megabytes << 20)
+    }
+
     pub(crate) fn group(&self) -> &Group {
         &self.sandbox.group
     }

@@ -155,6 +155,17 @@ impl Group {
         anyhow::bail!("no hierarchy counts CPU time")
     }
 
+    /// Limits the memory of everything in the group.
+    pub fn cap_memory(&self, bytes: u64) -> Result<()> {
+        self.create()?;
+        let mut files = self
+            .dirs()
+            .flat_map(|dir| ["memory.limit_in_bytes", "memory.max"].map(|file| dir.join(file)));
+        let file = files.find(|file| file.exists());
+        let file = file.context("no hierarchy limits memory")?;
+        fs::write(&file, bytes.to_string()).with_context(|| format!("cannot write {}", file.display()))
+    }
+
     /// Stops all processes where they are, or lets them go on. Best effort: it makes a power cut sharper, not possible.
     fn freeze(&self, frozen: bool) {
         // Where there are both ways, a process that one of them holds is not seen as held by the other.

@@ -213,7 +213,18 @@ impl Lab {
     /// # Errors
     /// When there is no switch.
     pub fn listen(&self) -> Result<TcpListener> {
-        inside(&self.switch(), || Ok(TcpListener::bind((net::SWITCH, 0))?))
+        self.on_switch(|| Ok(TcpListener::bind((net::SWITCH, 0))?))
+    }
+
+    /// Runs work on a thread in the switch's network. Sockets that it makes stay there.
+    ///
+    /// # Errors
+    /// Those of the work, or when there is no switch.
+    pub fn on_switch<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        inside(&self.switch(), work)
     }
 
     /// Puts an image into the lab's registry that has so many megabytes, which can't be packed. Its tag is `1`.

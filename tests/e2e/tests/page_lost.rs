@@ -1,0 +1,43 @@
+//! The web page when its board stops answering, in a real browser. `page` has a board whose cable is pulled.
+
+use anyhow::{Result, ensure};
+use bramble_e2e::browser::Browser;
+use bramble_e2e::page;
+use lab::Lab;
+use lab::faults::hang;
+
+/// True if any state or gauge has the colour of a healthy one.
+const IS_GREEN: &str = "(() => { const well = (one) => getComputedStyle(one).getPropertyValue('--well'); \
+    return [...document.querySelectorAll('.well, meter')].some((one) => well(one) === well(document.documentElement)); })()";
+
+pub fn a_page_without_its_board_is_not_green(lab: &Lab) -> Result<()> {
+    let board = lab.board(1);
+    let mut browser = page::open(lab, board)?;
+    is_current(&mut browser)?;
+    board.kill()?;
+    let refused = is_stale(&mut browser);
+    board.start()?;
+    refused?;
+    is_current(&mut browser)?;
+    hang::begin(board)?;
+    let hanging = is_stale(&mut browser).and_then(|()| browser.pictures("lost"));
+    hang::end(board);
+    hanging?;
+    is_current(&mut browser)
+}
+
+fn is_current(browser: &mut Browser) -> Result<()> {
+    browser.sees("all is well")?;
+    browser.until(&format!("document.querySelector('#lost').hidden && {IS_GREEN}"))
+}
+
+fn is_stale(browser: &mut Browser) -> Result<()> {
+    browser.sees("This board does not answer.")?;
+    let text = browser.text()?;
+    ensure!(
+        text.contains("No news since") && !text.contains("all is well"),
+        "{text}"
+    );
+    ensure!(browser.value(IS_GREEN)? == false, "the page is still green");
+    Ok(())
+}
