@@ -78,6 +78,8 @@ pub struct SandboxOptions {
     pub places: Vec<OverlayEndpoint>,
     /// Its user put it into the board's own network too: that is its way out, also if all others are internal.
     pub in_bridge: bool,
+    /// It needs an address that is unique in the cluster, and reaches other such containers on all boards.
+    pub in_default_network: bool,
     /// Names that it alone has for others.
     pub links: Vec<Link>,
     /// The hardware address of its way out, if its user chose one.
@@ -139,4 +141,9 @@ pub trait Networking: Send + Sync + 'static {
 
     /// Tasks that have a network here.
     async fn attached(&self) -> Vec<TaskId>;
+
+    /// The address of an attached task as of now. A running container of the default network gets a new one when its board joins a cluster.
+    fn address(&self, _task: &TaskId) -> Option<Ipv4Addr> {
+        None
+    }
 }

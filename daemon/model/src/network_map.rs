@@ -71,6 +71,9 @@ pub struct Overlay {
     pub encrypted: bool,
     /// Largest packet, in bytes, if the user chose it; else what the underlay leaves.
     pub mtu: Option<u16>,
+    /// True if it carries packets of Ethernet's full size, in fragments where the underlay is too small for them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub full_packets: bool,
     /// The other boards in it.
     pub peers: Vec<Peer>,
     /// All tasks in it, of every board, this one's included.
@@ -94,6 +97,7 @@ impl Default for Overlay {
             ingress: false,
             encrypted: false,
             mtu: None,
+            full_packets: false,
             peers: Vec::new(),
             endpoints: Vec::new(),
             services: Vec::new(),

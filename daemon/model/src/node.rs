@@ -149,6 +149,9 @@ pub struct NodeDescription {
     /// True if it reads ranges of ports in tasks and network maps. An earlier release would take a range for its first port.
     #[serde(rename = "BramblePortRanges", skip_serializing_if = "std::ops::Not::not")]
     pub port_ranges: bool,
+    /// True if it accepts packets of Ethernet's full size from the routing mesh's tunnel.
+    #[serde(rename = "BrambleFullPackets", skip_serializing_if = "std::ops::Not::not")]
+    pub full_packets: bool,
     /// True if its prunes keep the images and volumes that services refer to.
     #[serde(rename = "BramblePrunesSafely", skip_serializing_if = "std::ops::Not::not")]
     pub prunes_safely: bool,

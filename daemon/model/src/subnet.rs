@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::str::FromStr;
 
-/// The subnet behind every board's own bridge: never seen outside of it, so no overlay network may lie in there.
+/// The subnet of the default network, which is behind every board's bridge. No overlay network may lie in there.
 pub const BOARD_SUBNET: Subnet = Subnet(Ipv4Net::new_assert(Ipv4Addr::new(172, 30, 0, 0), 16));
 
 /// The address of the name server that each container with a network of its own asks: it is in the container's network namespace.

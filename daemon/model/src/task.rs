@@ -106,6 +106,11 @@ impl Task {
         is_alone || networks.iter().any(|network| network.target() == BRIDGE)
     }
 
+    /// True of a standalone container in `bridge`: such containers reach each other on all boards.
+    pub fn is_in_default_network(&self) -> bool {
+        self.is_standalone() && self.is_in_bridge()
+    }
+
     /// True if its container is on the network of its board itself (`--network host`).
     pub fn is_on_host(&self) -> bool {
         let mut networks = self.spec.networks.iter().flatten();

@@ -46,6 +46,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         renumbers: true,
         hands_over: true,
         port_ranges: true,
+        full_packets: true,
         prunes_safely: true,
         reads_volumes: !labels.contains_key(TRIAL_LABEL),
         store_format: (!labels.contains_key(TRIAL_LABEL)).then_some(model::STORE_FORMAT),

@@ -29,6 +29,7 @@ pub(super) fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap
     // While tasks still end in a mesh that was removed, there may be another one.
     for network in networks.values_mut() {
         network.ingress &= view.network(&network.id).is_some();
+        network.full_packets = network.ingress && network.mtu.is_none() && accept_full_packets(view);
     }
     let lans = lans(view, me);
     let on_lan: BTreeSet<NetworkId> = lans.keys().cloned().collect();
@@ -103,6 +104,14 @@ pub(super) fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap
     network_map
 }
 
+/// True unless a node of an earlier release is up, which would drop such packets silently. A node that is still joining has no tasks.
+fn accept_full_packets(view: &View) -> bool {
+    view.nodes().all(|node| {
+        let is_described = node.description.engine.engine_version.is_some();
+        node.description.full_packets || !is_described || node.status.state == model::NodeState::Down
+    })
+}
+
 /// The networks on the LAN that a node's tasks are in, without endpoints and services yet. The node itself has no address there.
 fn lans(view: &View, me: &NodeId) -> BTreeMap<NetworkId, Overlay> {
     let held = view.tasks_of_node(me).flat_map(|task| task.held());
@@ -144,6 +153,7 @@ fn overlay(network: &Network, board: Ipv4Addr) -> Option<Overlay> {
         ingress: network.is_ingress(),
         encrypted: network.is_encrypted(),
         mtu: network.option(MTU_OPTION).and_then(|mtu| mtu.parse().ok()),
+        full_packets: false,
         peers: Vec::new(),
         endpoints: Vec::new(),
         services: Vec::new(),

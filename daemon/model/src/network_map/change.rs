@@ -205,6 +205,7 @@ mod tests {
             ingress: false,
             encrypted: false,
             mtu: None,
+            full_packets: false,
             peers: peers.collect(),
             endpoints: endpoints.collect(),
             services: services.collect(),

@@ -50,6 +50,8 @@ pub struct Boards {
     pub app: bool,
     /// True if the network "app" is encrypted.
     pub encrypted: bool,
+    /// True if the mesh carries packets of Ethernet's full size.
+    pub full_packets: bool,
     /// The IPv6 addresses of the network "app".
     pub ipv6: Option<DualStack>,
     /// The only address that ports are published at; none for all addresses.
@@ -98,6 +100,7 @@ impl Boards {
             internal: false,
             app: true,
             encrypted: false,
+            full_packets: true,
             ipv6: None,
             published_at: None,
             is_node: [true; BOARDS],
@@ -140,6 +143,7 @@ impl Boards {
             ingress: vni == MESH,
             encrypted: self.encrypted && vni == APP,
             mtu: None,
+            full_packets: self.full_packets && vni == MESH,
             peers: peers(vni),
             endpoints: endpoints(vni),
             services: vec![service("web", WEB), service("idle", IDLE)],

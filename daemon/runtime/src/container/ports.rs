@@ -184,6 +184,7 @@ impl Container {
             host_ports,
             places: self.places(),
             in_bridge: self.task.is_in_bridge(),
+            in_default_network: self.task.is_in_default_network(),
             hostname: oci::name_of(container, &self.id),
             resolvers: oci::resolvers(container)?,
             links: self.links(),
