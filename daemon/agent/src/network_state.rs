@@ -74,6 +74,8 @@ pub(crate) struct Applied {
     pub failures: Vec<NetworkFailure>,
     /// The reason why a newer one is not in effect.
     pub error: Option<String>,
+    /// False until the first attempt to apply the saved map has ended, or no map was found.
+    is_tried: bool,
 }
 
 impl NetworkState {
@@ -153,7 +155,8 @@ impl NetworkState {
             let map = |of: &Applied| of.network_map.as_ref().map(Arc::as_ptr);
             let is_news = map(&applied) != map(before)
                 || applied.failures != before.failures
-                || applied.error != before.error;
+                || applied.error != before.error
+                || applied.is_tried != before.is_tried;
             *before = applied;
             is_news
         });
@@ -187,7 +190,9 @@ fn lacking(applied: &Applied, task: &Task) -> Option<String> {
 
 /// Ends when the node has all networks of a task.
 pub(crate) async fn ready(applied: &mut watch::Receiver<Applied>, task: &Task) {
-    let has_all = applied.wait_for(|applied| lacking(applied, task).is_none());
+    // Without the map, a container of the default network would start with a local address.
+    let is_early = |applied: &Applied| !applied.is_tried && task.is_in_default_network();
+    let has_all = applied.wait_for(|applied| !is_early(applied) && lacking(applied, task).is_none());
     if has_all.await.is_err() {
         // The worker closes: it stops us from outside.
         std::future::pending::<()>().await;
@@ -212,11 +217,13 @@ pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
                 network_map: now.received,
                 failures,
                 error: now.unreadable,
+                is_tried: true,
             }),
             Err(error) => {
                 let before = state.applied.borrow().clone();
                 state.set_applied(Applied {
                     error: Some(error.to_string()),
+                    is_tried: true,
                     ..before
                 });
             }

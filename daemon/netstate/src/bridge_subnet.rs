@@ -35,6 +35,17 @@ impl BridgeSubnet {
         (1 << (32 - self.prefix())) - 3
     }
 
+    /// The upper half, whose addresses are unique in the cluster; none if the subnet is too small to be divided among boards.
+    pub fn cluster_range(self) -> Option<Subnet> {
+        (self.prefix() <= 16).then(|| Subnet::around(self.0.last(), self.prefix() + 1))
+    }
+
+    /// The number of addresses below the [`cluster_range`](Self::cluster_range) that tasks can have.
+    pub fn local_capacity(self) -> u32 {
+        let first = self.cluster_range().and_then(|range| self.number(range.first()));
+        first.unwrap_or(self.capacity())
+    }
+
     /// The task's address number `n`, counted from zero and going round at [`capacity`](Self::capacity).
     pub fn nth(self, n: u32) -> Ipv4Addr {
         Ipv4Addr::from(self.base() + 2 + n % self.capacity())
@@ -76,6 +87,8 @@ mod tests {
             assert_eq!(subnet.number(Ipv4Addr::new(10, 1, 2, outside)), None);
         }
         assert_eq!(BridgeSubnet::LOCAL.to_string(), "172.30.0.0/16");
+        let last_local = BridgeSubnet::LOCAL.nth(BridgeSubnet::LOCAL.local_capacity() - 1);
+        assert_eq!(last_local, Ipv4Addr::new(172, 30, 127, 255));
         assert!(BridgeSubnet::new(Ipv4Addr::LOCALHOST, 30).is_none());
     }
 }

@@ -1,7 +1,7 @@
 //! The desired state of a board's network: attached tasks, their addresses and their host ports. Pure: it decides and does nothing.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
+    collections::{BTreeMap, BTreeSet},
     net::Ipv4Addr,
     path::Path,
 };
@@ -12,9 +12,11 @@ use model::{PortProtocol, TaskId};
 
 use crate::{BridgeSubnet, Error, Mac};
 
+mod addresses;
 mod local_endpoints;
 mod published;
 
+pub use addresses::NextHop;
 pub use local_endpoints::{LocalEndpoint, link_name};
 pub use published::{UdpBackends, UdpPorts, redirected};
 
@@ -23,6 +25,11 @@ pub use published::{UdpBackends, UdpPorts, redirected};
 pub struct Attachment {
     /// The address of its `eth0`.
     pub address: Ipv4Addr,
+    /// Its address in the board's block of the default network, if the first one is outside. A running container keeps the first one:
+    /// its sockets may be bound to that.
+    pub second_address: Option<Ipv4Addr>,
+    /// It reaches the containers of the default network on all boards, and they reach it.
+    pub in_default_network: bool,
     /// The board's ports that lead to it.
     pub host_ports: Vec<HostPort>,
     /// Being detached: no port leads to it any more, but its address is not yet free.
@@ -74,6 +81,8 @@ pub struct DesiredState {
     bound_program_ports: BTreeSet<(Ipv4Addr, PortProtocol, u16)>,
     /// The daemon's server that answers at port 80 while nobody else does.
     pub port_80: Option<u16>,
+    /// The largest packet that crosses the ingress network's tunnel unfragmented, in bytes.
+    pub ingress_path_mtu: Option<u32>,
 }
 
 impl DesiredState {
@@ -91,6 +100,7 @@ impl DesiredState {
             loopback_ports: BTreeSet::new(),
             bound_program_ports: BTreeSet::new(),
             port_80: None,
+            ingress_path_mtu: None,
         }
     }
 
@@ -162,7 +172,7 @@ impl DesiredState {
         let (local_endpoints, internal_only) = self.local_endpoints_for(options, before.as_ref())?;
         let address = match &before {
             Some(attachment) => attachment.address,
-            None => self.free_address()?,
+            None => self.free_address(options)?,
         };
         let mut host_ports = options.host_ports.clone();
         host_ports.sort_unstable();
@@ -171,6 +181,8 @@ impl DesiredState {
             options.task.clone(),
             Attachment {
                 address,
+                second_address: before.as_ref().and_then(|before| before.second_address),
+                in_default_network: options.in_default_network,
                 host_ports,
                 is_detaching: false,
                 local_endpoints,
@@ -180,6 +192,9 @@ impl DesiredState {
                 lans: options.lans.clone(),
             },
         );
+        if let Some(network) = self.default_network() {
+            self.add_second_address(&network, &options.task);
+        }
         Ok(before)
     }
 
@@ -223,7 +238,9 @@ impl DesiredState {
         if address_taken || port_taken || endpoint_taken || self.attachments.contains_key(id) {
             return false;
         }
-        self.cursor = self.cursor.max(number + 1);
+        if number < self.subnet.local_capacity() {
+            self.cursor = self.cursor.max(number + 1);
+        }
         self.attachments.insert(id.clone(), attachment);
         true
     }
@@ -236,7 +253,7 @@ impl DesiredState {
             .filter(|attachment| !attachment.is_detaching)?;
         Some(Sandbox {
             namespace: netns_dir.join(id.as_str()),
-            address: attachment.address,
+            address: attachment.second_address.unwrap_or(attachment.address),
             prefix: self.subnet.prefix(),
             gateway: self.subnet.gateway(),
         })
@@ -269,23 +286,6 @@ impl DesiredState {
             .iter()
             .find(|(_, attachment)| has(attachment))
             .map(|(id, _)| id)
-    }
-
-    fn free_address(&mut self) -> Result<Ipv4Addr, Error> {
-        let used: HashSet<Ipv4Addr> = self
-            .attachments
-            .values()
-            .map(|attachment| attachment.address)
-            .collect();
-        let capacity = self.subnet.capacity();
-        for step in 0..capacity {
-            let number = (self.cursor % capacity + step) % capacity;
-            if !used.contains(&self.subnet.nth(number)) {
-                self.cursor = number + 1;
-                return Ok(self.subnet.nth(number));
-            }
-        }
-        Err(Error::Full(self.subnet))
     }
 }
 

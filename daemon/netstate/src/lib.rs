@@ -8,6 +8,7 @@
 //! This crate must not know async, sockets, clocks or the kernel's present state.
 
 mod bridge_subnet;
+mod default_network;
 pub mod desired;
 mod error;
 mod mac;
@@ -17,5 +18,6 @@ pub mod rules;
 pub mod wireguard;
 
 pub use bridge_subnet::BridgeSubnet;
+pub use default_network::DefaultNetwork;
 pub use error::Error;
 pub use mac::Mac;

@@ -40,6 +40,12 @@ pub fn endpoint_link_name(vni: u32, address: Ipv4Addr) -> String {
     format!("b{vni:06x}{:08x}", u32::from(address))
 }
 
+/// The name of the link between a network's bridge and a tunnel that fragments. It has the form of an endpoint's, so that a daemon of an
+/// earlier release removes the link and gets the tunnel back.
+pub fn fragmenting_port_name(vni: u32) -> String {
+    endpoint_link_name(vni, Ipv4Addr::UNSPECIFIED)
+}
+
 /// The network that a name made by [`bridge_name`] or [`tunnel_name`] stands for.
 pub fn network_of(name: &str) -> Option<u32> {
     let hex = name
@@ -51,7 +57,8 @@ pub fn network_of(name: &str) -> Option<u32> {
 /// The network and address that a name made by [`endpoint_link_name`] stands for.
 pub fn endpoint_of_link(name: &str) -> Option<(u32, Ipv4Addr)> {
     let (vni, address) = name.strip_prefix('b')?.split_at_checked(6)?;
-    Some((number(vni, 6)?, number(address, 8)?.into()))
+    let address = number(address, 8).filter(|address| *address != 0)?;
+    Some((number(vni, 6)?, address.into()))
 }
 
 fn number(hex: &str, length: usize) -> Option<u32> {
@@ -66,6 +73,8 @@ pub struct OverlayLinks {
     pub bridge: u32,
     /// Its tunnel.
     pub tunnel: u32,
+    /// The bridge's port that leads to the other boards: the tunnel itself, or a link on top of it.
+    pub port: u32,
     /// Its largest packet, in bytes.
     pub mtu: u32,
     /// The IPv6 addresses of its tasks, if it carries IPv6.
@@ -117,7 +126,7 @@ pub fn entries(
         if let Some(end) = boards.get(node) {
             entries.insert(
                 Key::BridgePort(overlay_links.bridge, mac),
-                Value::Port(overlay_links.tunnel),
+                Value::Port(overlay_links.port),
             );
             entries.insert(Key::TunnelEnd(overlay_links.tunnel, mac), Value::Node(*end));
         }

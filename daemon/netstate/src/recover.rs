@@ -28,6 +28,10 @@ pub struct SavedState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct SavedAttachment {
     address: Ipv4Addr,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    second_address: Option<Ipv4Addr>,
+    #[serde(default)]
+    in_default_network: bool,
     /// Protocol, published, target.
     #[serde(default)]
     host_ports: Vec<(PortProtocol, u16, u16)>,
@@ -61,6 +65,8 @@ impl From<Found> for Attachment {
     fn from(found: Found) -> Self {
         Attachment {
             address: found.address,
+            second_address: None,
+            in_default_network: false,
             host_ports: Vec::new(),
             is_detaching: false,
             local_endpoints: found.local_endpoints,
@@ -81,6 +87,8 @@ impl From<&Attachment> for SavedAttachment {
         let range = |p: &HostPort| (p.protocol, p.published, p.target, p.following);
         SavedAttachment {
             address: attachment.address,
+            second_address: attachment.second_address,
+            in_default_network: attachment.in_default_network,
             host_ports: host_ports
                 .clone()
                 .filter(|p| p.following == 0)
@@ -115,6 +123,8 @@ impl From<&SavedAttachment> for Attachment {
         host_ports.sort_unstable();
         Attachment {
             address: saved.address,
+            second_address: saved.second_address,
+            in_default_network: saved.in_default_network,
             host_ports,
             is_detaching: false,
             local_endpoints: saved.local_endpoints.clone(),
@@ -195,6 +205,8 @@ mod tests {
         };
         Attachment {
             address: Ipv4Addr::new(172, 30, 0, last),
+            second_address: None,
+            in_default_network: false,
             host_ports: ports.iter().map(port).collect(),
             is_detaching: false,
             local_endpoints: vec![local_endpoint(last)],

@@ -2,6 +2,7 @@
 //!
 //! They are values of [`filter`]: that crate compares them with those in force and changes what differs.
 
+mod between_boards;
 mod board;
 mod policy_routes;
 mod ranges;

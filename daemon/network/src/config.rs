@@ -11,7 +11,7 @@ use crate::Error;
 pub struct Config {
     /// The bridge's name, at most 15 letters, digits, `-` and `_`.
     pub bridge: String,
-    /// The subnet behind the bridge. It is only seen on its own board, so all boards may use the same.
+    /// The subnet behind the bridge. All boards of a cluster must use the same.
     pub subnet: BridgeSubnet,
     /// The folder in which the tasks' namespaces are mounted. Must not survive a reboot (a place on tmpfs).
     pub netns_dir: PathBuf,

@@ -8,7 +8,9 @@
 //!   eth0 172.30.0.6/16 ──veth── btac1e0006 ┴─ bramble0 172.30.0.1/16 ── nat ── eth0, the LAN
 //! ```
 //!
-//! Besides, it has a link into each of the cluster's networks that it is in: see [`netstate::overlay`], and [`netstate::wireguard`]
+//! Containers of the default network are routed from bridge to bridge: see [`netstate::DefaultNetwork`].
+//!
+//! Besides, a task has a link into each of the cluster's networks that it is in: see [`netstate::overlay`], and [`netstate::wireguard`]
 //! for those that are encrypted.
 //!
 //! - [`Network`] is the handle of `controller`: one task takes all requests that wait, has `netstate` decide on them together, applies

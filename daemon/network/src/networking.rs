@@ -1,7 +1,7 @@
 //! The contract with the runtime, fulfilled by [`Network`].
 
 use async_trait::async_trait;
-use std::sync::Arc;
+use std::{net::Ipv4Addr, sync::Arc};
 
 use exec::{NetworkFailure, Networking, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
@@ -48,6 +48,10 @@ impl Networking for Network {
             .into_iter()
             .map(|(task, _)| task)
             .collect()
+    }
+
+    fn address(&self, task: &TaskId) -> Option<Ipv4Addr> {
+        Network::address(self, task)
     }
 }
 

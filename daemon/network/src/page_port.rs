@@ -183,6 +183,10 @@ impl Networking for PagesNetworking {
     async fn attached(&self) -> Vec<TaskId> {
         self.networking.attached().await
     }
+
+    fn address(&self, task: &TaskId) -> Option<std::net::Ipv4Addr> {
+        self.networking.address(task)
+    }
 }
 
 #[cfg(test)]

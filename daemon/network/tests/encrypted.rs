@@ -210,6 +210,8 @@ fn machines_on_the_lan_get_no_packet_into_an_encrypted_network() {
         // A stranger plays board 2: it has its address, and all that there is to know but its key.
         boards.boards[1].sh("ip addr flush dev lan0");
         sh(&format!("ip addr add {}/24 dev lan", lan(1)));
+        // The ingress network stands for any unencrypted one, once its task takes datagrams at unpublished ports.
+        within(&tasks[0].namespace, "nft flush chain ip bramble from_tasks");
         assert_eq!(
             forge(&tasks, MESH).await,
             ["forged", "genuine"],

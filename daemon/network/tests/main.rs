@@ -8,6 +8,7 @@
 )]
 
 mod applied;
+mod default_network;
 mod encrypted;
 mod filter;
 mod ipv6;
@@ -20,3 +21,4 @@ mod place;
 mod reach;
 mod restored;
 mod sctp;
+mod tunnels;

@@ -31,7 +31,7 @@ fn tasks_of_all_boards_are_neighbours() {
             }
         }
         let inner = within(&tasks[0].namespace, "ip -o link");
-        assert_eq!(inner.matches("mtu 1450").count(), 2, "{inner}");
+        assert_eq!(inner.matches("mtu 1450").count(), 1, "{inner}");
     });
 }
 
@@ -51,7 +51,7 @@ fn a_task_leaves_a_network_and_comes_back_while_it_runs() {
         assert_eq!(reached().await, [true, true]);
         boards.attach_to("a", &[("ingress", MESH)]).await.unwrap();
         let inner = within(a, "ip -o link");
-        assert_eq!(inner.matches("mtu 1450").count(), 1, "{inner}");
+        assert_eq!(inner.matches(": eth").count(), 2, "{inner}");
         assert_eq!(reached().await, [false, true]);
         boards
             .attach_to("a", &[("ingress", MESH), ("app", APP)])

@@ -10,6 +10,12 @@ pub fn containers_have_the_networks_that_they_ask_for(lab: &Lab) -> Result<()> {
     docker(lab.board(1), "pull -q busybox")?;
     docker(lab.board(1), "pull -q nginx:1.10")?;
     part("ports at one address", || ports_at_one_address(lab))?;
+    part("the default network", || {
+        crate::default_network::containers_reach_each_other_on_all_boards(lab)
+    })?;
+    part("the tunnels' ports", || {
+        crate::networks::containers_do_not_reach_the_tunnels(lab)
+    })?;
     part("names for others", || names_for_others(lab))?;
     part("the network of another container", || the_network_of_another(lab))?;
     part("addresses of their own", || addresses_of_their_own(lab))?;

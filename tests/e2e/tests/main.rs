@@ -18,6 +18,7 @@ mod containers;
 mod containers_of_all_boards;
 mod data;
 mod database;
+mod default_network;
 mod devices;
 mod disks;
 mod encrypted;

@@ -353,3 +353,29 @@ pub fn the_mesh_s_network_is_remade_by_hand(lab: &Lab) -> Result<()> {
     }
     Ok(())
 }
+
+pub fn containers_do_not_reach_the_tunnels(lab: &Lab) -> Result<()> {
+    let (one, two) = (lab.board(1), lab.board(2));
+    docker(
+        one,
+        "run -d -i --name sender -e constraint:node==board-1 busybox cat",
+    )?;
+    let namespace = docker(one, "inspect --format {{.NetworkSettings.SandboxKey}} sender")?;
+    // Packets of real tunnels are longer. Port 4791 is open, and its datagram is sent last.
+    let count = "table inet seen { chain in { type filter hook input priority 10; \
+                 udp length 9 udp dport 4789-4790 counter; udp dport 4791 counter; }; }";
+    two.sh(&["nft", count]).ok()?;
+    let send = format!(
+        "for port in 4789 4790 4791; do echo >/dev/udp/{}/$port; done",
+        two.address()
+    );
+    one.sh(&["nsenter", &format!("--net={namespace}"), "bash", "-c", &send])
+        .ok()?;
+    let seen = || two.sh(&["nft", "list table inet seen"]).ok();
+    lab::must_become("the datagram to the open port", TIMEOUT, || {
+        contains(&seen()?, "4791 counter packets 1 ")
+    })?;
+    contains(&seen()?, "4789-4790 counter packets 0 ")?;
+    two.sh(&["nft", "delete table inet seen"]).ok()?;
+    docker(one, "rm -f sender").map(drop)
+}

@@ -435,3 +435,22 @@ fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
     );
     assert_eq!(map(40_000, false).ports, []);
 }
+
+#[test]
+fn the_mesh_carries_full_packets_unless_a_node_of_an_earlier_release_is_up() {
+    let (view, reports) = world();
+    for (full_packets, state, expected) in [
+        (true, model::NodeState::Ready, [true, false]),
+        (false, model::NodeState::Ready, [false, false]),
+        (false, model::NodeState::Down, [true, false]),
+    ] {
+        let mut other = node("c", &[]);
+        other.description.engine.engine_version = Some("0.1.0".to_owned());
+        (other.description.full_packets, other.status.state) = (full_packets, state);
+        let mut joined = Transaction::new();
+        joined.create(other);
+        let network_map = of_node(&view.apply(2, &joined).unwrap(), &reports, &"a".into());
+        let found: Vec<bool> = network_map.networks.iter().map(|one| one.full_packets).collect();
+        assert_eq!(found, expected, "{full_packets} {state:?}");
+    }
+}

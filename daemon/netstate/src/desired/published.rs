@@ -2,11 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddrV4,
+    net::{Ipv4Addr, SocketAddrV4},
 };
 
-use model::PortProtocol;
-use model::network_map::{Endpoint, MeshPort};
+use model::network_map::{Endpoint, MeshPort, Overlay};
+use model::{PortProtocol, PortSpan};
 
 use super::DesiredState;
 
@@ -91,6 +91,26 @@ impl DesiredState {
                 .extend(draining.filter_map(|one| socket_of(one, port)));
         }
         udp_ports
+    }
+
+    /// The ports that the mesh leads to in the task with this address.
+    pub fn targets(&self, mesh: &Overlay, address: Ipv4Addr) -> Vec<PortSpan> {
+        let Some(own) = mesh.endpoints.iter().find(|one| one.address == address) else {
+            return Vec::new();
+        };
+        let bound = self.network_map.bound_ports.iter().map(|bound| &bound.port);
+        let ports = self.network_map.ports.iter().chain(bound);
+        let span = |port: &MeshPort| {
+            PortSpan::new(
+                port.protocol,
+                own.target(port).unwrap_or(port.target),
+                port.following,
+            )
+        };
+        ports
+            .filter(|port| port.service == own.service)
+            .map(span)
+            .collect()
     }
 
     /// All tasks of a port's service that the mesh reaches.

@@ -2,6 +2,8 @@
 
 use model::PortProtocol;
 
+use std::collections::HashSet;
+
 use super::*;
 
 fn tcp(published: u16) -> HostPort {

@@ -48,6 +48,7 @@ fn of(overlay: &Overlay, local_endpoints: &[(u8, u32)]) -> Entries {
     let overlay_links = OverlayLinks {
         bridge: BRIDGE,
         tunnel: TUNNEL,
+        port: TUNNEL,
         mtu: 1450,
         dual_stack: overlay.dual_stack,
     };

@@ -12,7 +12,7 @@ use model::{
 };
 
 use super::ranges::{self, add_ranges, jump};
-use super::{NO_TRIES, add_prompting};
+use super::{NO_TRIES, add_prompting, between_boards};
 use crate::{
     desired::DesiredState,
     overlay::bridge_name,
@@ -54,6 +54,7 @@ pub fn board_table(desired: &DesiredState) -> Table {
     }
     add_addresses(&mut table, desired);
     add_prompting(&mut table);
+    between_boards::add_sets_and_chains(&mut table, desired);
     add_translations(&mut table, desired);
     add_filters(&mut table, desired);
     table
@@ -173,6 +174,10 @@ fn add_translations(table: &mut Table, desired: &DesiredState) {
     table.base_chain(
         "leaving",
         "nat hook postrouting priority srcnat",
+        between_boards::leaving(desired),
+    );
+    table.chain(
+        "leaving",
         [
             format!("oifname != \"{bridge}\" ip saddr {subnet} masquerade").into(),
             format!("oifname \"{bridge}\" ip saddr 127.0.0.0/8 masquerade").into(),
@@ -239,14 +244,15 @@ fn add_filters(table: &mut Table, desired: &DesiredState) {
             "drop".into(),
         ],
     );
+    let first = std::iter::once("iifname . oifname @within accept".into());
+    let first = first.chain(between_boards::passing(desired));
+    table.base_chain("passing", "filter hook forward priority filter", first);
     // Whom tasks did not call reaches them by published ports only, even if routed here on purpose. Networks of the cluster
     // have no way out here but the answers of the mesh. Sessions of who is gone are cut. The way to the world is IPv4's alone: by
     // IPv6 a task could pass by what closes it.
-    table.base_chain(
+    table.chain(
         "passing",
-        "filter hook forward priority filter",
         [
-            "iifname . oifname @within accept".into(),
             "oifname @overlays oifname . ip daddr != @endpoints jump gone".into(),
             "ct state established,related accept".into(),
             format!("iifname \"{bridge}\" ip saddr @closed jump gone").into(),
@@ -259,6 +265,12 @@ fn add_filters(table: &mut Table, desired: &DesiredState) {
             "drop".into(),
         ],
     );
+    add_own_filters(table, desired);
+}
+
+/// Chains for the packets that the board itself receives and sends.
+fn add_own_filters(table: &mut Table, desired: &DesiredState) {
+    let bridge = &desired.bridge;
     // Networks of the cluster do not reach the board itself, and nobody does by IPv6: a task could name itself the board's router.
     let entering: [Rule; 7] = [
         "ct state established,related accept".into(),
@@ -274,6 +286,7 @@ fn add_filters(table: &mut Table, desired: &DesiredState) {
         .into_iter()
         .chain(jump(table, "", ranges::UNSERVED))
         .chain(tunnels(overlays));
+    let entering = between_boards::entering(desired).into_iter().chain(entering);
     table.base_chain("entering", "filter hook input priority filter", entering);
     // A task that calls a neighbour by the board's address must not get an ICMP redirect: its packets would go past the translation.
     let redirect = Rule::from(format!("oifname \"{bridge}\" icmp type redirect drop"));
@@ -301,7 +314,12 @@ fn tunnels(overlays: &[Overlay]) -> Vec<Rule> {
         [] => String::new(),
         boards => format!("ip saddr != {{ {} }} ", boards.join(", ")),
     };
-    let clear = packets(overlays, false).map(|packets| format!("{packets} {others}drop"));
+    let clear = packets(overlays, false).map(|packets| {
+        [
+            format!("{packets} {others}drop"),
+            format!("meta nfproto ipv6 {packets} drop"),
+        ]
+    });
     let encrypted = packets(overlays, true).map(|packets| {
         [
             format!("iifname != \"{DEVICE}\" {packets} drop"),
@@ -309,7 +327,7 @@ fn tunnels(overlays: &[Overlay]) -> Vec<Rule> {
             format!("iifname \"{DEVICE}\" meta l4proto != udp drop"),
         ]
     });
-    let rules = clear.into_iter().chain(encrypted.into_iter().flatten());
+    let rules = clear.into_iter().flatten().chain(encrypted.into_iter().flatten());
     rules.map(Rule::from).collect()
 }
 

@@ -132,16 +132,9 @@ impl PolicyRoutes {
         local_endpoint: (Ipv4Addr, String),
     ) {
         let (address, link) = local_endpoint;
-        let Some(own) = mesh.endpoints.iter().find(|one| one.address == address) else {
-            return;
-        };
-        let network_map = desired.network_map();
-        let bound = network_map.bound_ports.iter().map(|bound| &bound.port);
-        let ports = network_map.ports.iter().chain(bound);
-        let ports = ports.filter(|port| port.service == own.service && port.protocol != PortProtocol::Tcp);
-        for port in ports {
-            let target = own.target(port).unwrap_or(port.target);
-            self.add_ports(PortSpan::new(port.protocol, target, port.following), address);
+        let targets = desired.targets(mesh, address).into_iter();
+        for span in targets.filter(|span| span.protocol != PortProtocol::Tcp) {
+            self.add_ports(span, address);
             let (gateway, link, source) = if attachment.internal_only {
                 (mesh.board, link.clone(), None)
             } else {

@@ -10,7 +10,7 @@ use model::{DualStack, network_map::Overlay};
 
 use super::{NO_TRIES, PolicyRoutes, add_prompting};
 use crate::Mac;
-use crate::desired::{Attachment, DesiredState};
+use crate::desired::{Attachment, DesiredState, link_name};
 
 const IPV4: TableId = TableId {
     family: Family::Ip,
@@ -29,8 +29,8 @@ pub const TASK_TABLES: [TableId; 2] = [IPV4, IPV6];
 pub struct TaskRules {
     /// The packet filter.
     pub ipv4: Table,
-    /// That of IPv6, if one of the task's networks carries it.
-    pub ipv6: Option<Table>,
+    /// That of IPv6.
+    pub ipv6: Table,
     /// The routes of its answers.
     pub policy_routes: PolicyRoutes,
 }
@@ -70,7 +70,8 @@ fn ipv4(
     table.set("there", Set::new(&[Type::Ipv4], there));
     add_zones(&mut table, policy_routes);
     add_prompting(&mut table);
-    add_calls_of_boards(&mut table, desired);
+    add_calls_of_boards(&mut table, desired, attachment);
+    add_calls_of_tasks(&mut table, desired, attachment);
     table.base_chain(
         "calling",
         "nat hook output priority -100",
@@ -91,11 +92,17 @@ fn ipv4(
     }));
     if attachment.internal_only {
         leaving.push("oifname \"eth0\" ct direction original reject".into());
+    } else if attachment.is_isolated() {
+        // Containers of the default network have no filter that would keep this task's datagrams out.
+        let (local, gateway) = (desired.subnet, desired.subnet.gateway());
+        leaving.push(
+            format!("oifname \"eth0\" ct mark 0 ip daddr {local} ip daddr != {gateway} jump gone").into(),
+        );
     }
     table.base_chain("leaving", "filter hook output priority filter", leaving);
     if policy_routes.has_foreign_source() {
         // Calls from such a port, which are no answers, leave as others do.
-        let masquerade = format!("oifname \"eth0\" ip saddr != {} masquerade", attachment.address);
+        let masquerade = format!("oifname \"eth0\" ip saddr != {} masquerade", desired.subnet);
         table.base_chain(
             "posting",
             "nat hook postrouting priority srcnat",
@@ -106,12 +113,18 @@ fn ipv4(
 }
 
 /// The table of IPv6. Boards have no such addresses and the routing mesh is IPv4's, so calls are not distinguished by boards.
-fn ipv6(attachment: &Attachment, overlays: &[&Overlay]) -> Option<Table> {
+fn ipv6(attachment: &Attachment, overlays: &[&Overlay]) -> Table {
+    let mut table = Table::new(IPV6);
+    // The board's bridge carries no IPv6, but its other containers could use the link-local address.
+    table.base_chain(
+        "arriving",
+        "filter hook prerouting priority raw",
+        ["iifname \"eth0\" drop".into()],
+    );
     let both: Vec<DualStack> = overlays.iter().filter_map(|overlay| overlay.dual_stack).collect();
     if both.is_empty() {
-        return None;
+        return table;
     }
-    let mut table = Table::new(IPV6);
     add_virtual_addresses(&mut table, overlays, &[Type::Ipv6], Overlay::ipv6_of);
     let there = overlays.iter().flat_map(|overlay| {
         let own = attachment
@@ -135,7 +148,7 @@ fn ipv6(attachment: &Attachment, overlays: &[&Overlay]) -> Option<Table> {
     let leaving = both.iter().map(DualStack::subnet);
     let leaving = leaving.map(|subnet| format!("ip6 daddr {subnet} ip6 daddr != @there jump gone").into());
     table.base_chain("leaving", "filter hook output priority filter", leaving);
-    Some(table)
+    table
 }
 
 /// A chain for each virtual address behind which there is somebody, and the map that leads to them; for the addresses that
@@ -213,13 +226,19 @@ fn add_zones(table: &mut Table, policy_routes: &PolicyRoutes) {
 }
 
 /// A call that came in by a board's mesh has that board's mark, and so have its answers: their route depends on it.
-fn add_calls_of_boards(table: &mut Table, desired: &DesiredState) {
+fn add_calls_of_boards(table: &mut Table, desired: &DesiredState, attachment: &Attachment) {
     let (local, gateway) = (desired.subnet, desired.subnet.gateway());
+    let from_bridge = Rule::from(format!(
+        "iifname \"eth0\" ip saddr {local} ip saddr != {gateway} drop"
+    ));
     table.base_chain(
         "arriving",
         "filter hook prerouting priority mangle",
+        attachment.is_isolated().then_some(from_bridge),
+    );
+    table.chain(
+        "arriving",
         [
-            format!("iifname \"eth0\" ip saddr {local} ip saddr != {gateway} drop").into(),
             "ct state new ct mark set ether saddr map @ingress_nodes".into(),
             "ct mark != 0 meta mark set ct mark".into(),
         ],
@@ -229,6 +248,35 @@ fn add_calls_of_boards(table: &mut Table, desired: &DesiredState) {
         "route hook output priority mangle",
         ["ct mark != 0 meta mark set ct mark".into()],
     );
+}
+
+/// Everything that publishes a port is in the ingress network, so other tasks reach only the published ports there.
+fn add_calls_of_tasks(table: &mut Table, desired: &DesiredState, attachment: &Attachment) {
+    let mut local_endpoints = attachment.local_endpoints.iter().enumerate();
+    let Some((link, targets)) = local_endpoints.find_map(|(n, local_endpoint)| {
+        let mesh = desired
+            .overlay(local_endpoint.vni)
+            .filter(|overlay| overlay.ingress)?;
+        Some((link_name(n), desired.targets(mesh, local_endpoint.address)))
+    }) else {
+        return;
+    };
+    let (single, ranges): (Vec<_>, Vec<_>) = targets.into_iter().partition(|span| span.first == span.last);
+    let single = single
+        .iter()
+        .map(|span| vec![span.protocol.into(), span.first.into()]);
+    table.set("published", Set::new(&[Type::Protocol, Type::Port], single));
+    let ranges = ranges
+        .iter()
+        .map(|span| format!("{} dport {}-{} accept", span.protocol, span.first, span.last));
+    let others = [
+        "meta l4proto . th dport @published accept",
+        "icmp type echo-request accept",
+        "drop",
+    ];
+    table.chain("from_tasks", ranges.map(Rule::from).chain(others.map(Rule::from)));
+    let unmarked = format!("iifname \"{link}\" ct state new ct mark 0 jump from_tasks");
+    table.chain("arriving", [unmarked.into()]);
 }
 
 /// All addresses in the task's networks that are somebody's.

@@ -18,6 +18,7 @@ impl BoardNetwork {
     pub(super) async fn apply(&mut self, network_map: &NetworkMap) -> Result<Vec<NetworkFailure>, Error> {
         let (before, draining_before) = (self.desired.addresses(), self.desired.draining());
         self.desired.apply(network_map);
+        self.readdressed.extend(self.desired.add_second_addresses());
         self.set_unrouted().await;
         self.set_program_ports().await;
         self.save_attachments().await;
@@ -43,6 +44,7 @@ impl BoardNetwork {
             links = self.links.all().await?;
         }
         errors.extend(self.set_neighbours_among(&links).await.err());
+        errors.extend(self.ensure_default_network().await.err());
         errors.extend(self.apply_all_task_rules().await);
         let filtered = self.filter().await;
         let gone = before - &self.desired.addresses();

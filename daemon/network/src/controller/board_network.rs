@@ -53,6 +53,8 @@ pub struct BoardNetwork {
     pub(super) overlays_on_board: BTreeMap<u32, OverlayLinks>,
     /// The rules in force inside tasks; none of those that nobody looked at since the start.
     pub(super) applied_task_rules: BTreeMap<TaskId, TaskRules>,
+    /// Tasks whose new second address is not on their link yet.
+    pub(super) readdressed: BTreeSet<TaskId>,
     /// The reason why adapting the cluster's networks to the LAN failed; none if it has worked.
     pub(super) routes_failed: Option<String>,
     pub(super) uncertain: UnconfirmedTables,

@@ -9,6 +9,7 @@ mod batch;
 mod board_network;
 mod close;
 mod connections;
+mod default_network;
 mod endpoints;
 mod lan;
 mod overlays;
@@ -160,6 +161,11 @@ impl Network {
             .iter()
             .map(|(id, attached)| (id.clone(), attached.clone()))
             .collect()
+    }
+
+    /// The address of an attached task, as of now.
+    pub fn address(&self, task: &TaskId) -> Option<Ipv4Addr> {
+        self.attached.borrow().get(task).map(|attached| attached.address)
     }
 
     /// Detaches all tasks but these: leftovers of tasks that nobody wants any more.

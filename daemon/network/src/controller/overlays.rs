@@ -45,6 +45,8 @@ fn plan(one: &Overlay, underlay: Option<u32>, device: Option<&Device>, links: &[
         bridge.map(|link| link.mtu)
     };
     let mtu = one.mtu.map(u32::from).or(most).or_else(before).unwrap_or(unknown);
+    let is_widened = one.full_packets && most.unwrap_or(unknown) < wireguard::ETHERNET;
+    let mtu = if is_widened { wireguard::ETHERNET } else { mtu };
     Plan {
         vni: one.vni,
         address: one.board,
@@ -53,6 +55,7 @@ fn plan(one: &Overlay, underlay: Option<u32>, device: Option<&Device>, links: &[
         dual_stack: one.dual_stack,
         // The kernel refuses a tunnel that its device can't carry.
         mtu: device.map_or(mtu, |device| mtu.min(wireguard::tunnel_mtu(device.mtu))),
+        fragments: is_widened && !one.peers.is_empty(),
         from_loopback: one.ingress,
         within: device.map(|device| device.within),
     }
@@ -68,6 +71,14 @@ impl BoardNetwork {
     ) -> bool {
         let underlay = self.underlay(links).await;
         let device = self.encrypt(underlay).await;
+        self.desired.ingress_path_mtu = self.desired.ingress().and_then(|ingress| {
+            let unfragmented = underlay?.saturating_sub(OVERHEAD);
+            Some(
+                ingress
+                    .mtu
+                    .map_or(unfragmented, |mtu| unfragmented.min(mtu.into())),
+            )
+        });
         let (mut overlays_on_board, mut touched) = (BTreeMap::new(), false);
         let mut fail = |one: &Overlay, error: Error| {
             failures.push(NetworkFailure {

@@ -62,7 +62,7 @@ impl BoardNetwork {
             let before = self.applied_task_rules.get(&id);
             let sure = before.filter(|_| !self.uncertain.tasks.contains(&id));
             let sure_ipv4 = sure.map(|before| &before.ipv4);
-            let sure_ipv6 = sure.and_then(|before| before.ipv6.as_ref());
+            let sure_ipv6 = sure.map(|before| &before.ipv6);
             let (tables, policy_routes) = (
                 before.is_none_or(|before| (&before.ipv4, &before.ipv6) != (&inside.ipv4, &inside.ipv6)),
                 before.is_none_or(|before| before.policy_routes != inside.policy_routes),
@@ -74,9 +74,7 @@ impl BoardNetwork {
                     }
                     if tables {
                         filter::apply(Some(&netns), sure_ipv4, &inside.ipv4).await?;
-                        if let Some(ipv6) = &inside.ipv6 {
-                            filter::apply(Some(&netns), sure_ipv6, ipv6).await?;
-                        }
+                        filter::apply(Some(&netns), sure_ipv6, &inside.ipv6).await?;
                     }
                     Ok(())
                 };

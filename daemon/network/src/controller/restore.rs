@@ -14,12 +14,13 @@ use crate::{
 };
 
 impl BoardNetwork {
-    /// Restores the packet filter, forwarding, the bridge and tasks' links to the LAN where they are gone, and goes on after errors.
+    /// Restores the packet filter, forwarding, the bridge, tasks' links to the LAN and routes where they are gone, and goes on after errors.
     pub(super) async fn restore(&mut self) -> Result<(), Error> {
         let results = [
             self.restore_filter().await,
             self.restore_forwarding().await,
             self.restore_links().await,
+            self.ensure_default_network().await,
         ];
         Error::all(results.into_iter().filter_map(Result::err).collect())
     }

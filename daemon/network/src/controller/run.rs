@@ -53,6 +53,7 @@ impl BoardNetwork {
                     }
                     Some(Request::Apply { network_map, reply }) => {
                         let result = self.apply(&network_map).await;
+                        tell.send_replace(Arc::new(self.attached()));
                         let _ = reply.send(result);
                     }
                     Some(Request::ReconcileLan { unreached, reply }) => {

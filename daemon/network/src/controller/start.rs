@@ -72,6 +72,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
         saved: Some(saved_state),
         overlays_on_board: BTreeMap::new(),
         applied_task_rules: BTreeMap::new(),
+        readdressed: BTreeSet::new(),
         routes_failed: None,
         uncertain,
     };

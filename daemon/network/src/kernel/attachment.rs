@@ -59,10 +59,12 @@ pub async fn ensure(board: &Links, desired_links: &DesiredLinks<'_>) -> Result<(
         mtu: None,
     };
     let (port, inside) = ensure_link_pair(board, &task, &pair).await?;
-    // Who is in a network of the cluster's reaches others by that, not by the way out.
-    let isolated = !attachment.local_endpoints.is_empty();
-    board.guard_port(port.index, isolated).await?;
-    if isolated {
+    if let Some((address, range)) = attachment.second_address.zip(subnet.cluster_range()) {
+        // The longer prefix makes it the source address towards the containers of all boards.
+        task.links.replace_address(inside.index, address, range).await?;
+    }
+    board.guard_port(port.index, attachment.is_isolated()).await?;
+    if !attachment.local_endpoints.is_empty() {
         let ipv6 = attachment
             .local_endpoints
             .iter()

@@ -1,4 +1,4 @@
-//! The board's bridge and the two switches of the kernel that it needs.
+//! The board's bridge and the switches of the kernel that it needs.
 
 use std::path::PathBuf;
 
@@ -21,7 +21,15 @@ pub async fn ensure(board: &Links, name: &str, subnet: BridgeSubnet) -> Result<u
         .set_address(link.index, subnet.gateway(), subnet.prefix())
         .await?;
     allow_loopback(name).await?;
+    answer_for_other_boards(name).await?;
     Ok(link.index)
+}
+
+/// Turns proxy ARP on, without its random delay: containers take those of other boards for neighbours on the bridge.
+async fn answer_for_other_boards(name: &str) -> Result<(), Error> {
+    let ipv4 = PathBuf::from("/proc/sys/net/ipv4");
+    write(ipv4.join("neigh").join(name).join("proxy_delay"), "0").await?;
+    write(ipv4.join("conf").join(name).join("proxy_arp"), "1").await
 }
 
 /// Makes a bridge with its hardware address, or what is missing of it.

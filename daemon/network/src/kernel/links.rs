@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures::{StreamExt, TryStreamExt};
-use model::LanMode;
+use model::{LanMode, Subnet};
 use netstate::Mac;
 use nix::libc;
 use rtnetlink::{
@@ -329,6 +329,19 @@ impl Links {
     pub async fn add_address(&self, index: u32, address: Ipv4Addr, prefix: u8) -> Result<(), Error> {
         let added = self.0.address().add(index, IpAddr::V4(address), prefix);
         allow(added.execute().await, libc::EEXIST).map_err(Error::kernel("adding address", address))
+    }
+
+    /// Makes `address` the only address of a link in a subnet. Addresses with other prefixes stay.
+    pub async fn replace_address(&self, index: u32, address: Ipv4Addr, subnet: Subnet) -> Result<(), Error> {
+        for message in self.address_messages(index).await? {
+            let is_outdated =
+                |found| found != address && Subnet::around(found, message.header.prefix_len) == subnet;
+            if ipv4(&message).is_some_and(is_outdated) {
+                allow(self.0.address().del(message).execute().await, libc::EADDRNOTAVAIL)
+                    .map_err(Error::kernel("removing an address of link", index))?;
+            }
+        }
+        self.add_address(index, address, subnet.prefix()).await
     }
 
     /// Removes all IPv4 addresses of a link but one. True if the link has that one.

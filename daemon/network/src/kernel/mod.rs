@@ -1,6 +1,7 @@
 //! Small steps on the kernel, each of which may be repeated. No policy here.
 
 pub mod attachment;
+pub mod board_routes;
 pub mod bridge;
 pub mod conntrack;
 pub mod lan_links;

@@ -5,15 +5,15 @@ use std::net::Ipv4Addr;
 use model::DualStack;
 use netstate::{
     Mac,
-    overlay::{OverlayLinks, bridge_name, tunnel_name},
+    overlay::{OverlayLinks, bridge_name, fragmenting_port_name, tunnel_name},
 };
 use nix::libc;
-use rtnetlink::{LinkBridgePort, LinkUnspec, LinkVxlan};
+use rtnetlink::{LinkBridgePort, LinkMacVlan, LinkUnspec, LinkVxlan, packet_route::link::MacVlanMode};
 
 use super::{
     Link, Links, UnderlyingDevice, bridge,
     link::Tunnel,
-    links::{Addresses, allow, refused},
+    links::{Addresses, allow, is, refused},
 };
 use crate::Error;
 
@@ -30,6 +30,8 @@ pub struct Plan {
     pub routed: bool,
     /// Its largest packet, in bytes.
     pub mtu: u32,
+    /// True if such a packet is too large for the underlay, and must cross it in fragments.
+    pub fragments: bool,
     /// The IPv6 addresses of its tasks, if it carries IPv6.
     pub dual_stack: Option<DualStack>,
     /// The board's own loopback addresses may be translated to addresses in it.
@@ -48,10 +50,10 @@ pub fn stands(plan: &Plan, overlay_links: &OverlayLinks, links: &[Link], address
     let bridge = link(overlay_links.bridge).is_some_and(|link| {
         link.is_bridge && link.name == bridge_name(plan.vni) && link.mac == Some(Mac::of(plan.address))
     });
-    let tunnel = link(overlay_links.tunnel).is_some_and(|link| {
-        link.tunnel == Some(tunnel(plan))
-            && link.name == tunnel_name(plan.vni)
-            && link.bridge == Some(overlay_links.bridge)
+    let tunnel = link(overlay_links.tunnel)
+        .is_some_and(|link| link.tunnel == Some(tunnel(plan)) && link.name == tunnel_name(plan.vni));
+    let port = link(overlay_links.port).is_some_and(|link| {
+        link.bridge == Some(overlay_links.bridge) && link.tunnel.is_none() == plan.fragments
     });
     let desired = plan.routed.then_some((plan.address, plan.prefix));
     let addressed = addresses
@@ -59,7 +61,7 @@ pub fn stands(plan: &Plan, overlay_links: &OverlayLinks, links: &[Link], address
         .into_iter()
         .flatten()
         .eq(&desired);
-    bridge && tunnel && addressed && overlay_links.dual_stack == plan.dual_stack
+    bridge && tunnel && port && addressed && overlay_links.dual_stack == plan.dual_stack
 }
 
 /// Makes bridge and tunnel, or what is missing of them. The second answer is true if something was.
@@ -70,10 +72,11 @@ pub async fn ensure(board: &Links, plan: &Plan, found: &[Link]) -> Result<(Overl
     let name = bridge_name(plan.vni);
     let before = found.iter().find(|link| link.name == name && link.is_bridge);
     let (index, changed) = ensure_bridge(board, plan, &name, before).await?;
-    let (tunnel, mended) = ensure_tunnel(board, plan, index, found).await?;
+    let (tunnel, mended) = ensure_tunnel(board, plan, found).await?;
     let overlay_links = OverlayLinks {
         bridge: index,
-        tunnel,
+        tunnel: tunnel.index,
+        port: ensure_port(board, plan, &tunnel, index).await?,
         mtu: plan.mtu,
         dual_stack: plan.dual_stack,
     };
@@ -115,41 +118,58 @@ async fn ensure_bridge(
     Ok((link.index, changed))
 }
 
-async fn ensure_tunnel(
-    board: &Links,
-    plan: &Plan,
-    bridge: u32,
-    found: &[Link],
-) -> Result<(u32, bool), Error> {
+/// Makes the tunnel, not yet connected to the bridge. The second answer is true if the tunnel is new.
+async fn ensure_tunnel(board: &Links, plan: &Plan, found: &[Link]) -> Result<(Link, bool), Error> {
     let name = tunnel_name(plan.vni);
     let before = found.iter().find(|link| link.name == name);
     if let Some(link) = before.filter(|link| link.tunnel == Some(tunnel(plan))) {
         if link.mtu != plan.mtu {
             board.set_mtu(link.index, plan.mtu).await?;
         }
-        if link.bridge != Some(bridge) || !link.up || link.group != 0 {
-            board.join(link.index, bridge).await?;
+        if !link.up || link.group != 0 {
+            board.up(link.index).await?;
         }
-        board.guard_tunnel(link.index).await?;
-        return Ok((link.index, false));
+        return Ok((link.clone(), false));
     }
     board.remove(&name).await?;
-    board.add_tunnel(&name, plan, bridge).await?;
+    board.add_tunnel(&name, plan).await?;
     let link = board
         .find(&name)
         .await?
         .ok_or_else(|| refused("making tunnel", &name, "the new link is missing"))?;
-    board.guard_tunnel(link.index).await?;
-    Ok((link.index, true))
+    Ok((link, true))
+}
+
+/// Connects a tunnel to its bridge. Returns the number of the bridge's port.
+///
+/// A tunnel that is a bridge's port rejects packets with "don't fragment" that the underlay can't carry whole, and the packet filter
+/// may not clear that flag. Below a macvlan link the tunnel is no port, and fragments its own UDP packets instead.
+async fn ensure_port(board: &Links, plan: &Plan, tunnel: &Link, bridge: u32) -> Result<u32, Error> {
+    let name = fragmenting_port_name(plan.vni);
+    let mut macvlan = None;
+    if plan.fragments {
+        board.add_fragmenting_port(&name, tunnel.index).await?;
+        macvlan = board.find(&name).await?;
+    } else {
+        board.remove(&name).await?;
+    }
+    let port = macvlan.as_ref().unwrap_or(tunnel);
+    if port.mtu != plan.mtu {
+        board.set_mtu(port.index, plan.mtu).await?;
+    }
+    if port.bridge != Some(bridge) || !port.up || port.group != 0 {
+        board.join(port.index, bridge).await?;
+    }
+    board.guard_tunnel(port.index).await?;
+    Ok(port.index)
 }
 
 impl Links {
-    async fn add_tunnel(&self, name: &str, plan: &Plan, bridge: u32) -> Result<(), Error> {
+    async fn add_tunnel(&self, name: &str, plan: &Plan) -> Result<(), Error> {
         let mut tunnel = LinkVxlan::new(name, plan.vni)
             .port(model::network_map::TUNNEL_PORT)
             .learning(false)
             .mtu(plan.mtu)
-            .controller(bridge)
             .up();
         if let Some(within) = plan.within {
             tunnel = tunnel.dev(within.device).local6(within.address);
@@ -157,6 +177,22 @@ impl Links {
         let message = tunnel.build();
         allow(self.0.link().add(message).execute().await, libc::EEXIST)
             .map_err(Error::kernel("making tunnel", name))
+    }
+
+    /// Makes a link that takes all frames of a tunnel, unless it exists. A kernel without macvlan makes none, and that is no error: the
+    /// network works without, but for its largest packets.
+    async fn add_fragmenting_port(&self, name: &str, tunnel: u32) -> Result<(), Error> {
+        let add = || {
+            let message = LinkMacVlan::new(name, tunnel, MacVlanMode::Passthrough).build();
+            self.0.link().add(message).execute()
+        };
+        let mut added = add().await;
+        if added.as_ref().is_err_and(|error| is(error, libc::EBUSY)) {
+            let message = LinkUnspec::new_with_index(tunnel).nocontroller().build();
+            self.change(message, "removing port from bridge", tunnel).await?;
+            added = add().await;
+        }
+        allow(allow(added, libc::EEXIST), libc::EOPNOTSUPP).map_err(Error::kernel("making link", name))
     }
 
     /// Lets a tunnel carry only what is known to be at its other end, and lets the bridge answer for those.
@@ -202,6 +238,7 @@ mod tests {
             prefix: 24,
             routed: true,
             mtu: 1450,
+            fragments: false,
             dual_stack: None,
             from_loopback: false,
             within: None,
@@ -242,6 +279,7 @@ mod tests {
         let overlay_links = OverlayLinks {
             bridge: 7,
             tunnel: 8,
+            port: 8,
             mtu: 1450,
             dual_stack: None,
         };

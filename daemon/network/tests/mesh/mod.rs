@@ -2,6 +2,7 @@
 
 mod connections;
 mod datagrams;
+mod sizes;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

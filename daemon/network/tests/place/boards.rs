@@ -228,6 +228,24 @@ impl Boards {
         self.boards[board].network().attach(&options).await
     }
 
+    /// Attaches a container of the default network to a board. One that was added is in the mesh too, as if it published a port.
+    pub async fn container(&self, name: &str, board: usize) -> Sandbox {
+        let added = self.tasks.iter().filter(|task| task.name == name);
+        let places = added.map(|task| OverlayEndpoint {
+            network: "ingress".into(),
+            address: task.address,
+            prefix: 24,
+        });
+        let options = SandboxOptions {
+            task: name.into(),
+            places: places.collect(),
+            in_bridge: true,
+            in_default_network: true,
+            ..SandboxOptions::default()
+        };
+        self.boards[board].network().attach(&options).await.unwrap()
+    }
+
     /// Adds one task a board, "a" to "c" at .11 to .13, tells all boards and attaches them.
     pub async fn populate(&mut self) -> Vec<Sandbox> {
         for (n, name) in ["a", "b", "c"].into_iter().enumerate() {
@@ -295,6 +313,11 @@ impl Board {
             "nsenter --net={} sh -ec '{line}'",
             self.namespace().display()
         ))
+    }
+
+    /// Keeps bridged packets from the board's packet filter, as on a board that has not loaded `br_netfilter`.
+    pub fn without_bridge_netfilter(&self) {
+        self.sh("for switch in /proc/sys/net/bridge/bridge-nf-call-*; do [ ! -e $switch ] || echo 0 >$switch; done");
     }
 
     /// The daemon's part of it.

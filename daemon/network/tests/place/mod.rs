@@ -359,3 +359,70 @@ pub fn trace(dir: &Path) -> String {
         dir.display()
     ))
 }
+
+/// Echoes datagrams. Over TCP it reads until the caller has closed its half, and only then sends all back.
+pub async fn echo(namespace: &Path, port: u16) {
+    let (tcp, udp) = inside(Some(namespace), move || {
+        let at = (Ipv4Addr::UNSPECIFIED, port);
+        (TcpListener::bind(at).unwrap(), UdpSocket::bind(at).unwrap())
+    })
+    .await;
+    tcp.set_nonblocking(true).unwrap();
+    udp.set_nonblocking(true).unwrap();
+    let tcp = tokio::net::TcpListener::from_std(tcp).unwrap();
+    let udp = tokio::net::UdpSocket::from_std(udp).unwrap();
+    tokio::spawn(async move {
+        while let Ok((mut stream, _)) = tcp.accept().await {
+            let mut all = Vec::new();
+            tokio::io::AsyncReadExt::read_to_end(&mut stream, &mut all)
+                .await
+                .unwrap();
+            tokio::io::AsyncWriteExt::write_all(&mut stream, &all)
+                .await
+                .unwrap();
+        }
+    });
+    tokio::spawn(async move {
+        let mut buffer = vec![0; 1 << 16];
+        while let Ok((length, from)) = udp.recv_from(&mut buffer).await {
+            udp.send_to(&buffer[..length], from).await.unwrap();
+        }
+    });
+}
+
+/// Sizes of datagrams around the MTUs of tunnel and LAN, and the largest. Linux sets "don't fragment" on those up to 1,472 bytes.
+pub const SIZES: [usize; 6] = [1422, 1423, 1472, 1473, 9000, 65_507];
+
+/// The sizes of datagrams that an [`echo`] does not return at the first attempt.
+pub async fn lost_sizes(from: Option<&Path>, address: Ipv4Addr, port: u16, sizes: &[usize]) -> Vec<usize> {
+    let mut lost = Vec::new();
+    for &size in sizes {
+        let socket = datagrams(from, address, port).await;
+        let echoed = on_thread(move || {
+            socket.send(&vec![7; size])?;
+            socket.recv(&mut vec![0; 1 << 16])
+        });
+        if echoed.await.ok() != Some(size) {
+            lost.push(size);
+        }
+    }
+    lost
+}
+
+/// Sends an [`echo`] many full segments, closes the sending half, and checks that all comes back.
+pub async fn stream_through(from: Option<&Path>, address: Ipv4Addr, port: u16) {
+    let (sent, mut received) = (vec![7; 300_000], Vec::new());
+    let is_whole = inside(from, move || {
+        let mut stream = TcpStream::connect_timeout(&(address, port).into(), TIMEOUT)?;
+        stream.set_read_timeout(Some(TIMEOUT * 10))?;
+        stream.set_write_timeout(Some(TIMEOUT * 10))?;
+        stream.write_all(&sent)?;
+        stream.shutdown(std::net::Shutdown::Write)?;
+        stream.read_to_end(&mut received)?;
+        std::io::Result::Ok(received == sent)
+    });
+    assert!(is_whole.await.unwrap());
+}
+
+/// A command that makes its namespace drop ICMP errors, as firewalls do.
+pub const DROP_ICMP: &str = "nft \"table ip deaf { chain in { type filter hook prerouting priority raw; icmp type destination-unreachable drop; }; }\"";

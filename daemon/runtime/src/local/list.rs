@@ -255,13 +255,20 @@ impl Local {
             hostname: spec.hostname,
             terminal: spec.process.terminal,
             ports: ports::published(&task, &host_ports, lives),
-            network: container_files::load_network(&run).filter(|_| lives),
+            network: lives.then(|| self.network(&task, &run)).flatten(),
             layers: LocalLayers::default(),
             image_config: Box::default(),
             execs: self.engine.execs.running(&record.id),
             folders: (folder, run),
             task,
         }
+    }
+
+    /// A running container's place on the board's bridge. Its address may have changed since it was saved.
+    fn network(&self, task: &Task, run: &Path) -> Option<model::LocalNetwork> {
+        let mut network = container_files::load_network(run)?;
+        network.address = self.engine.network.address(&task.id).unwrap_or(network.address);
+        Some(network)
     }
 
     fn health(&self, id: &str, folder: &Path, lives: bool) -> Option<LocalHealth> {

@@ -193,6 +193,7 @@ impl Process {
             if !runs {
                 return Ok(self.container().exit_status().await?.unwrap_or_else(lost));
             }
+            self.rejoin_default_network().await;
             drop(lock);
             let container = self.container();
             container.attach_logs()?;
@@ -204,6 +205,18 @@ impl Process {
                 () = container.watch_health() => {}
                 () = container.network_restarted() => self.restart_with_network().await?,
             }
+        }
+    }
+
+    /// Attaches a container that a new daemon finds running: daemons of earlier releases did not save that it is in the default network.
+    /// Callers have the lock.
+    async fn rejoin_default_network(&self) {
+        let is_known = *self.lock.running().borrow();
+        if !is_known
+            && self.task.is_in_default_network()
+            && let Err(error) = self.container().attach().await
+        {
+            tracing::warn!(%error, "attaching a running container to the default network failed");
         }
     }
 

@@ -128,6 +128,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
     story.step("all is there, and nothing was restarted", &log, || {
         before.is_kept(lab)?;
         running.go_on(lab)?;
+        mixed::default_network(lab)?;
         found::works(lab)
     })?;
     for load in [keeping, connecting] {

@@ -61,7 +61,8 @@ fn answers_find_their_way_also_from_a_port_that_is_published_at_one_address() {
 fn a_task_of_a_network_with_ipv6_has_a_table_for_that() {
     let (mut desired, mut network_map) = applied(false);
     let before = task_rules(&desired, &desired.attachments()["a"]).unwrap();
-    assert_eq!(before.ipv6, None);
+    assert!(lines(&before.ipv6.to_string()).contains(&"iifname \"eth0\" drop"));
+    assert!(before.ipv6.sets.is_empty());
     let ipv6 = "fd00:1::/64".parse().unwrap();
     network_map.networks[0].dual_stack = DualStack::new("10.0.1.0/24".parse().unwrap(), ipv6, None);
     desired.apply(&network_map);
@@ -71,11 +72,12 @@ fn a_task_of_a_network_with_ipv6_has_a_table_for_that() {
         (&before.ipv4, &before.policy_routes),
         "IPv4's stay as they are"
     );
-    let table = after.ipv6.unwrap();
+    let table = after.ipv6;
     let text = table.to_string();
     let lines = lines(&text);
     for line in [
         "table ip6 bramble {",
+        "iifname \"eth0\" drop",
         "dnat to numgen inc mod 2 map { 0 : fd00:1::b, 1 : fd00:1::c }",
         "fd00:1::64 : jump to_0a000164",
         "ip6 daddr fd00:1::/64 ip6 daddr != @there jump gone",
@@ -87,16 +89,46 @@ fn a_task_of_a_network_with_ipv6_has_a_table_for_that() {
     assert!(!text.contains("fd00:1::2"), "boards have none");
     network_map.networks[0].endpoints.remove(0);
     desired.apply(&network_map);
-    let fewer = task_rules(&desired, &desired.attachments()["a"])
-        .unwrap()
-        .ipv6
-        .unwrap();
+    let fewer = task_rules(&desired, &desired.attachments()["a"]).unwrap().ipv6;
     assert!(
         filter::Change::between(&table, &fewer)
             .unwrap()
             .to_string()
             .contains("delete element ip6 bramble there { fd00:1::c }")
     );
+}
+
+#[test]
+fn a_running_container_keeps_a_route_when_another_board_gets_its_block() {
+    let (mut desired, mut network_map) = applied(false);
+    let member = SandboxOptions {
+        in_default_network: true,
+        ..options("b", &[])
+    };
+    desired.add_task(&member).unwrap();
+    let first = desired.attachments()["b"].address;
+    assert!(desired.default_network().unwrap().own.contains(first));
+    assert!(desired.add_second_addresses().is_empty());
+
+    let ingress = &mut network_map.networks[0];
+    std::mem::swap(&mut ingress.board, &mut ingress.peers[0].address);
+    desired.apply(&network_map);
+    assert_eq!(desired.add_second_addresses(), ["b".into()]);
+    let attachment = &desired.attachments()["b"];
+    assert_eq!(attachment.address, first);
+    assert!(
+        desired
+            .default_network()
+            .unwrap()
+            .own
+            .contains(attachment.second_address.unwrap())
+    );
+    let routes = desired.default_network_routes();
+    assert_eq!(
+        routes[&model::Subnet::around(first, 32)],
+        crate::desired::NextHop::Bridge
+    );
+    assert_eq!(routes.len(), 2);
 }
 
 #[test]

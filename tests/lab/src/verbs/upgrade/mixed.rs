@@ -57,3 +57,16 @@ pub fn work(lab: &Lab, name: &str, port: u16) -> Result<()> {
     }
     Ok(())
 }
+
+/// Checks that new containers on all boards reach a container of the default network that the old version started.
+pub fn default_network(lab: &Lab) -> Result<()> {
+    let one = lab.board(1);
+    let inspect = "inspect --format {{.NetworkSettings.IPAddress}} published";
+    let address = until(lab, one, inspect, |said| !said.starts_with("172.30.0."))?;
+    for board in lab.boards() {
+        let place = board.name();
+        let line = format!("run --rm -e constraint:node=={place} alpine wget -q -O - http://{address}/");
+        docker(one, &line)?;
+    }
+    Ok(())
+}
