@@ -2,6 +2,7 @@
 
 mod connect;
 mod create;
+mod default_network;
 mod prune;
 mod show;
 
@@ -140,7 +141,11 @@ async fn inspect(
     }
     // A service may be on a board's own network, which the docker command looks for among the swarm's.
     if let Some(name) = PREDEFINED.into_iter().find(|name| *name == id) {
-        return Ok(Json(show::of_board(name, &state.backend.containers().await?)));
+        let mut shown = show::of_board(name, &state.backend.containers().await?);
+        if name == model::BRIDGE {
+            default_network::add_other_boards(&state, &mut shown).await;
+        }
+        return Ok(Json(shown));
     }
     let in_swarm = state.backend.in_swarm().is_ok();
     let (networks, _) = of_cluster(&*state.backend).await?;

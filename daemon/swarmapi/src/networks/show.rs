@@ -38,15 +38,7 @@ pub(super) fn of_board(name: &str, containers: &[LocalContainer]) -> Value {
     let members = containers.iter().filter(|container| container.pid != 0);
     let members = members.filter_map(|container| {
         let endpoint = networks(container).remove(name)?;
-        let address = endpoint["IPAddress"].as_str().filter(|address| !address.is_empty());
-        let shown = json!({
-            "Name": container.task.name(),
-            "EndpointID": endpoint["EndpointID"],
-            "MacAddress": endpoint["MacAddress"],
-            "IPv4Address": address.map_or_else(String::new, |address| format!("{address}/{}", endpoint["IPPrefixLen"])),
-            "IPv6Address": "",
-        });
-        Some((container.id.clone(), shown))
+        Some((container.id.clone(), member(&container.task, &endpoint)))
     });
     let mut shown = predefined(name);
     shown["Containers"] = members.collect::<Map<String, Value>>().into();
@@ -59,6 +51,20 @@ pub(super) fn of_board(name: &str, containers: &[LocalContainer]) -> Value {
         shown["IPAM"]["Config"] = json!([{ "Subnet": subnet.to_string(), "Gateway": gateway }]);
     }
     shown
+}
+
+/// A container in a predefined network, made of its entry in `NetworkSettings.Networks`.
+pub(super) fn member(task: &Task, endpoint: &Value) -> Value {
+    let address = endpoint["IPAddress"]
+        .as_str()
+        .filter(|address| !address.is_empty());
+    json!({
+        "Name": task.name(),
+        "EndpointID": endpoint["EndpointID"],
+        "MacAddress": endpoint["MacAddress"],
+        "IPv4Address": address.map_or_else(String::new, |address| format!("{address}/{}", endpoint["IPPrefixLen"])),
+        "IPv6Address": "",
+    })
 }
 
 /// `swarm`, or `local` of one that was asked for so.
