@@ -10,15 +10,18 @@
 //! FAT may spoil this: a cut in the rename can leave both names on the same clusters, or only the new name. So the
 //! old file is held open until the folder is synced (its clusters are freed after that, not before), a leftover with the same
 //! content is left alone (removing it could free what `bramble.toml` stands on), and without `bramble.toml` the leftover is it.
+//!
+//! FAT frees clusters without erasing them, and any computer reads them. So whatever is replaced or removed here is overwritten with zeros,
+//! through the handle that keeps its clusters allocated.
 
 use anyhow::Context as _;
-use card::Reading;
+use card::{CardSecret, Reading, WithoutSecret};
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use slots::card::remount;
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 /// The card's file on the boot partition.
@@ -27,8 +30,14 @@ pub const CARD: &str = "/boot/firmware/bramble.toml";
 pub const KEPT_CARD: &str = "/data/setup/bramble.toml";
 /// Names of files beside the card's, in the order of their use.
 const SPARES: [&str; 4] = ["new", "ne1", "ne2", "ne3"];
+/// Names under which people save the card's file.
+pub(crate) const MISNAMED: [&str; 2] = ["bramble.toml.txt", "bramble.txt"];
+/// Names under which editors keep the version before.
+const BACKUPS: [&str; 3] = ["bramble.toml~", "bramble.toml.bak", "bramble.bak"];
 /// More than what is read of a card, so that a longer one is seen to be longer.
 const MAX_READ: u64 = card::MAX_SIZE as u64 + 1;
+/// Bytes of a file that are erased at most. No settings are read from longer files.
+const MAX_ERASED: u64 = 16 << 20;
 
 /// Mistakes, each with the name of its file.
 pub fn named(path: &Path, reading: &Reading) -> Vec<String> {
@@ -93,6 +102,76 @@ fn change_bytes(path: &Path, change: impl FnOnce(Option<Vec<u8>>) -> Option<Stri
     Ok(true)
 }
 
+/// Takes a secret off the card, and off copies of the card's file that have the same `value`. `note`: where it went. True if the card had one.
+///
+/// # Errors
+/// If a file can't be written, or the secret's line can't be removed without changing other settings.
+pub fn take_off(path: &Path, secret: CardSecret, value: &str, note: &str) -> anyhow::Result<bool> {
+    let mut is_stuck = false;
+    let mut without = |text: &str| match card::remove_secret(text, secret, note) {
+        WithoutSecret::Text(text) => Some(text),
+        WithoutSecret::Same => None,
+        WithoutSecret::NotRemovable => {
+            is_stuck = true;
+            None
+        }
+    };
+    let taken = change(path, &mut without)?;
+    for copy in MISNAMED
+        .iter()
+        .chain(&BACKUPS)
+        .map(|name| path.with_file_name(name))
+    {
+        let old = bytes(&copy).ok().flatten().and_then(|old| card::text_of(&old));
+        if let Some(new) = old
+            .filter(|old| old.contains(value))
+            .and_then(|old| without(&old))
+        {
+            overwrite(&copy, new.as_bytes()).with_context(|| format!("rewriting {}", copy.display()))?;
+        }
+    }
+    anyhow::ensure!(
+        !is_stuck,
+        "the line with {} in {} or a copy of it can't be removed without changing other settings: remove it by hand",
+        secret.name(),
+        path.display()
+    );
+    Ok(taken)
+}
+
+/// Changes a file that no board reads in place, so that no cluster with its old content is freed.
+fn overwrite(path: &Path, new: &[u8]) -> anyhow::Result<()> {
+    let folder = path.parent().context("the file has no folder")?;
+    let _held = lock(folder)?;
+    let _writable = Writable::make(folder)?;
+    let file = OpenOptions::new().write(true).open(path)?;
+    erase(&file)?;
+    file.write_all_at(new, 0)?;
+    file.set_len(new.len() as u64)?;
+    Ok(file.sync_all()?)
+}
+
+/// Overwrites a file with zeros.
+fn erase(mut file: &File) -> std::io::Result<()> {
+    let length = file.metadata()?.len().min(MAX_ERASED);
+    std::io::copy(&mut std::io::repeat(0).take(length), &mut file)?;
+    file.sync_all()
+}
+
+/// Takes its name from the file at `path` by `unlink`, then erases the file unless it has another name.
+fn discard(path: &Path, unlink: impl FnOnce() -> std::io::Result<()>) -> std::io::Result<()> {
+    let old = match OpenOptions::new().write(true).open(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => None,
+        old => Some(old?),
+    };
+    unlink()?;
+    File::open(path.parent().ok_or(ErrorKind::InvalidInput)?)?.sync_all()?;
+    match old {
+        Some(old) if old.metadata()?.nlink() == 0 => erase(&old),
+        _ => Ok(()),
+    }
+}
+
 /// Puts another file of the same folder in the card's place.
 ///
 /// # Errors
@@ -101,12 +180,10 @@ pub fn replace_by(path: &Path, other: &Path) -> anyhow::Result<()> {
     let folder = path.parent().context("the card's file has no folder")?;
     let _held = lock(folder)?;
     let _writable = Writable::make(folder)?;
-    fs::rename(other, path).with_context(|| format!("renaming {}", other.display()))?;
-    File::open(folder)?.sync_all()?;
-    Ok(())
+    discard(path, || fs::rename(other, path)).with_context(|| format!("renaming {}", other.display()))
 }
 
-/// Removes a file from the card.
+/// Removes a file from the card, and erases it.
 ///
 /// # Errors
 /// If the folder can't be written.
@@ -114,9 +191,7 @@ pub fn remove(path: &Path) -> anyhow::Result<()> {
     let folder = path.parent().context("the file has no folder")?;
     let _held = lock(folder)?;
     let _writable = Writable::make(folder)?;
-    fs::remove_file(path).with_context(|| format!("removing {}", path.display()))?;
-    File::open(folder)?.sync_all()?;
-    Ok(())
+    discard(path, || fs::remove_file(path)).with_context(|| format!("removing {}", path.display()))
 }
 
 /// One change at a time: setup and daemon both make some.
@@ -169,16 +244,20 @@ fn rewrite(path: &Path, new: &[u8], steps: usize) -> std::io::Result<()> {
     if steps == 2 {
         return Ok(());
     }
-    let old = File::open(path).ok();
-    fs::rename(&spare, path)?;
-    File::open(folder)?.sync_all()?;
-    drop(old);
-    Ok(())
+    // Leftovers with the old content are erased while the old file is open: they may stand on its clusters.
+    let _old = File::open(path).ok();
+    let twins: Vec<PathBuf> = leftovers(path)
+        .filter(|other| *other != spare && same(path, other))
+        .collect();
+    discard(path, || fs::rename(&spare, path))?;
+    twins
+        .iter()
+        .try_for_each(|twin| erase(&OpenOptions::new().write(true).open(twin)?))
 }
 
 fn tidy(path: &Path) -> std::io::Result<()> {
     for spare in leftovers(path).filter(|spare| path.exists() && !same(path, spare)) {
-        fs::remove_file(spare)?;
+        discard(&spare, || fs::remove_file(&spare))?;
     }
     Ok(())
 }

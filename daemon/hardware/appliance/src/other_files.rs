@@ -6,13 +6,11 @@
 //! | `rpi-preseed.toml` | settings of Raspberry Pi Imager 2: they move into `bramble.toml` |
 //! | [`FOREIGN`] | written for Raspberry Pi OS: named, as their writer expects them to work |
 
-use crate::card_file;
+use crate::card_file::{self, MISNAMED};
 use anyhow::{Context as _, bail};
 use card::{Card, FromImager, Wifi};
 use std::path::Path;
 
-/// Names under which people save the card's file.
-const MISNAMED: [&str; 2] = ["bramble.toml.txt", "bramble.txt"];
 /// The file of Raspberry Pi Imager 2.
 const IMAGERS: &str = "rpi-preseed.toml";
 /// Files that only Raspberry Pi OS reads, and who leaves them.

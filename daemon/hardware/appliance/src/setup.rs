@@ -15,8 +15,8 @@ mod system_files;
 
 use crate::card_file::{self, CARD, KEPT_CARD, named};
 use crate::other_files;
-use anyhow::{Context as _, bail};
-use card::{Card, CardSecret, Facts, Reading, WithoutSecret};
+use anyhow::Context as _;
+use card::{Card, CardSecret, Facts, Reading};
 use clap::Args;
 use identity::{System, Tools};
 use std::fs;
@@ -147,7 +147,7 @@ impl Setup<'_> {
             note(self.make(&wanted));
         }
         if is_kept && has_passphrase {
-            note(self.take_passphrase_off());
+            note(self.take_passphrase_off(&card));
         }
         if let Some(from) = from_imager.filter(|_| whole) {
             note(other_files::move_into_card(&path, &from, is_kept));
@@ -218,28 +218,20 @@ impl Setup<'_> {
         all.filter_map(Result::ok).any(|entry| wired(entry.path()))
     }
 
-    fn take_passphrase_off(&self) -> anyhow::Result<()> {
+    fn take_passphrase_off(&self, card: &Card) -> anyhow::Result<()> {
         let now = jiff::Timestamp::now().strftime("%Y-%m-%d");
         let note = format!(
             "taken off on {now} and kept on the board's data partition; write it here again to change it"
         );
-        let mut stuck = false;
-        card_file::change(&self.path(CARD), |text| {
-            match card::remove_secret(text, CardSecret::Passphrase, &note) {
-                WithoutSecret::Text(text) => Some(text),
-                WithoutSecret::Same => None,
-                WithoutSecret::NotRemovable => {
-                    stuck = true;
-                    None
-                }
-            }
-        })
+        let passphrase = card.wifi.as_ref().and_then(|wifi| wifi.passphrase.clone());
+        let passphrase = passphrase.unwrap_or_default();
+        card_file::take_off(
+            &self.path(CARD),
+            CardSecret::Passphrase,
+            passphrase.reveal(),
+            &note,
+        )
         .context("the Wi-Fi passphrase stays on the card")?;
-        if stuck {
-            bail!(
-                "the Wi-Fi passphrase stays on the card: its line can't be removed without changing other settings; remove it by hand"
-            );
-        }
         Ok(())
     }
 }

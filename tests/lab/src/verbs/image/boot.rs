@@ -104,10 +104,13 @@ fn fill_memory(machine: &Machine) -> Result<()> {
 /// The secret was taken off the card, and off everything else that can be read.
 fn key_is_gone(machine: &Machine) -> Result<()> {
     machine.wait_for("the join key off the card", DEED, || {
-        let found = machine.sh(&format!("grep -c {JOIN_KEY} /boot/firmware/bramble.toml"));
+        // The partition itself: free clusters are readable too.
+        let found = machine.sh(&format!(
+            "dd if=$(findmnt -no SOURCE /boot/firmware) bs=1M iflag=direct status=none | tr -d '\\000' | grep -aoF -e {JOIN_KEY} -e 'join-key: taken off'"
+        ));
         ensure!(
-            found.stdout.trim() == "0",
-            "grep -c says {:?} {:?}",
+            found.stdout.contains("taken off") && !found.stdout.contains(JOIN_KEY),
+            "grep says {:?} {:?}",
             found.stdout,
             found.stderr
         );
