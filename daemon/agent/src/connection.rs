@@ -72,6 +72,10 @@ pub async fn run(
             state.connected = false;
             state.trouble = trouble;
             state.volume_names.clear();
+            // The next leader may be of a release that sends none.
+            if let Some(standing) = &mut state.standing {
+                standing.managers.clear();
+            }
             news
         });
         match ended.code() {

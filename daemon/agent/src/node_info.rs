@@ -25,6 +25,8 @@ pub struct NodeInfo {
     pub raft_numbers: watch::Receiver<RaftNumbers>,
     /// The root certificate that it trusts, and the one that has signed its own.
     pub tls: watch::Receiver<TlsInfo>,
+    /// The id of the rotated join key that it has saved.
+    pub join_key_id: watch::Receiver<Option<String>>,
     /// Its conditions, which also say whether it is to get new tasks.
     pub conditions: watch::Receiver<Vec<Condition>>,
     /// Takes the milliseconds by which this board's clock is ahead of most boards' clocks, from the leader.
@@ -75,6 +77,7 @@ impl NodeInfo {
         let description = engine.describe().await?;
         Ok(NodeDescription {
             tls_info: Some(self.tls.borrow().clone()),
+            join_key_id: self.join_key_id.borrow().clone(),
             ..description
         })
     }

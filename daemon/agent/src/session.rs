@@ -13,7 +13,7 @@ use crate::session_state::SessionState;
 use crate::worker::Worker;
 use exec::File;
 use model::network_map::{NetworkMap, NetworkMapChange};
-use model::{FileKey, Hidden, NodeDescription, Task, TaskId, TaskState, Timestamp};
+use model::{FileKey, Hidden, JoinKeyUpdate, NodeDescription, Task, TaskId, TaskState, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,7 +154,7 @@ impl Session<'_> {
         let mut logs = LogPublisher::new(self.worker.state.engine.executor.clone(), self.out.clone());
         let mut changes = self.worker.changes();
         let mut networks = self.worker.state.networks.applied();
-        let mut tls = self.me.tls.clone();
+        let (mut tls, mut join_key_id) = (self.me.tls.clone(), self.me.join_key_id.clone());
         let executor = self.worker.state.engine.executor.clone();
         let mut copies = self.worker.state.engine.replication.reports();
         copies.mark_changed();
@@ -179,6 +179,7 @@ impl Session<'_> {
                     Ok(()) => self.describe().await,
                     Err(_) => return Status::cancelled("closing"),
                 },
+                Ok(()) = join_key_id.changed() => self.describe().await,
                 _ = describe.tick() => self.describe().await,
                 () = executor.description_changed() => self.describe().await,
                 changed = networks.changed() => match changed {
@@ -248,6 +249,15 @@ impl Session<'_> {
             }
             from_leader::Message::Trust(trust) => {
                 self.session_state.send_modify(|state| state.trust = Some(trust))
+            }
+            from_leader::Message::Standing(standing) => {
+                self.session_state
+                    .send_modify(|state| state.standing = Some(standing));
+            }
+            from_leader::Message::JoinKey(proto::JoinKey { key, replaced }) => {
+                let key = Hidden::new(key);
+                self.session_state
+                    .send_modify(|state| state.join_key = Some(JoinKeyUpdate { key, replaced }));
             }
             from_leader::Message::SubscribeLogs(call) => logs.begin(call),
             from_leader::Message::UnsubscribeLogs(call) => logs.end(call.subscription),

@@ -10,6 +10,10 @@ pub struct SessionState {
     pub role: Option<proto::Role>,
     /// The root certificates that it is to trust.
     pub trust: Option<proto::Trust>,
+    /// Removed nodes and managers. The managers are known only during a session.
+    pub standing: Option<proto::Standing>,
+    /// The cluster's join key, once it was rotated.
+    pub join_key: Option<model::JoinKeyUpdate>,
     /// The managers and their addresses, leader first.
     pub managers: Vec<proto::Manager>,
     /// Names of all replicated volumes; none without a session, and from a leader of an older release.

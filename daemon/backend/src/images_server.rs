@@ -82,6 +82,7 @@ impl Calls for ImagesService {
 
     async fn read(&self, request: Request<ReadContentCall>) -> Result<Response<Self::ReadStream>, Status> {
         Caller::member(&request)?;
+        let caller = Caller::of(&request)?;
         let call = request.into_inner();
         let content = wanted(call.content.unwrap_or_default());
         let images = self.0.runtime.images();
@@ -100,7 +101,7 @@ impl Calls for ImagesService {
                 .map_err(|error| failed(&error))
         });
         let first = futures::stream::iter([Ok(first)]);
-        Ok(Response::new(first.chain(data).boxed()))
+        Ok(Response::new(caller.until_removed(first.chain(data)).boxed()))
     }
 
     async fn turn(&self, request: Request<TurnCall>) -> Result<Response<Self::TurnStream>, Status> {

@@ -285,6 +285,16 @@ impl api::Backend for Backend {
         self.manager()?.cluster().await.map_err(refused)
     }
 
+    async fn key_status(&self) -> Result<model::KeyStatus, Error> {
+        self.manager()?.key_status().await.map_err(refused)
+    }
+
+    async fn rotate_keys(&self, all: bool) -> Result<(), Error> {
+        use controlapi::key_rotation::Keys;
+        let which = if all { Keys::All } else { Keys::JoinKey };
+        self.manager()?.rotate_keys(which).await.map_err(refused)
+    }
+
     async fn unlock_key(&self) -> Result<String, Error> {
         self.manager()?.unlock_key().await.map_err(refused)
     }

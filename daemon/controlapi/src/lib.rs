@@ -9,6 +9,7 @@
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
+//! key_rotation                                               new keys after a card was lost
 //! founding, single_node                                      the first transaction of a cluster; docker swarm init and leave
 //! conditions                                                 what is wrong with boards, services, volumes and backups
 //! node_images                                                images that a node keeps for its services
@@ -23,6 +24,7 @@ pub mod cluster;
 pub mod conditions;
 pub mod container_spec;
 pub mod founding;
+pub mod key_rotation;
 pub mod local_volumes;
 mod mounts;
 mod name_conflict;

@@ -66,18 +66,26 @@ pub fn remove(
     if !force {
         volumes::others_in_step(view, id)?;
     }
+    Ok(removal(view, &[&**node], now))
+}
+
+/// Removes nodes and bars their certificates.
+pub fn removal(view: &View, nodes: &[&Node], now: Timestamp) -> Transaction {
     let mut transaction = Transaction::new();
-    transaction.remove((**node).clone());
-    if let Some(cluster) = view.cluster() {
+    for node in nodes {
+        transaction.remove(Node::clone(node));
+    }
+    if let Some(cluster) = view.cluster().filter(|_| !nodes.is_empty()) {
         let mut cluster = (**cluster).clone();
         let until = barred_until(&cluster, now);
         if let Some(keys) = &mut cluster.keys {
             keys.barred.retain(|_, until| *until > now);
-            keys.barred.insert(id.clone(), until);
+            keys.barred
+                .extend(nodes.iter().map(|node| (node.id.clone(), until)));
             transaction.update(cluster);
         }
     }
-    Ok(transaction)
+    transaction
 }
 
 /// The node that has this one's host name since: its card was written anew, or its board was replaced.

@@ -45,10 +45,14 @@ pub fn is_unused(view: &View) -> bool {
     let had_nobody_else = cluster.keys.as_ref().is_some_and(|keys| {
         keys.barred.is_empty() && keys.next_raft_id == FIRST_RAFT_ID + 1 && keys.generation == 0
     });
+    let has_first_key = view
+        .cluster_keys()
+        .is_some_and(|keys| keys.replaced_join_keys.is_empty());
     let has_secrets = view.secrets().next().is_some() || view.configs().next().is_some();
     is_empty(view)
         && !has_secrets
         && had_nobody_else
+        && has_first_key
         && node.spec == first_spec
         && cluster.meta.updated_at == cluster.meta.created_at
 }
@@ -152,6 +156,7 @@ fn renew_keys(cluster: &mut Cluster) -> Result<(), Refusal> {
     if let Some(keys) = &mut cluster.keys {
         keys.tokens = authority::new_tokens(&keys.ca_certificate).map_err(Refusal::internal)?;
         keys.join_key = None;
+        keys.replaced_join_keys.clear();
         keys.unlock_key = unlock_key;
     }
     Ok(())

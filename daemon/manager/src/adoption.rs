@@ -2,9 +2,9 @@
 
 use crate::Manager;
 use controlapi::adoption::{JoiningBoard, adopt};
-use controlapi::{Refusal, single_node, standalone};
+use controlapi::{Refusal, nodes, single_node, standalone};
 use model::{NodeId, TaskState};
-use state::{Transaction, View};
+use state::View;
 use tonic::{Status, Streaming};
 use wire::proto;
 
@@ -166,14 +166,10 @@ impl Manager {
             return;
         }
         let removed = self.change(|view| {
-            let mut transaction = Transaction::new();
-            if let Some(known) = view.node(node)
-                && known.membership.raft_id.is_none()
-                && !had_session(view, node)
-            {
-                transaction.remove((**known).clone());
-            }
-            Ok((transaction, ()))
+            let stays_outside =
+                |known: &&model::Node| known.membership.raft_id.is_none() && !had_session(view, node);
+            let known = view.node(node).map(|known| &**known).filter(stays_outside);
+            Ok((nodes::removal(view, known.as_slice(), self.now()), ()))
         });
         if let Err(error) = removed.await {
             tracing::warn!(%error, %node, "removing a node that could not join failed: docker node rm removes it");
@@ -207,6 +203,7 @@ mod tests {
     use crate::tests::in_process::LocalTransport;
     use crate::tests::two_managers;
     use model::{Cluster, Network, Node, Service, Task};
+    use state::Transaction;
     use tokio::sync::watch;
 
     #[test]

@@ -65,13 +65,14 @@ impl Door for Service {
 
     async fn pass(&self, request: Request<Streaming<Piece>>) -> Result<Response<Self::PassStream>, Status> {
         self.current.admit(&request)?;
+        let caller = wire::Caller::of(&request)?;
         let mut pieces = request.into_inner();
         let malformed = |error: api_proxy::Malformed| Status::invalid_argument(error.to_string());
         let mut head = Head::from_piece(pieces.message().await?).map_err(malformed)?;
         let to = head.to.take();
         let head = head.into_request().map_err(malformed)?;
         // Whoever answers reads as much of it as it takes.
-        let body: Body = Box::pin(pieces.map(|piece| {
+        let body: Body = Box::pin(caller.until_removed(pieces).map(|piece| {
             piece
                 .map(api_proxy::into_data)
                 .map_err(|status| status.message().to_owned())
@@ -88,6 +89,6 @@ impl Door for Service {
         let body = body.map_ok(|data| futures::stream::iter(api_proxy::data(data).map(Ok)));
         let body = body.map_err(Status::aborted).try_flatten();
         let pieces = futures::stream::once(async { Ok(head) }).chain(body);
-        Ok(Response::new(Box::pin(pieces)))
+        Ok(Response::new(Box::pin(caller.until_removed(pieces))))
     }
 }

@@ -30,6 +30,7 @@ mod role_manager;
 mod root_rotation;
 mod server;
 mod standalone_containers;
+mod standing;
 mod step_down;
 mod transport;
 mod volumes;
@@ -39,6 +40,7 @@ pub use callers::Callers;
 pub use cluster_view::ClusterView;
 pub use controlapi::authority::tls_info;
 pub use controlapi::founding::{FIRST_RAFT_ID, Founded, Founding, found};
+pub use controlapi::key_rotation::join_key_update;
 pub use controlapi::{Refusal, single_node};
 pub use current_manager::CurrentManager;
 pub use force_new_cluster::force_new_cluster;
@@ -47,6 +49,7 @@ pub(crate) use manager_context::ManagerContext;
 pub use membership::{LocalNode, Promises, context};
 pub use plan::{after_fire, saved_volumes};
 pub use server::{generation, services};
+pub use standing::{MAX_REMOVED, standing};
 pub use transport::{Addresses, RaftTransport, Removed, Superseded};
 
 #[cfg(test)]

@@ -4,10 +4,10 @@ use crate::Manager;
 use crate::decisions::{no_quorum, not_committed};
 use controlapi::founding::Founding;
 use controlapi::secrets_configs::{self, SecretOrConfig};
-use controlapi::{Refusal, access, cluster, networks, nodes, services, single_node};
+use controlapi::{Refusal, access, cluster, key_rotation, networks, nodes, services, single_node};
 use model::{
-    AccessRole, Cluster, ClusterSpec, Grant, NetworkId, NetworkSpec, NodeId, NodeRole, NodeSpec, ServiceId,
-    Timestamp, Version,
+    AccessRole, Cluster, ClusterSpec, Grant, KeyStatus, NetworkId, NetworkSpec, NodeId, NodeRole, NodeSpec,
+    ServiceId, Timestamp, Version,
 };
 use state::{Change, Key, Transaction, View};
 use tokio::sync::watch;
@@ -253,6 +253,29 @@ impl Manager {
         let now = self.now();
         self.change(|view| Ok((cluster::update(view, version, spec.clone(), rotate, now)?, ())))
             .await
+    }
+
+    /// Replaces keys of the cluster.
+    ///
+    /// # Errors
+    /// [`Refusal`]
+    pub async fn rotate_keys(&self, which: key_rotation::Keys) -> Result<(), Refusal> {
+        let now = self.now();
+        // Not beside the promotion of a node of an older release.
+        let _claim = self.inner.claims.lock().await;
+        self.change(|view| Ok((key_rotation::rotate(view, which, now)?, ())))
+            .await?;
+        tracing::info!(?which, "replaced keys of the cluster");
+        Ok(())
+    }
+
+    /// The cluster's keys, and the nodes that lack them.
+    ///
+    /// # Errors
+    /// [`Refusal`]
+    pub async fn key_status(&self) -> Result<KeyStatus, Refusal> {
+        let merged = self.merged().await?;
+        key_rotation::status(&merged.view, |node| merged.node(node))
     }
 
     /// Makes a swarm of this board's own store; all that is in it stays.

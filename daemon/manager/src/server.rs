@@ -2,6 +2,8 @@
 
 use crate::{Callers, CurrentManager, EngineApi, Promises, api_proxy, dispatcher, membership};
 use bytes::Bytes;
+use model::NodeId;
+use pki::Role;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
@@ -28,8 +30,16 @@ struct RaftService {
 #[tonic::async_trait]
 impl Raft for RaftService {
     async fn call(&self, request: Request<RaftCall>) -> Result<Response<RaftReply>, Status> {
-        Caller::manager(&request)?;
-        self.callers.note(&Caller::of(&request)?);
+        let (peer, caller) = (Caller::member(&request)?, Caller::of(&request)?);
+        // By the certificate alone: a former manager is still told what became of its quorum.
+        if caller
+            .member_or_expired()
+            .is_none_or(|certified| certified.role != Role::Manager)
+        {
+            return Err(Status::permission_denied("only managers may ask this"));
+        }
+        self.callers.note(&caller);
+        let was_demoted = Caller::manager(&request).is_err();
         let call = request.into_inner();
         let verb = store::Verb::from_number(call.verb).ok_or_else(|| {
             Status::unimplemented(format!("no verb {} here: is this version older?", call.verb))
@@ -42,6 +52,10 @@ impl Raft for RaftService {
             let generation = generation(&manager.inner.store.view());
             status.metadata_mut().insert(GENERATION_HEADER, generation.into());
             return Err(status);
+        }
+        let (store, sender) = (manager.store(), NodeId::from(peer.node_id.as_str()));
+        if was_demoted && store.refuses_former_manager(&sender, verb, &call.body) {
+            return Err(Status::permission_denied("this node is no manager any more"));
         }
         let body: Bytes = manager
             .inner

@@ -1,6 +1,8 @@
 //! The cluster itself: one object, made at founding.
 
-use crate::{AccessKeys, ClusterId, Hidden, Labels, Meta, NodeId, Timestamp, TlsInfo, VolumeId};
+use crate::{
+    AccessKeys, ClusterId, Hidden, Labels, Meta, NodeId, ReplacedJoinKey, Timestamp, TlsInfo, VolumeId,
+};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
@@ -82,6 +84,9 @@ pub struct ClusterKeys {
     pub unlock_key: Option<Hidden<String>>,
     /// The key on the cards, by which boards join unasked; absent in a cluster founded by hand.
     pub join_key: Option<Hidden<String>>,
+    /// Join keys before that one, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub replaced_join_keys: Vec<ReplacedJoinKey>,
     /// Nodes that were removed, until their certificates have run out.
     pub barred: BTreeMap<NodeId, Timestamp>,
     /// The end of the last certificate that was made before the validity of new ones was shortened.

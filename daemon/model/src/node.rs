@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
 /// The newest format of the store that this release reads (`state::Format`).
-pub const STORE_FORMAT: u8 = 5;
+pub const STORE_FORMAT: u8 = 6;
 /// The node label of a board that `bramble update` has drained: its availability before. Local volumes stay on such a board.
 pub const UPDATING: &str = "bramble.updating";
 /// The most names in [`NodeDescription::volumes`].
@@ -60,6 +60,17 @@ impl Node {
                 Reverse(node.meta.created_at),
             )
         })
+    }
+
+    /// True from its promotion until it is out of the quorum: a demoted node must still be able to vote there.
+    pub fn has_manager_rights(&self) -> bool {
+        self.spec.role == NodeRole::Manager || self.membership.raft_id.is_some()
+    }
+
+    /// True if it joined by the join key, and not with a token.
+    pub fn joined_by_key(&self) -> bool {
+        // Nodes of older releases don't say it, but a token had a person choose their role.
+        self.membership.by_join_key.unwrap_or(!self.membership.by_hand)
     }
 
     /// True if its spec is still what it was at `version`: a user's change does not conflict with what the cluster itself notes of a node.
@@ -165,6 +176,9 @@ pub struct NodeDescription {
     /// True if it reports its local volumes and performs steps of operations.
     #[serde(rename = "BrambleOperations", skip_serializing_if = "std::ops::Not::not")]
     pub runs_operations: bool,
+    /// The id of the join key that it got from the cluster and has saved; absent until the cluster's key is rotated.
+    #[serde(rename = "BrambleJoinKeyID")]
+    pub join_key_id: Option<String>,
     /// The reason why it can't hold copies of replicated volumes, and what to do; none if it can.
     #[serde(rename = "BrambleNoReplication")]
     pub no_replication: Option<String>,

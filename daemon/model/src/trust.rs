@@ -63,9 +63,7 @@ impl Cluster {
             TrustedWorkers::None => false,
             TrustedWorkers::JoinKey => {
                 let has_key = self.keys.as_ref().is_some_and(|keys| keys.join_key.is_some());
-                // Nodes of older releases don't say it, but a token had a person choose their role.
-                let membership = &worker.membership;
-                has_key && membership.by_join_key.unwrap_or(!membership.by_hand)
+                has_key && worker.joined_by_key()
             }
         }
     }

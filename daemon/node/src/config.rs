@@ -8,7 +8,7 @@ use std::path::PathBuf;
 pub struct Config {
     /// The cluster to be in; with none, the board waits for `docker swarm init` or `join`.
     pub cluster: Option<String>,
-    /// The secret by which boards of one cluster know each other: from the card, or kept from it.
+    /// The secret by which boards of one cluster know each other, as of the daemon's start. [`crate::Node::join_key`] follows rotations.
     pub join_key: Option<model::Hidden<String>>,
     /// The number of boards that found the cluster together.
     pub boards: Option<usize>,

@@ -55,6 +55,12 @@ impl Connections {
         self.requests.clear().await;
     }
 
+    /// Ends the connections to a node, and what waits there for an answer.
+    pub(crate) async fn cut(&self, node: &str) {
+        self.store.cut(node).await;
+        self.requests.cut(node).await;
+    }
+
     /// Notes where members call from. Connections to one that has moved are made anew, without waiting for answers that will not come.
     pub(crate) fn callers(&self) -> Callers {
         let pools = [self.store.clone(), self.requests.clone()];

@@ -19,7 +19,7 @@ impl Promises for JoinRequests {
         // A card with another key than its cluster's does not keep those out that have the right one.
         match card_has_other_join_key(&self.0) {
             true => None,
-            false => self.0.join_key.clone(),
+            false => self.0.join_key.borrow().clone(),
         }
     }
 

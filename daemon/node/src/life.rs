@@ -34,13 +34,15 @@ use crate::command::Command;
 use crate::config::Config;
 use crate::connections::Connections;
 use crate::credentials::Credentials;
+use crate::join_key::JoinKeys;
 use crate::listening::SecondListener;
 use crate::node::Node;
 use crate::quorum::Quorum;
 use crate::renewal::Renewal;
 use crate::session::Session;
+use crate::standing::{self, Standing};
 use crate::status::{LocalNodeState, Status};
-use crate::trust::{LastExpired, RemovedNodes, trust};
+use crate::trust::{LastExpired, trust};
 use crate::uplink::Uplink;
 use anyhow::Context as _;
 use appliance::conditions::{BoardConditions, Source};
@@ -49,7 +51,7 @@ use discovery::{DuplicateAddresses, Peer};
 use exec::Engine;
 use member::End;
 use model::{Condition, ConditionKind};
-use pki::{Clock, JoinKey};
+use pki::Clock;
 use saved::Saved;
 use statedir::BoardIdentity;
 use statedir::membership::Membership;
@@ -96,6 +98,8 @@ struct Parts {
     status: Status,
     membership: Arc<Membership>,
     credentials: Arc<Credentials>,
+    join_keys: JoinKeys,
+    standing: watch::Sender<Standing>,
     session: Arc<Session>,
     uplink: Arc<Uplink>,
     renewal: Arc<Renewal>,
@@ -127,9 +131,10 @@ impl Life {
             true => LocalNodeState::Locked,
             false => LocalNodeState::at_start(&saved, config.forms()),
         };
-        let (removed, expired) = (RemovedNodes::default(), LastExpired::default());
+        let standing = watch::Sender::new(Standing::of(None, &agent::SessionState::default(), &saved));
+        let (join_keys, expired) = (JoinKeys::open(&config)?, LastExpired::default());
         let identity = watch::Sender::new(Arc::new(identity));
-        let trust = trust(&removed, &expired, identity.subscribe(), &clock);
+        let trust = trust(standing.subscribe(), &expired, identity.subscribe(), &clock);
         let connections = Connections::new(
             identity.subscribe(),
             trust.clone(),
@@ -154,7 +159,8 @@ impl Life {
         let removed_manager = watch::Sender::default();
         let (sender, commands) = mpsc::channel(4);
         let node = Arc::new(Node {
-            join_key: config.join_key.as_ref().map(|key| JoinKey::new(key.reveal())),
+            join_key: join_keys.stretched(),
+            join_key_text: join_keys.text(),
             board,
             clock,
             commands: sender,
@@ -197,7 +203,6 @@ impl Life {
             credentials: credentials.clone(),
             session: session.clone(),
             renewal: renewal.clone(),
-            removed,
             manager,
             raft_numbers,
             generation: watch::Sender::default(),
@@ -210,6 +215,8 @@ impl Life {
             status,
             membership,
             credentials,
+            join_keys,
+            standing,
             session,
             uplink,
             renewal,
@@ -250,6 +257,9 @@ impl Life {
             let end = tokio::select! {
                 end = Box::pin(parts.run_as_member(&mut commands, &shutdown)) => end,
                 never = parts.also.resume(&parts.membership) => match never {},
+                // Also while the board is locked or can't run tasks: it answers other boards and shows its page then, too.
+                never = Box::pin(standing::follow(&parts.node, &parts.membership, &parts.standing)) => match never {},
+                never = Box::pin(parts.join_keys.keep(&parts.node)) => match never {},
             };
             match end {
                 End::Shutdown => return Ok(Next::Stop),

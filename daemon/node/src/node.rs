@@ -16,7 +16,7 @@ use appliance::watchdog::{self, Liveness};
 use discovery::{DuplicateAddresses, Peer};
 use manager::copied_card::CardHistory;
 use manager::{Callers, Manager};
-use model::{Condition, TlsInfo};
+use model::{Condition, Hidden, TlsInfo};
 use pki::{Clock, Identity, JoinKey, Trust};
 use rustls::ServerConfig;
 use statedir::{BoardIdentity, SavedMembership};
@@ -35,8 +35,10 @@ pub struct Node {
     pub board: BoardIdentity,
     /// Tells the time.
     pub clock: Clock,
-    /// The card's join key, stretched once.
-    pub join_key: Option<JoinKey>,
+    /// The join key in use, stretched: that of the settings, until the cluster replaces it.
+    pub join_key: watch::Receiver<Option<JoinKey>>,
+    /// Its text; goes with `join_key`.
+    pub join_key_text: watch::Receiver<Option<Hidden<String>>>,
     /// Takes what users want of it.
     pub commands: mpsc::Sender<Command>,
 

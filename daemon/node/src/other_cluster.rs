@@ -52,11 +52,16 @@ fn mismatch(message: String, advice: impl Into<String>) -> Option<Condition> {
 
 /// True if the card has another join key than the cluster that this board manages: somebody has changed it since.
 pub(crate) fn card_has_other_join_key(node: &Node) -> bool {
-    let known = node
-        .store()
-        .and_then(|store| store.view().cluster()?.keys.as_ref()?.join_key.clone());
-    let card = node.config.join_key.as_ref();
-    known.zip(card).is_some_and(|(known, card)| known != *card)
+    let (view, own) = (
+        node.store().map(|store| store.view()),
+        node.join_key_text.borrow().clone(),
+    );
+    let Some((keys, own)) = view.as_ref().and_then(|view| view.cluster_keys()).zip(own) else {
+        return false;
+    };
+    // A replaced key gives way to the cluster's in a moment.
+    let was_replaced = keys.replaced_join_keys.iter().any(|old| old.key == own);
+    !was_replaced && keys.join_key.as_ref().is_some_and(|known| *known != own)
 }
 
 /// True if the card of a board that is in no cluster has come to name one that it is to form.

@@ -120,12 +120,16 @@ impl Config {
     }
 }
 
-/// Takes the join key that was taken off the card, if the card has no other.
+/// Takes the join key of the state folder, if the settings have none or one that was replaced.
 fn restore_join_key(config: &mut crate::Config) -> anyhow::Result<()> {
-    if config.join_key.is_none()
-        && let Some(cluster) = &config.cluster
-    {
-        config.join_key = KeptJoinKey::load(&config.state_dir)?.and_then(|kept| kept.key_of(cluster));
+    let Some(cluster) = &config.cluster else {
+        return Ok(());
+    };
+    if let Some(mut kept) = KeptJoinKey::load(&config.state_dir)?.filter(|kept| kept.is_of(cluster)) {
+        if let Some(configured) = config.join_key.take() {
+            kept = kept.with_configured(configured);
+        }
+        config.join_key = Some(kept.key().clone());
     }
     Ok(())
 }

@@ -1,23 +1,9 @@
-//! Judging the certificates of other nodes: by the cluster's list of removed nodes, by the cluster that this node is in, and by the time.
+//! Judging the certificates of other nodes: by their nodes' standing, by the cluster that this node is in, and by the time.
 
+use crate::standing::Standing;
 use pki::{Clock, Identity, Trust};
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
-
-/// Nodes that were removed from the cluster, and may still have a certificate. Read at every handshake and request.
-#[derive(Clone, Default)]
-pub(crate) struct RemovedNodes(Arc<RwLock<BTreeSet<String>>>);
-
-impl RemovedNodes {
-    pub fn replace(&self, nodes: BTreeSet<String>) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = nodes;
-    }
-
-    fn contains(&self, id: &str) -> bool {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).contains(id)
-    }
-}
 
 /// The reason why a member's certificate last counted as expired. A board that is refused for that by all others has a wrong clock.
 #[derive(Clone, Default)]
@@ -59,14 +45,15 @@ impl LastExpired {
 
 /// The rules that certificates are judged by. `identity`: that of this node.
 pub(crate) fn trust(
-    removed: &RemovedNodes,
+    standing: watch::Receiver<Standing>,
     expired: &LastExpired,
     identity: watch::Receiver<Arc<Identity>>,
     clock: &Clock,
 ) -> Trust {
-    let (removed, expired) = (removed.clone(), expired.clone());
+    let (removed, expired) = (standing.clone(), expired.clone());
     Trust {
-        barred: Arc::new(move |id| removed.contains(id)),
+        barred: Arc::new(move |id| removed.borrow().is_removed(id)),
+        is_manager: Arc::new(move |id| standing.borrow().is_manager(id)),
         in_cluster: Arc::new(move |id| identity.borrow().cluster_id() == id),
         clock: clock.clone(),
         on_expired: Arc::new(move |why| expired.note(why)),

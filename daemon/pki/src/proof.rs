@@ -9,6 +9,7 @@
 
 use std::num::NonZeroU32;
 
+use model::Hidden;
 use ring::hmac;
 use rustls::ConnectionCommon;
 
@@ -66,6 +67,26 @@ impl std::fmt::Debug for JoinKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("JoinKey(…)")
     }
+}
+
+/// A join key of 150 random bits, in the form that `hardware/flash` makes.
+///
+/// # Errors
+/// [`Error::Random`].
+pub fn new_join_key() -> Result<Hidden<String>, Error> {
+    const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
+    let letters = crate::secret::random::<30>()?.map(|byte| char::from(LETTERS[usize::from(byte % 32)]));
+    let groups: Vec<String> = letters.chunks(5).map(|group| group.iter().collect()).collect();
+    Ok(Hidden::new(groups.join("-")))
+}
+
+/// Names a join key. The hash is fast, so publish it only for random keys and for keys that were replaced.
+#[must_use]
+pub fn join_key_id(key: &Hidden<String>) -> String {
+    let text = format!("bramble join key id {}", key.reveal());
+    let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
+    let hex = |text: String, byte: &u8| text + &format!("{byte:02x}");
+    digest.as_ref().iter().take(8).fold(String::new(), hex)
 }
 
 /// Binds a proof to a channel: keying material that only the two ends of this connection know.

@@ -51,6 +51,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         reads_volumes: !labels.contains_key(TRIAL_LABEL),
         store_format: (!labels.contains_key(TRIAL_LABEL)).then_some(model::STORE_FORMAT),
         runs_operations: true,
+        join_key_id: None,
         no_replication: None,
     }
 }

@@ -1,7 +1,7 @@
 //! Formats of the store. Each adds objects that earlier releases can't read, so the store takes those only once every manager reads them.
 
 use crate::{Object, View};
-use model::{Node, NodeRole, STORE_FORMAT};
+use model::{ClusterKeys, Node, NodeRole, STORE_FORMAT};
 use std::sync::Arc;
 
 /// A format, by the version byte that its log entries and snapshots have. The byte 2 marks a record of the crate `store`.
@@ -16,15 +16,18 @@ pub enum Format {
     /// Adds local volumes and operations.
     Operations = 4,
     /// Adds ranges of ports in services and tasks. An earlier release would keep only the first port of each.
-    PortRanges = STORE_FORMAT,
+    PortRanges = 5,
+    /// Adds join keys that were replaced. An earlier release would forget them, and go on using the key that it has from its card.
+    ReplacedKeys = STORE_FORMAT,
 }
 
 impl Format {
-    const ALL: [Self; 4] = [
+    const ALL: [Self; 5] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
         Self::PortRanges,
+        Self::ReplacedKeys,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -37,15 +40,24 @@ impl Format {
         match self {
             Self::First => true,
             Self::ReplicatedVolumes => node.description.reads_volumes,
-            Self::Operations | Self::PortRanges => node.description.store_format >= Some(self as u8),
+            Self::Operations | Self::PortRanges | Self::ReplacedKeys => {
+                node.description.store_format >= Some(self as u8)
+            }
         }
     }
+}
+
+fn has_replaced_keys(keys: &ClusterKeys) -> bool {
+    !keys.replaced_join_keys.is_empty()
 }
 
 impl Object {
     /// The oldest format that holds the object.
     pub(crate) fn format(&self) -> Format {
         match self {
+            Self::Cluster(cluster) if cluster.keys.as_ref().is_some_and(has_replaced_keys) => {
+                Format::ReplacedKeys
+            }
             Self::Service(service) if service.has_port_ranges() => Format::PortRanges,
             Self::Task(task) if task.has_port_ranges() => Format::PortRanges,
             _ => self.key().format(),
@@ -56,6 +68,9 @@ impl Object {
 impl View {
     /// The oldest format that holds all objects of this view.
     pub fn format(&self) -> Format {
+        if self.cluster_keys().is_some_and(has_replaced_keys) {
+            return Format::ReplacedKeys.max(self.format_of_kinds());
+        }
         let has_ranges = self.services().any(|service| service.has_port_ranges())
             || self.tasks().any(|task| task.has_port_ranges());
         match has_ranges {

@@ -13,7 +13,7 @@
 //! | `removed-images.json` | images that users removed lately | the crate `api` |
 //! | `joining/` | a membership that is to take the place of another | [`replacement`] |
 //! | `set-aside/` | memberships that were given up | [`set_aside`] |
-//! | `join-key.json` | the join key that was taken off the card | [`join_key`] |
+//! | `join-key.json` | the join key that was taken off the card, or that replaced it | [`join_key`] |
 //! | `formats.json` | formats of all of these | [`formats`] |
 //! | `copies/` | copies of files without which the board would not know its node | [`copies`] |
 //!

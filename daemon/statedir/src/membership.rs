@@ -51,6 +51,9 @@ pub struct SavedMembership {
     pub listens_also_at: Option<SocketAddr>,
     /// The last addresses of managers, leader first.
     pub managers: Vec<(String, SocketAddr)>,
+    /// Ids of removed nodes whose certificates may still be valid.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<String>,
 }
 
 impl SavedMembership {

@@ -276,6 +276,12 @@ pub(crate) async fn handle(
     }
 }
 
+/// True of entries or a heartbeat of a leader before the one with `vote`.
+pub(crate) fn has_outdated_vote(verb: Verb, body: &[u8], vote: &Vote) -> bool {
+    verb == Verb::Append
+        && codec::decode::<AppendEntriesRequest<Types>>(body).is_ok_and(|request| request.vote < *vote)
+}
+
 fn answer<T: Serialize, E: Serialize>(answer: &Result<T, RaftError<u64, E>>) -> Result<Bytes, HandleError> {
     // An answer would count as a sign of life.
     if let Err(RaftError::Fatal(_)) = answer {
@@ -306,6 +312,25 @@ mod tests {
             codec::encode(&answer)
                 .map(Bytes::from)
                 .map_err(TransportError::Unreachable)
+        }
+    }
+
+    #[test]
+    fn only_entries_of_a_deposed_leader_have_an_outdated_vote() {
+        let own = Vote::new_committed(5, 2);
+        for (verb, term, expected) in [
+            (Verb::Append, 4, true),
+            (Verb::Append, 6, false),
+            (Verb::Piece, 4, false),
+        ] {
+            let heartbeat = AppendEntriesRequest::<Types> {
+                vote: Vote::new_committed(term, 1),
+                prev_log_id: None,
+                entries: Vec::new(),
+                leader_commit: None,
+            };
+            let body = codec::encode(&heartbeat).unwrap();
+            assert_eq!(has_outdated_vote(verb, &body, &own), expected, "{verb:?} {term}");
         }
     }
 

@@ -149,6 +149,22 @@ impl Store {
         Some(member.node.clone())
     }
 
+    /// True if a message is to be refused whose `sender` is no manager as far as this node knows.
+    ///
+    /// A store that has missed entries may have missed the sender's promotion, and only the sender may be left to repair it. So a manager
+    /// refuses only while it leads a majority or follows another leader. Entries with an outdated vote pass: Raft rejects them, and its
+    /// answer makes a deposed leader step down.
+    pub fn refuses_former_manager(&self, sender: &NodeId, verb: Verb, body: &[u8]) -> bool {
+        let leads = {
+            let status = self.status.borrow();
+            status.is_leader && status.quorum
+        };
+        let follows_another = self.leader_contact.heard().leader.elapsed() < self.timing.election.0
+            && self.last_followed().is_some_and(|leader| leader != *sender);
+        let vote = self.raft.metrics().borrow().vote;
+        (leads || follows_another) && !network::has_outdated_vote(verb, body, &vote)
+    }
+
     /// If this manager was elected a moment ago, waits until it leads, or another one does: nobody else has answers meanwhile.
     pub async fn wait_until_caught_up(&self) {
         let mut status = self.status.clone();

@@ -2,6 +2,7 @@
 //! serves them beside those about containers, images and volumes. This crate must not know the store, Raft or containerd.
 
 mod contexts;
+mod keys;
 mod logs;
 pub mod networks;
 mod nodes;
@@ -26,6 +27,8 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .route("/swarm", get(swarm::inspect))
         .route("/swarm/update", post(swarm::update))
         .route("/swarm/unlockkey", get(swarm::unlock_key))
+        .route("/bramble/keys", get(keys::status))
+        .route("/bramble/keys/rotate", post(keys::rotate))
         .route("/nodes", get(nodes::list))
         .route("/nodes/{id}", get(nodes::inspect))
         .route("/nodes/{id}", delete(nodes::remove))

@@ -25,7 +25,7 @@ pub struct Settings {
     /// The cluster that the board is to be in.
     pub cluster: Option<String>,
     /// The key of that cluster, from which the first password follows.
-    pub join_key: Option<Hidden<String>>,
+    pub join_key: watch::Receiver<Option<Hidden<String>>>,
     /// The board's host name.
     pub hostname: String,
     /// A folder on tmpfs.
@@ -49,6 +49,8 @@ pub(crate) struct Access {
     /// Addresses that have guessed wrong queue here first, so they can't keep others waiting.
     retrying: tokio::sync::Mutex<()>,
     credentials: tokio::sync::Mutex<Option<(Instant, Arc<Credentials>)>>,
+    /// The join key that `credentials` follow from.
+    join_key: tokio::sync::Mutex<Option<Hidden<String>>>,
 }
 
 /// The form for another password.
@@ -92,13 +94,14 @@ impl Access {
     /// Without randomness.
     pub fn new(settings: Settings, engine: &Engine) -> Result<Self, String> {
         Ok(Self {
-            sessions: Sessions::new(settings.join_key.as_ref())?,
+            sessions: Sessions::new(settings.join_key.clone())?,
             settings,
             engine: engine.with_role(AccessRole::Admin),
             guesses: Arc::default(),
             checking: Arc::default(),
             retrying: tokio::sync::Mutex::default(),
             credentials: tokio::sync::Mutex::default(),
+            join_key: tokio::sync::Mutex::default(),
         })
     }
 
@@ -221,6 +224,10 @@ impl Access {
     /// The credentials that hold now. Those that were known go on while the cluster can't be asked.
     async fn credentials(&self) -> Result<Arc<Credentials>, Error> {
         let mut known = self.credentials.lock().await;
+        let join_key = self.settings.join_key.borrow().clone();
+        if std::mem::replace(&mut *self.join_key.lock().await, join_key.clone()) != join_key {
+            *known = None;
+        }
         if let Some((at, credentials)) = &*known
             && at.elapsed() < MAX_AGE
         {
@@ -265,7 +272,8 @@ impl Access {
             (Some(cluster), Some(card)) => cluster.eq_ignore_ascii_case(card),
             (cluster, card) => cluster == card,
         };
-        match self.settings.join_key.as_ref().filter(|_| is_meant) {
+        let join_key = self.settings.join_key.borrow().clone();
+        match join_key.as_ref().filter(|_| is_meant) {
             Some(key) => Ok(password::first(key)),
             None => Err(Error::Conflict(
                 "This cluster has no password yet. Type bramble password on one of its boards: it makes one."

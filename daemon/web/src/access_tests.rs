@@ -41,7 +41,7 @@ fn changeable(labels: &Value) -> (Access, Arc<Mutex<Value>>) {
 pub(crate) fn settings() -> Settings {
     Settings {
         cluster: Some("home".to_owned()),
-        join_key: Some(Hidden::new("key".to_owned())),
+        join_key: watch::channel(Some(Hidden::new("key".to_owned()))).1,
         hostname: "kitchen".to_owned(),
         run_dir: std::env::temp_dir(),
         state_dir: std::env::temp_dir().join("bramble-web-tests"),
@@ -235,4 +235,26 @@ async fn administrators_change_passwords_by_their_own() {
     for old in [&guest, &admin] {
         assert!(access.role(old).await.is_err());
     }
+}
+
+#[tokio::test]
+async fn a_new_join_key_ends_all_sessions_and_the_first_password() {
+    let [old, new] = ["old", "new"].map(|key| Hidden::new(key.to_owned()));
+    let record = password::record(&Hidden::new("only looking".to_owned())).unwrap();
+    let engine_api = engine_api(&json!({ (password::label(AccessRole::View)): record }), "home");
+    let (keys, join_key) = watch::channel(Some(old.clone()));
+    let settings = Settings {
+        join_key,
+        ..settings()
+    };
+    let access = Access::new(settings, &Engine::new(engine_api, AccessRole::View)).unwrap();
+    let first = |key: &Hidden<String>| password::first(key).reveal().clone();
+    let admin = access.sign_in(first(&old), FROM).await.unwrap();
+    let viewer = access.sign_in("only looking".to_owned(), FROM).await.unwrap();
+    keys.send_replace(Some(new.clone()));
+    for token in [admin, viewer] {
+        assert!(access.role(&bearer(&token)).await.is_err());
+    }
+    assert!(access.sign_in(first(&new), FROM).await.is_ok());
+    assert!(access.sign_in(first(&old), FROM).await.is_err());
 }

@@ -4,36 +4,43 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use model::{AccessRole, Hidden, Timestamp};
 use ring::hmac::{self, HMAC_SHA256, Key};
 use ring::rand::SystemRandom;
+use tokio::sync::watch;
 
 /// The time for which a session is good, in seconds.
 const LIFE: i64 = 7 * 24 * 3600;
 
 /// Signs sessions and knows its own again.
 pub(crate) struct Sessions {
-    key: Key,
+    join_key: watch::Receiver<Option<Hidden<String>>>,
+    /// The key of a board without a join key.
+    random: Key,
 }
 
 impl Sessions {
-    /// With a join key, all boards take each other's sessions; else a session ends with this daemon.
+    /// With a join key, all boards take each other's sessions until that key is replaced; else a session ends with this daemon.
     ///
     /// # Errors
     /// Without randomness.
-    pub fn new(join_key: Option<&Hidden<String>>) -> Result<Self, String> {
-        let key = match join_key {
-            Some(join_key) => Key::new(
+    pub fn new(join_key: watch::Receiver<Option<Hidden<String>>>) -> Result<Self, String> {
+        let random = Key::generate(HMAC_SHA256, &SystemRandom::new())
+            .map_err(|_| "the system gives no random numbers".to_owned())?;
+        Ok(Self { join_key, random })
+    }
+
+    fn key(&self) -> Key {
+        match &*self.join_key.borrow() {
+            Some(key) => Key::new(
                 HMAC_SHA256,
-                format!("bramble web session {}", join_key.reveal()).as_bytes(),
+                format!("bramble web session {}", key.reveal()).as_bytes(),
             ),
-            None => Key::generate(HMAC_SHA256, &SystemRandom::new())
-                .map_err(|_| "the system gives no random numbers".to_owned())?,
-        };
-        Ok(Self { key })
+            None => self.random.clone(),
+        }
     }
 
     /// A new session. It ends at once when another `credential` holds.
     pub fn begin(&self, credential: &str, role: AccessRole, now: Timestamp) -> String {
         let claim = format!("{}.{role}", now.as_second() + LIFE);
-        let signature = hmac::sign(&self.key, signed(&claim, credential).as_bytes());
+        let signature = hmac::sign(&self.key(), signed(&claim, credential).as_bytes());
         format!("{claim}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature.as_ref()))
     }
 
@@ -48,7 +55,12 @@ impl Sessions {
         let signature = BASE64_URL_SAFE_NO_PAD.decode(signature).ok()?;
         let (end, role) = claim.split_once('.')?;
         let role = AccessRole::parse(role)?;
-        hmac::verify(&self.key, signed(claim, credential(role)?).as_bytes(), &signature).ok()?;
+        hmac::verify(
+            &self.key(),
+            signed(claim, credential(role)?).as_bytes(),
+            &signature,
+        )
+        .ok()?;
         let end: i64 = end.parse().ok()?;
         (now.as_second() < end).then_some(role)
     }
@@ -64,8 +76,8 @@ mod tests {
 
     #[test]
     fn a_session_ends_with_its_time_and_with_its_password() {
-        let key = Hidden::new("key".to_owned());
-        let sessions = Sessions::new(Some(&key)).unwrap();
+        let key = watch::channel(Some(Hidden::new("key".to_owned()))).1;
+        let sessions = Sessions::new(key.clone()).unwrap();
         let now = Timestamp::UNIX_EPOCH;
         let token = sessions.begin("one", AccessRole::Deploy, now);
         assert_eq!(
@@ -76,20 +88,22 @@ mod tests {
         let later = Timestamp::from_second(LIFE).unwrap();
         assert_eq!(sessions.role(&token, |_| Some("one"), later), None);
         // Another board of the cluster takes it; a board without the key does not.
-        let another = Sessions::new(Some(&key)).unwrap();
+        let another = Sessions::new(key.clone()).unwrap();
         assert_eq!(
             another.role(&token, |_| Some("one"), now),
             Some(AccessRole::Deploy)
         );
         assert_eq!(
-            Sessions::new(None).unwrap().role(&token, |_| Some("one"), now),
+            Sessions::new(watch::channel(None).1)
+                .unwrap()
+                .role(&token, |_| Some("one"), now),
             None
         );
     }
 
     #[test]
     fn a_token_that_was_changed_is_none() {
-        let sessions = Sessions::new(None).unwrap();
+        let sessions = Sessions::new(watch::channel(None).1).unwrap();
         let now = Timestamp::UNIX_EPOCH;
         let token = sessions.begin("one", AccessRole::View, now);
         for wrong in [

@@ -1,5 +1,6 @@
 //! The other end of a connection.
 
+use futures::{Stream, StreamExt as _};
 use model::Timestamp;
 use pki::{Peer, PeerCertificate, Role, Trust};
 use std::net::SocketAddr;
@@ -44,24 +45,29 @@ impl Caller {
         if caller.certificate.as_ref().is_some_and(is_stranger) {
             caller.certificate = None;
         }
-        if caller.is_barred() {
-            return Err(Status::not_found(
-                "this node was removed from the cluster: leave it (docker swarm leave) to join again",
-            ));
-        }
+        caller.ensure_not_removed()?;
         Ok(caller)
     }
 
-    /// True once the member was removed: nothing that it says counts any more.
-    fn is_barred(&self) -> bool {
-        let node = self
-            .certificate
-            .as_ref()
-            .map(|certificate| &certificate.peer.node_id);
-        node.is_some_and(|node| (self.trust.barred)(node))
+    /// A stream from or to the caller that fails at its next message once the caller is removed: streams outlive the check of their request.
+    pub fn until_removed<T, S>(&self, stream: S) -> impl Stream<Item = Result<T, Status>> + use<T, S>
+    where
+        S: Stream<Item = Result<T, Status>>,
+    {
+        let caller = self.clone();
+        stream.map(move |message| caller.ensure_not_removed().and(message))
     }
 
-    /// The member that calls, also one whose certificate has expired.
+    fn ensure_not_removed(&self) -> Result<(), Status> {
+        match self.member_or_expired() {
+            Some(peer) if (self.trust.barred)(&peer.node_id) => Err(Status::not_found(
+                "this node was removed from the cluster: leave it (docker swarm leave) to join again",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// The member that calls as its certificate names it, even if that has expired or the node was demoted since.
     pub fn member_or_expired(&self) -> Option<&Peer> {
         self.certificate.as_ref().map(|certificate| &certificate.peer)
     }
@@ -71,7 +77,7 @@ impl Caller {
         self.certificate.as_ref()?.issued
     }
 
-    /// The member that calls.
+    /// The member that calls. A demoted manager is a worker, whatever its certificate says.
     ///
     /// # Errors
     /// Unauthenticated, for a stranger, and for a member whose certificate has expired by our clock.
@@ -88,7 +94,12 @@ impl Caller {
                 (caller.trust.on_expired)(why.clone());
                 Err(Status::unauthenticated(why))
             }
-            Some(certificate) => Ok(certificate.peer),
+            Some(PeerCertificate { mut peer, .. }) => {
+                if !(caller.trust.is_manager)(&peer.node_id) {
+                    peer.role = Role::Worker;
+                }
+                Ok(peer)
+            }
         }
     }
 
@@ -148,6 +159,34 @@ mod tests {
         let refused = Caller::manager(&request).unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unauthenticated);
         assert_eq!(Caller::of(&request).unwrap().member_or_expired(), None);
+    }
+
+    #[tokio::test]
+    async fn an_open_stream_fails_once_its_caller_is_removed() {
+        let removed = Arc::new(Mutex::new(false));
+        let now = removed.clone();
+        let trust = Trust {
+            barred: Arc::new(move |_| *now.lock().unwrap()),
+            ..Trust::default()
+        };
+        let caller = Caller::of(&request(jiff::Timestamp::MAX, trust).0).unwrap();
+        let mut stream = caller.until_removed(futures::stream::iter([Ok(1), Ok(2)]));
+        assert_eq!(stream.next().await.unwrap().unwrap(), 1);
+        *removed.lock().unwrap() = true;
+        let refused = stream.next().await.unwrap().unwrap_err();
+        assert_eq!(refused.code(), tonic::Code::NotFound);
+    }
+
+    #[test]
+    fn a_demoted_manager_is_a_worker() {
+        let trust = Trust {
+            is_manager: Arc::new(|_| false),
+            ..Trust::default()
+        };
+        let (request, _) = request(jiff::Timestamp::MAX, trust);
+        assert_eq!(Caller::member(&request).unwrap().role, Role::Worker);
+        let refused = Caller::manager(&request).unwrap_err();
+        assert_eq!(refused.code(), tonic::Code::PermissionDenied);
     }
 
     /// Connections outlive wrong clocks: one that was made while the clock was ahead serves once it is right.

@@ -109,6 +109,7 @@ impl Reported {
             address: watch::channel(([127, 0, 0, 1], 2377).into()).1,
             raft_numbers: self.raft_numbers.subscribe(),
             tls: self.tls.subscribe(),
+            join_key_id: watch::channel(None).1,
             conditions: self.conditions.subscribe(),
             clock_ahead: watch::Sender::default(),
             turns: Arc::new(LoopCounter::default()),

@@ -131,6 +131,12 @@ impl Backend for MockBackend {
     async fn unlock(&self, _: Hidden<String>) -> Result<(), Error> {
         Ok(())
     }
+    async fn key_status(&self) -> Result<model::KeyStatus, Error> {
+        Ok(model::KeyStatus::default())
+    }
+    async fn rotate_keys(&self, _: bool) -> Result<(), Error> {
+        Ok(())
+    }
     async fn unlock_key(&self) -> Result<String, Error> {
         Ok(String::new())
     }

@@ -128,6 +128,10 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     async fn revoke_context(&self, id: &str) -> Result<(), Error>;
     /// The key that opens locked managers; empty while they are not locked.
     async fn unlock_key(&self) -> Result<String, Error>;
+    /// The cluster's keys, and the nodes that lack them.
+    async fn key_status(&self) -> Result<model::KeyStatus, Error>;
+    /// Replaces the join key, or `all` keys that let somebody in.
+    async fn rotate_keys(&self, all: bool) -> Result<(), Error>;
     /// Changes the cluster.
     async fn update_cluster(&self, version: Version, spec: ClusterSpec, rotate: Rotate) -> Result<(), Error>;
     /// All nodes, with state and part in the quorum.

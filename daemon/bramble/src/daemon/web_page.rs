@@ -69,7 +69,7 @@ impl WebPage {
     ) {
         let settings = web::Settings {
             cluster: node.config.cluster.clone(),
-            join_key: node.config.join_key.clone(),
+            join_key: node.join_key_text.clone(),
             hostname: node.config.hostname.clone(),
             run_dir: node.config.run_dir.clone(),
             state_dir: node.config.state_dir.clone(),

@@ -116,7 +116,10 @@ pub(super) fn check(
     let of_users = view
         .service(&service.id)
         .is_some_and(|known| known.standalone.is_none());
-    if of_users || holders.any(|holder| !is_own(holder)) {
+    let of_other_service = view
+        .task(&task.id)
+        .is_some_and(|known| known.service_id != service.id);
+    if of_users || of_other_service || holders.any(|holder| !is_own(holder)) {
         return refuse("another board has one with its id".to_owned());
     }
     let has_ranges = service.has_port_ranges() || task.has_port_ranges();

@@ -324,3 +324,15 @@ fn what_is_not_the_board_s_own_is_refused() {
         assert!(refused.contains(expected), "{expected}: {refused}");
     }
 }
+
+#[test]
+fn a_task_that_waits_for_a_node_is_not_taken_over() {
+    let mut there = Transaction::new();
+    there.create(Task {
+        id: "web-id-task".into(),
+        service_id: "of-a-user".into(),
+        ..Task::default()
+    });
+    let refused = join(&cluster(&there), &brought()).unwrap_err().to_string();
+    assert!(refused.contains("has one with its id"), "{refused}");
+}

@@ -7,7 +7,7 @@ use super::sessions::{Out, QUEUE};
 use super::{assignment_messages, file_contents, network_sync, volumes};
 use crate::reported_state::heartbeat_period;
 use crate::{Manager, ManagerContext};
-use model::{Node, NodeId, TaskId, TaskState, VolumeAssignment};
+use model::{Hidden, Node, NodeId, TaskId, TaskState, VolumeAssignment};
 use state::View;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -130,6 +130,8 @@ struct SentState {
     heartbeat_period: Option<Duration>,
     trust: Option<proto::Trust>,
     role: Option<proto::Role>,
+    standing: Option<proto::Standing>,
+    join_key: Option<Hidden<String>>,
     managers: Vec<proto::Manager>,
     /// Copies of replicated volumes, and whether the list was confirmed.
     volumes: Option<(Vec<VolumeAssignment>, bool)>,
@@ -169,6 +171,12 @@ impl SentState {
             self.trust = Some(trust.clone());
             messages.push(from_leader::Message::Trust(trust));
         }
+        let standing = crate::standing(view);
+        if self.standing.as_ref() != Some(&standing) {
+            self.standing = Some(standing.clone());
+            messages.push(from_leader::Message::Standing(standing));
+        }
+        messages.extend(self.update_join_key(view, node));
         let role = proto::Role {
             // It has a number until it is out of the quorum: to close its store before would lose its vote.
             manager: node.membership.raft_id.is_some(),
@@ -188,6 +196,20 @@ impl SentState {
 }
 
 impl SentState {
+    /// The rotated join key, if the node joined by a join key and was not sent this one.
+    fn update_join_key(&mut self, view: &View, node: &Node) -> Option<from_leader::Message> {
+        let keys = view.cluster_keys()?;
+        if !node.joined_by_key() || self.join_key == keys.join_key {
+            return None;
+        }
+        self.join_key.clone_from(&keys.join_key);
+        let update = crate::join_key_update(keys)?;
+        Some(from_leader::Message::JoinKey(proto::JoinKey {
+            key: update.key.reveal().clone(),
+            replaced: update.replaced,
+        }))
+    }
+
     /// The node's copies of replicated volumes, if they differ from those that were sent last.
     fn update_volumes(&mut self, view: &View, node: &Node) -> Option<from_leader::Message> {
         let assigned = (volumes::assignments(view, &node.id), self.is_confirmed);

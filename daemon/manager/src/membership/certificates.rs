@@ -2,15 +2,16 @@
 
 use crate::{Manager, Refusal};
 use controlapi::authority;
-use model::{Cluster, Node, NodeId, NodeRole, Timestamp};
+use model::{Cluster, Node, NodeId, Timestamp};
 use pki::{Role, Subject};
 use state::View;
 
 /// The role in a node's certificate.
 pub(super) fn wanted_role(node: &Node) -> Role {
-    // Until a demoted node is out of the quorum it must still be able to vote there.
-    let manager = node.spec.role == NodeRole::Manager || node.membership.raft_id.is_some();
-    if manager { Role::Manager } else { Role::Worker }
+    match node.has_manager_rights() {
+        true => Role::Manager,
+        false => Role::Worker,
+    }
 }
 
 impl Manager {

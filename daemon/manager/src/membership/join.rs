@@ -1,12 +1,13 @@
 //! Joining: a board shows that it may, and becomes a node.
 
 use super::certificates::{founded, sign, wanted_role};
+use super::join_keys::Proven;
 use super::status;
 use crate::callers::listening;
 use crate::{Manager, Refusal, dispatcher};
-use controlapi::authority;
+use controlapi::{authority, nodes};
 use model::{Availability, Meta, Node, NodeId, NodeRole, NodeState, Timestamp};
-use pki::{JoinKey, Side, Token};
+use pki::Token;
 use state::{Transaction, View};
 use tonic::Status;
 use wire::Caller;
@@ -25,10 +26,10 @@ struct Admitted {
     proof: Vec<u8>,
 }
 
-/// Lets a board in, if it may join.
+/// Lets a board in, if it has proven the join key or shows a token.
 pub(super) async fn join(
     manager: &Manager,
-    key: Option<&JoinKey>,
+    proven: Option<&Proven>,
     caller: &Caller,
     call: JoinCall,
 ) -> Result<JoinReply, Status> {
@@ -42,7 +43,7 @@ pub(super) async fn join(
         unknown || raft_reports.contains_key(id)
     };
     let joined = manager.change(|view| {
-        let admitted = admit(view, key, caller, &call)?;
+        let admitted = admit(view, proven, &call)?;
         let mut node = Node {
             id: NodeId::generate(&mut rand::rng()),
             meta: Meta::new(now),
@@ -110,28 +111,19 @@ fn proven_key(caller: &Caller, call: &JoinCall) -> Result<Option<String>, Status
     Ok(Some(call.board_public.clone()))
 }
 
-fn admit(view: &View, key: Option<&JoinKey>, caller: &Caller, call: &JoinCall) -> Result<Admitted, Refusal> {
+fn admit(view: &View, proven: Option<&Proven>, call: &JoinCall) -> Result<Admitted, Refusal> {
     let forbidden = |text: &str| Refusal::Forbidden(text.to_owned());
     let cluster = founded(view)?;
     let keys = cluster.keys.as_ref();
     let keys = keys.ok_or_else(|| Refusal::Internal("the cluster has no keys".to_owned()))?;
-    if call.token.is_empty() {
-        let key = key.ok_or_else(|| {
-            forbidden("this cluster was founded by hand: join it with a token (docker swarm join)")
-        })?;
-        let context = context(&call.cluster, &call.board);
-        if cluster.spec.name.as_deref() != Some(call.cluster.as_str())
-            || !pki::verify(key, &caller.exporter, Side::Joiner, &context, &call.proof)
-        {
-            return Err(forbidden(
-                "the cluster's name or the join key is not this cluster's",
-            ));
+    if let Some(proven) = proven {
+        if keys.join_key.as_ref() != Some(&proven.key) {
+            return Err(forbidden("this card's join key was replaced a moment ago"));
         }
-        let proof = pki::proof(key, &caller.exporter, Side::Member, &context).to_vec();
         return Ok(Admitted {
             role: NodeRole::Worker,
             by_hand: false,
-            proof,
+            proof: proven.proof.clone(),
         });
     }
     let shown: Token = call
@@ -155,12 +147,14 @@ fn admit(view: &View, key: Option<&JoinKey>, caller: &Caller, call: &JoinCall) -
 
 /// The new node; and what the same board was before is no member any more, or soon will not be.
 fn enter(view: &View, node: Node, is_there: &dyn Fn(&NodeId) -> bool, now: Timestamp) -> Transaction {
-    let mut transaction = Transaction::new();
-    for old in view.nodes().filter(|old| replaces(&node, old, is_there(&old.id))) {
-        let mut old = (**old).clone();
-        if old.membership.role == NodeRole::Worker && old.membership.raft_id.is_none() {
-            transaction.remove(old);
-        } else if old.spec.role == NodeRole::Manager {
+    let replaced = view.nodes().filter(|old| replaces(&node, old, is_there(&old.id)));
+    let (workers, managers): (Vec<&Node>, Vec<&Node>) = replaced
+        .map(|old| &**old)
+        .partition(|old| old.membership.role == NodeRole::Worker && old.membership.raft_id.is_none());
+    let mut transaction = nodes::removal(view, &workers, now);
+    for old in managers {
+        if old.spec.role == NodeRole::Manager {
+            let mut old = old.clone();
             old.spec.role = NodeRole::Worker;
             old.spec.availability = Availability::Drain;
             old.meta.updated_at = now;

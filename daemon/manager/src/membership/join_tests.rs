@@ -102,3 +102,16 @@ fn a_board_that_joins_again_is_one_node() {
         expect(&[("m", manager), ("n", worker), ("w", worker)])
     );
 }
+
+#[test]
+fn the_certificate_of_a_replaced_node_is_barred() {
+    let mut cluster = model::Cluster::default();
+    cluster.keys.get_or_insert_default();
+    let mut all = Transaction::new();
+    all.create(cluster)
+        .create(node("w", "a", Some("ka"), NodeRole::Worker));
+    let view = View::default().apply(1, &all).unwrap();
+    let joiner = node("n", "a", Some("ka"), NodeRole::Worker);
+    let change = enter(&view, joiner, &|_| true, Timestamp::default());
+    assert_eq!(crate::standing(&view.apply(2, &change).unwrap()).removed, ["w"]);
+}

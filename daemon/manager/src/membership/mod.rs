@@ -2,16 +2,18 @@
 
 mod certificates;
 mod join;
+mod join_keys;
 
 use crate::copied_card::CardHistory;
-use crate::{CurrentManager, Manager, Refusal};
+use crate::{CurrentManager, Refusal};
 use async_trait::async_trait;
 use certificates::{sign, wanted_role};
 pub use join::context;
 use join::join;
+use join_keys::StretchedJoinKeys;
 use pki::{JoinKey, Side};
 use std::sync::Arc;
-use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tonic::{Code, Request, Response, Status};
 use wire::Caller;
 use wire::proto::membership_server::Membership;
@@ -33,7 +35,7 @@ pub struct LocalNode {
 /// Answers to strangers and copies about this board itself: one that is in no cluster keeps promises about who may found one.
 #[async_trait]
 pub trait Promises: Send + Sync + 'static {
-    /// The key on this board's card, to check the asker's proof with.
+    /// The join key that this board uses, to check the asker's proof with.
     fn join_key(&self) -> Option<JoinKey>;
 
     /// Asked by `board` of the cluster named: granted, or to whom it is promised.
@@ -41,26 +43,6 @@ pub trait Promises: Send + Sync + 'static {
 
     /// This machine.
     fn here(&self) -> LocalNode;
-}
-
-/// The join key in the store, stretched: slow on purpose, so it is done once, by one caller at a time, and on no async thread.
-#[derive(Default)]
-pub(crate) struct StretchedJoinKey(Mutex<Option<(String, JoinKey)>>);
-
-impl StretchedJoinKey {
-    async fn get(&self, text: &str) -> Result<JoinKey, Status> {
-        let mut kept = self.0.lock().await;
-        if let Some((of, key)) = &*kept
-            && of == text
-        {
-            return Ok(key.clone());
-        }
-        let of = text.to_owned();
-        let made = tokio::task::spawn_blocking(move || (JoinKey::new(&of), of)).await;
-        let (key, of) = made.map_err(|error| Status::internal(error.to_string()))?;
-        *kept = Some((of, key.clone()));
-        Ok(key)
-    }
 }
 
 /// A refusal as a board that joins reads it: it gives up if it can't be let in as it is, and else tries again.
@@ -78,8 +60,8 @@ pub(crate) struct Service {
     pub promises: Arc<dyn Promises>,
     /// Strangers may keep only so many of us busy.
     pub strangers: Arc<Semaphore>,
-    /// For boards that have no such key on their own card.
-    pub stretched: StretchedJoinKey,
+    /// The join keys that joiners' proofs are checked with.
+    pub stretched: StretchedJoinKeys,
 }
 
 impl Service {
@@ -97,7 +79,10 @@ impl Membership for Service {
         let call = request.into_inner();
         let manager = self.current.leading()?;
         let key = match call.token.is_empty() {
-            true => self.join_key(&manager).await?,
+            true => {
+                let view = manager.read().await.map_err(status)?;
+                Some(self.stretched.check(&view, &caller.exporter, &call).await?)
+            }
             false => None,
         };
         join(&manager, key.as_ref(), &caller, call)
@@ -175,36 +160,5 @@ impl Membership for Service {
         let stepped_out = manager.step_out(&peer.node_id.as_str().into()).await;
         stepped_out.map_err(status)?;
         Ok(Response::new(StepOutReply {}))
-    }
-}
-
-impl Service {
-    /// The key that a joiner by card must have; none in a cluster that was founded by hand.
-    async fn join_key(&self, manager: &Manager) -> Result<Option<JoinKey>, Status> {
-        let view = manager.read().await.map_err(status)?;
-        let Some(text) = view.cluster_keys().and_then(|keys| keys.join_key.as_ref()) else {
-            return Ok(None);
-        };
-        // The board's own key is the cluster's, and was stretched at its start.
-        match self.promises.join_key() {
-            Some(key) => Ok(Some(key)),
-            None => self.stretched.get(text.reveal()).await.map(Some),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_join_key_is_stretched_once() {
-        let stretched = StretchedJoinKey::default();
-        let first = stretched.get("thorny").await.unwrap();
-        let proof = pki::proof(&first, &[0; 32], Side::Joiner, b"");
-        for (text, same) in [("thorny", true), ("other", false)] {
-            let key = stretched.get(text).await.unwrap();
-            assert_eq!(pki::verify(&key, &[0; 32], Side::Joiner, b"", &proof), same);
-        }
     }
 }

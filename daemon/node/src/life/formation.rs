@@ -90,7 +90,8 @@ impl Parts {
         asked: &mut AskedBoards,
     ) -> anyhow::Result<Done> {
         let node = &self.node;
-        let (Some(cluster), Some(key)) = (&node.config.cluster, node.join_key.clone()) else {
+        let key = node.join_key.borrow().clone();
+        let (Some(cluster), Some(key)) = (&node.config.cluster, key) else {
             return Ok(Done::Wait(Duration::from_secs(3600)));
         };
         let others: Vec<Announcement> = seen.iter().map(|peer| peer.announcement.clone()).collect();
@@ -213,9 +214,10 @@ impl Parts {
 
     async fn found_by_card(&self, cluster: String) -> anyhow::Result<()> {
         let config = &self.node.config;
+        let join_key = self.node.join_key_text.borrow().clone();
         let founding = Founding {
             name: cluster,
-            join_key: config.join_key.clone(),
+            join_key,
             description: self.engine.describe().await?,
             spec: config.cluster_spec(ClusterSpec::default()),
             pools: config.address_pool.iter().cloned().collect(),

@@ -4,7 +4,6 @@ use super::Parts;
 use super::locked::Waited;
 use super::moving::Moved;
 use crate::command::{self, Answer, Command};
-use crate::join_key;
 use crate::node::{changed, subscribe};
 use crate::status::LocalNodeState;
 use crate::{candidates, clock, copied_card, engine_fault, lock};
@@ -96,6 +95,7 @@ impl Parts {
             address: node.own.address.clone(),
             raft_numbers: self.quorum.raft_numbers.subscribe(),
             tls: node.tls_info.clone(),
+            join_key_id: self.join_keys.saved_id(),
             conditions: node.conditions.subscribe(),
             clock_ahead,
             turns: node.turns.clone(),
@@ -142,7 +142,6 @@ impl Parts {
                 Waited::Over => return End::Shutdown,
             }
         }
-        let cluster = self.membership.get().cluster;
         tokio::select! {
             ended = agent::run(tasks.clone(), me, &*self.uplink, self.session.sender()) => match ended {
                 Ended::Removed(why) => {
@@ -163,7 +162,6 @@ impl Parts {
             never = self.renewal.follow_trust() => match never {},
             never = self.remember_managers() => match never {},
             never = lock::keep(&node.board.state, &self.credentials, node.manager.clone()) => match never {},
-            never = join_key::keep(&node.config, &cluster, &node.conditions) => match never {},
             never = self.follow_fault(tasks.fault()) => match never {},
             never = self.report_unlisted(&tasks) => match never {},
             never = engine_fault::follow(&*self.engine.executor, &node.conditions) => match never {},

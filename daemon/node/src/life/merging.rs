@@ -65,7 +65,8 @@ impl Parts {
 
     /// The members of other clusters that this board's card means as well. Only a manager can tell them from those of its own.
     async fn other_members(&self, seen: &[Peer]) -> Vec<OtherMember> {
-        let (Some(key), Some(view)) = (&self.node.join_key, self.managed_by_card()) else {
+        let key = self.node.join_key.borrow().clone();
+        let (Some(key), Some(view)) = (&key, self.managed_by_card()) else {
             return Vec::new();
         };
         let Some(own) = view.cluster().map(|own| own.id.to_string()) else {
@@ -94,7 +95,8 @@ impl Parts {
     /// The names of boards that are in sight for a while, want to be in the cluster that this one is alone in, and have another join key.
     async fn kept_out(&self, seen: &[Peer]) -> Vec<String> {
         let is_alone = |view: &View| view.nodes().nth(1).is_none();
-        let (Some(key), Some(_)) = (&self.node.join_key, self.managed_by_card().filter(is_alone)) else {
+        let key = self.node.join_key.borrow().clone();
+        let (Some(key), Some(_)) = (&key, self.managed_by_card().filter(is_alone)) else {
             return Vec::new();
         };
         let cluster = self.membership.get().cluster;

@@ -12,7 +12,6 @@ use appliance::conditions::Source;
 use model::{Condition, ConditionKind, DiskFault, LastMessage};
 use pki::Role;
 use statedir::set_aside::stores;
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::task::block_in_place;
@@ -60,7 +59,6 @@ impl Quorum {
                 () = changed(&mut generation) => {}
                 // A command of a user has closed the store and opened it again, or could not: then it is opened here, once that works.
                 Ok(()) = managers.changed() => {}
-                () = self.follow_removed_nodes() => {}
                 never = self.follow_hangs() => match never {},
                 fault = self.failed() => {
                     tracing::warn!("this manager's store is closed until the disk works again");
@@ -241,26 +239,6 @@ impl Quorum {
         // The new quorum may have given this board a number already, which it says once: only the old one's is void.
         self.session.invalidate_role(saved.raft_id);
         Ok(())
-    }
-
-    /// Keeps the list of removed nodes that every handshake looks at; ends only with the store.
-    async fn follow_removed_nodes(&self) {
-        let Some(store) = self.node.store() else {
-            return std::future::pending().await;
-        };
-        let mut views = store.watch();
-        loop {
-            let removed: BTreeSet<String> = {
-                let view = views.borrow_and_update();
-                view.cluster_keys()
-                    .map(|keys| keys.barred.keys().map(ToString::to_string).collect())
-                    .unwrap_or_default()
-            };
-            self.removed.replace(removed);
-            if views.changed().await.is_err() {
-                return std::future::pending().await;
-            }
-        }
     }
 }
 

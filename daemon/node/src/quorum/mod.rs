@@ -17,7 +17,6 @@ use crate::credentials::Credentials;
 use crate::node::Node;
 use crate::renewal::Renewal;
 use crate::session::Session;
-use crate::trust::RemovedNodes;
 use crate::uplink::Uplink;
 use crate::{candidates, joining, lock};
 use agent::RaftNumbers;
@@ -45,8 +44,6 @@ pub(crate) struct Quorum {
     pub credentials: Arc<Credentials>,
     pub session: Arc<Session>,
     pub renewal: Arc<Renewal>,
-    /// Nodes that the store says are removed.
-    pub removed: RemovedNodes,
     /// The manager here.
     pub manager: watch::Sender<Option<Manager>>,
     /// The part of the cluster's store that this board has, as it is reported to the managers.

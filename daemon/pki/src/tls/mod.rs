@@ -40,6 +40,8 @@ pub struct Trust {
     pub barred: Barred,
     /// Says whether this node is in the cluster with this id. Asked by servers at each request: connections outlive memberships.
     pub in_cluster: Arc<dyn Fn(&str) -> bool + Send + Sync>,
+    /// Says whether the node with this id is a manager now. Asked by servers at each request: a certificate outlives a demotion.
+    pub is_manager: Arc<dyn Fn(&str) -> bool + Send + Sync>,
     /// Tells the time at each handshake and request.
     pub clock: Clock,
     /// Called with the reason why a member's certificate counted as expired: the clock may be wrong.
@@ -54,6 +56,7 @@ impl Default for Trust {
         Self {
             barred: Arc::new(|_| false),
             in_cluster: Arc::new(|_| true),
+            is_manager: Arc::new(|_| true),
             clock: Clock::system(),
             on_expired: Arc::new(drop),
         }
