@@ -52,8 +52,8 @@ Keys of the card and of settings files, all optional:
   cluster = \"home\"                 cluster to found or join, together with a join-key; without one (or \"\") the
                                    board waits for docker swarm init or join
   join-key = \"…\"                   secret that boards prove themselves with, the same on all cards. Once the
-                                   board has joined, the key moves from the card to the state folder; a new
-                                   one on the card replaces it
+                                   board has joined, the key moves from the card to the state folder;
+                                   bramble swarm join-key --rotate replaces it on all boards
   boards = 3                       number of boards that found the cluster together
   hostname = \"kitchen-{serial}\"    name in docker node ls; {serial}: six digits of the board's serial number
   api = \"/run/docker.sock\"         socket of the Engine API

@@ -39,7 +39,7 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
-    /// Change settings of the cluster that `docker swarm update` has no flag for.
+    /// Change settings of the cluster, replace its keys, or lock out a lost card.
     #[command(after_help = swarm::EXAMPLES)]
     Swarm {
         /// The subcommand.
@@ -95,7 +95,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         }
         Command::Swarm { command, api } => {
             let api_client = ApiClient::find(api)?;
-            runtime.block_on(swarm::run(command, &api_client))
+            runtime.block_on(Box::pin(swarm::run(command, &api_client)))
         }
         Command::Volume { command, api } => {
             let api_client = ApiClient::find(api)?;

@@ -1,4 +1,7 @@
-//! `bramble swarm update`: the cluster's settings that `docker swarm update` has no flag for.
+//! `bramble swarm`: the cluster's settings that `docker swarm update` has no flag for, and its keys.
+
+mod keys;
+mod report;
 
 use crate::api_client::ApiClient;
 use crate::change::change;
@@ -6,6 +9,12 @@ use clap::{ArgGroup, Subcommand, ValueEnum};
 use model::{ClusterSpec, TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver};
 
 pub(crate) const EXAMPLES: &str = "\
+Examples:
+  bramble swarm update --trusted-workers none   docker commands work on managers only
+  bramble swarm join-key                        show the join key, and boards that lack it
+  bramble swarm lock-out home-3                 its card is lost: remove the board and replace all keys";
+
+const UPDATE_EXAMPLES: &str = "\
 Examples:
   bramble swarm update --trusted-workers none       docker commands work on managers only
   bramble swarm update --trusted-workers join-key   also on workers with the join key (the default)
@@ -20,7 +29,7 @@ Whoever may use the docker command on a trusted worker has all rights in the clu
 pub enum Swarm {
     /// Change settings of the cluster.
     #[command(
-        after_help = EXAMPLES,
+        after_help = UPDATE_EXAMPLES,
         override_usage = "bramble swarm update <OPTIONS>",
         group = ArgGroup::new("settings").required(true).multiple(true).args(["trusted_workers", "volume_driver", "volume_affinity"]),
     )]
@@ -35,6 +44,12 @@ pub enum Swarm {
         #[arg(long, value_name = "BOOL")]
         volume_affinity: Option<bool>,
     },
+    /// Show or replace the join key, and list boards that lack the newest keys.
+    #[command(after_help = keys::JOIN_KEY_EXAMPLES)]
+    JoinKey(keys::JoinKey),
+    /// Lock out a lost card: remove its board, and replace all keys that let somebody in.
+    #[command(after_help = keys::LOCK_OUT_EXAMPLES)]
+    LockOut(keys::LockOut),
 }
 
 /// Workers that answer for the whole cluster.
@@ -77,11 +92,23 @@ impl From<Driver> for VolumeDriver {
 }
 
 pub(crate) async fn run(command: Swarm, api_client: &ApiClient) -> anyhow::Result<()> {
-    let Swarm::Update {
-        trusted_workers,
-        volume_driver,
-        volume_affinity,
-    } = command;
+    match command {
+        Swarm::Update {
+            trusted_workers,
+            volume_driver,
+            volume_affinity,
+        } => update(api_client, trusted_workers, volume_driver, volume_affinity).await,
+        Swarm::JoinKey(asked) => keys::join_key(api_client, &asked).await,
+        Swarm::LockOut(asked) => keys::lock_out(api_client, &asked).await,
+    }
+}
+
+async fn update(
+    api_client: &ApiClient,
+    trusted_workers: Option<Trusted>,
+    volume_driver: Option<Driver>,
+    volume_affinity: Option<bool>,
+) -> anyhow::Result<()> {
     let set = |spec: &mut ClusterSpec| {
         let labels = spec.labels.get_or_insert_default();
         if let Some(trusted) = trusted_workers {
