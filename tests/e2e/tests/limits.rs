@@ -101,7 +101,7 @@ fn connect(from: Ipv4Addr, to: SocketAddrV4) -> Result<TcpStream> {
 }
 
 /// Sends a request to the page, from an address that is not of the crowd.
-fn ask(lab: &Lab, board: &Board, first_lines: &str, body: &str) -> Result<String> {
+pub fn ask(lab: &Lab, board: &Board, first_lines: &str, body: &str) -> Result<String> {
     let (page, length) = (SocketAddrV4::new(board.address(), 2378), body.len());
     let request =
         format!("{first_lines}\r\nhost: x\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");

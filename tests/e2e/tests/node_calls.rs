@@ -1,0 +1,292 @@
+//! Every call between nodes, by every kind of caller, to a manager and to a worker. The callers are this test, with certificates that it gets
+//! by joining.
+
+use anyhow::{Context as _, Result, ensure};
+use bramble_e2e::{TIMEOUT, bramble, docker, until};
+use futures::StreamExt as _;
+use lab::{Board, Lab, must_become, patience};
+use pki::{Clock, Expected, Identity, JoinKey, Side, Trust};
+use tokio::runtime::Runtime;
+use tonic::transport::Channel;
+use tonic::{Code, Request, Status};
+use wire::proto::membership_client::MembershipClient;
+use wire::proto::sessions_client::SessionsClient;
+use wire::proto::{FromNode, Hello, JoinCall, from_leader, from_node};
+
+/// The columns of [`TABLE`]. The demoted manager had joined by token, and the removed node as a manager; both show a manager's certificate.
+const CALLERS: [&str; 6] = [
+    "manager",
+    "trusted worker",
+    "other worker",
+    "demoted manager",
+    "removed node",
+    "stranger",
+];
+
+/// The answers to an empty message, of the leader and of a worker.
+///
+/// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
+const TABLE: [(&str, &str, &str); 22] = [
+    ("Raft/Call", "+DDDRU", "-DD-RU"),
+    ("Sessions/Open", "++++RU", "----RU"),
+    ("Sessions/Adopt", "++++RU", "------"),
+    ("Sessions/OutdatePeer", "++++RU", "----RU"),
+    ("Membership/Join", "DDDDRD", "----R-"),
+    ("Membership/Promise", "DDDDRD", "DDDDRD"),
+    ("Membership/Renew", "++++RU", "----RU"),
+    ("Membership/Compare", "DDDDRU", "DDDDRU"),
+    ("Door/Pass", "++DDRU", "+---RU"),
+    ("Door/Ready", "++DDRU", "----RU"),
+    ("Containers/Create", "++DDRU", "+---RU"),
+    ("Containers/CreateOnce", "++DDRU", "+---RU"),
+    ("Containers/Discard", "++DDRU", "----RU"),
+    ("Containers/Status", "++DDRU", "+---RU"),
+    ("Images/Find", "++++RU", "++++RU"),
+    ("Images/Has", "++++RU", "++++RU"),
+    ("Images/Read", "++++RU", "++++RU"),
+    ("Images/Turn", "++++RU", "++++RU"),
+    ("Images/Boards", "++++RU", "----RU"),
+    ("Images/Needed", "++++RU", "----RU"),
+    ("Images/References", "++++RU", "----RU"),
+    // Last: it demotes its caller.
+    ("Membership/StepOut", "++++RU", "----RU"),
+];
+
+#[test]
+fn every_call_between_nodes_has_a_row() {
+    let (mut service, mut calls) = ("", Vec::new());
+    for line in include_str!("../../../daemon/wire/proto/bramble.proto").lines() {
+        match line.trim().split([' ', '(']).collect::<Vec<_>>()[..] {
+            ["service", name, ..] => service = name,
+            ["rpc", name, ..] => calls.push(format!("{service}/{name}")),
+            _ => {}
+        }
+    }
+    let mut rows = TABLE.map(|(call, ..)| call.to_owned());
+    rows.sort();
+    calls.sort();
+    assert_eq!(calls, rows);
+}
+
+/// Calls boards from the lab's switch.
+struct Client(Runtime);
+
+impl Client {
+    /// The runtime's thread stays in the switch's network namespace.
+    fn new(lab: &Lab) -> Result<Self> {
+        lab.on_switch(|| {
+            let mut runtime = tokio::runtime::Builder::new_multi_thread();
+            Ok(Self(runtime.worker_threads(1).enable_all().build()?))
+        })
+    }
+
+    fn wait<T>(&self, call: impl Future<Output = T>) -> Result<T> {
+        let limited = async { tokio::time::timeout(patience(TIMEOUT), call).await };
+        self.0.block_on(limited).context("a board did not answer")
+    }
+
+    fn dial(&self, board: &Board, identity: Option<&Identity>) -> Result<wire::Dialed> {
+        let clock = Clock::system();
+        let config = match identity {
+            None => pki::tls::bootstrap_client_config(None, &clock, &[wire::ALPN])?,
+            Some(identity) => {
+                let node = Identity::load(&board.state_dir(), None)?.context("the board is no node")?;
+                let expected = Expected::Node(node.node_id().to_owned());
+                pki::tls::client_config(identity, expected, &Trust::default(), &[wire::ALPN])?
+            }
+        };
+        let address = (board.address(), 2377).into();
+        let dialing = async move { wire::dial(address, config, &clock, patience(TIMEOUT)).await };
+        Ok(self.wait(self.0.spawn(dialing))???)
+    }
+
+    /// Joins under a name: with the token of a role, or by the join key.
+    fn join(&self, leader: &Board, name: &str, role: Option<&str>) -> Result<Identity> {
+        let (dialed, (key, csr)) = (self.dial(leader, None)?, pki::new_key()?);
+        let mut call = JoinCall {
+            csr,
+            board: name.to_owned(),
+            hostname: name.to_owned(),
+            listen: "0.0.0.0:2377".to_owned(),
+            availability: "pause".to_owned(),
+            ..JoinCall::default()
+        };
+        if let Some(role) = role {
+            call.token = docker(leader, &format!("swarm join-token -q {role}"))?
+                .trim()
+                .to_owned();
+        } else {
+            let (cluster, join_key) = crate::lost_card::kept_key(leader)?;
+            let context = format!("{}:{cluster}:{}:{name}", cluster.len(), name.len());
+            let proof = pki::proof(
+                &JoinKey::new(&join_key),
+                &dialed.exporter,
+                Side::Joiner,
+                context.as_bytes(),
+            );
+            (call.cluster, call.proof) = (cluster, proof.to_vec().into());
+        }
+        let reply = self
+            .wait(MembershipClient::new(dialed.channel).join(call))??
+            .into_inner();
+        Ok(Identity::new(&reply.certificate, &key, &reply.ca)?)
+    }
+
+    /// The answer to a call, as [`TABLE`] writes it.
+    fn ask(&self, channel: &Channel, call: &str) -> Result<char> {
+        let path = format!("/bramble.v1.{call}").parse()?;
+        // Raft's verb is checked before the role; a vote without a body changes nothing.
+        let message = wire::proto::RaftCall {
+            verb: if call == "Raft/Call" { 2 } else { 0 },
+            ..Default::default()
+        };
+        let answer = self.wait(async {
+            let mut grpc = tonic::client::Grpc::new(channel.clone());
+            grpc.ready()
+                .await
+                .map_err(|error| Status::unknown(error.to_string()))?;
+            let codec = tonic_prost::ProstCodec::<_, ()>::default();
+            let answer = grpc.server_streaming(Request::new(message), path, codec).await?;
+            answer.into_inner().message().await
+        })?;
+        let Err(status) = answer else { return Ok('+') };
+        Ok(match status.code() {
+            Code::PermissionDenied => 'D',
+            Code::Unauthenticated => 'U',
+            Code::NotFound if status.message().contains("was removed") => 'R',
+            Code::Unavailable if status.message().contains("not a") => '-',
+            Code::Unknown | Code::Unimplemented => '?',
+            _ => '+',
+        })
+    }
+
+    /// All that the leader sends in a session before the list of managers, which comes after the keys.
+    fn session(&self, leader: &Board, name: &str, identity: &Identity) -> Result<String> {
+        let hello = Hello {
+            description: format!(r#"{{"Hostname":"{name}"}}"#).into(),
+            board: name.to_owned(),
+            listen: "0.0.0.0:2377".to_owned(),
+            ..Hello::default()
+        };
+        let message = Some(from_node::Message::Hello(hello));
+        let messages = futures::stream::iter([FromNode { message }]).chain(futures::stream::pending());
+        let mut client = SessionsClient::new(self.dial(leader, Some(identity))?.channel);
+        let (mut incoming, mut sent) = (self.wait(client.open(messages))??.into_inner(), String::new());
+        loop {
+            match self
+                .wait(incoming.message())??
+                .context("the session ended")?
+                .message
+            {
+                Some(from_leader::Message::Managers(_)) => return Ok(sent),
+                message => sent += &format!("{message:?}"),
+            }
+        }
+    }
+}
+
+/// The cluster has one manager and one worker.
+pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &Board) -> Result<()> {
+    // It stays a worker, however many nodes join.
+    docker(
+        leader,
+        &format!("node update --availability pause {}", worker.name()),
+    )?;
+    let client = &Client::new(lab)?;
+    let roles = [
+        Some("manager"),
+        None,
+        Some("worker"),
+        Some("manager"),
+        Some("manager"),
+    ];
+    let mut nodes = Vec::new();
+    for (name, role) in CALLERS.iter().zip(roles) {
+        nodes.push(client.join(leader, name, role)?);
+    }
+    // Made before the demotion and the removal.
+    let mut channels = Vec::new();
+    for board in [leader, worker] {
+        let members = nodes.iter().map(|node| client.dial(board, Some(node)));
+        channels.push(members.collect::<Result<Vec<_>>>()?);
+    }
+    let (demoted, removed) = (nodes[3].node_id(), nodes[4].node_id());
+    for node in [demoted, removed] {
+        until(lab, leader, &format!("node demote {node}"), |_| true)?;
+    }
+    docker(leader, &format!("node rm --force {removed}"))?;
+    let is_refused = |channel: &Channel| {
+        ensure!(
+            client.ask(channel, "Images/Has")? == 'R',
+            "the removed node is answered"
+        );
+        Ok(())
+    };
+    must_become("the worker's refusal", TIMEOUT, || {
+        is_refused(&channels[1][4].channel)
+    })?;
+    check_table(client, [leader, worker], &channels)?;
+
+    let key = bramble(leader, &["swarm", "join-key", "-q"]).ok()?;
+    leader.api("POST", "/bramble/keys/rotate", None)?.ok()?;
+    let new = bramble(leader, &["swarm", "join-key", "-q"]).ok()?;
+    ensure!(new != key, "the key stays");
+    for (index, gets_key) in [(1, true), (2, false), (3, false)] {
+        let sent = client.session(leader, CALLERS[index], &nodes[index])?;
+        ensure!(
+            sent.contains(new.trim()) == gets_key,
+            "{}: {sent}",
+            CALLERS[index]
+        );
+        ensure!(
+            !sent.contains("PRIVATE KEY") && !sent.contains("SWMTKN"),
+            "{sent}"
+        );
+    }
+
+    // A worker that restarts has only its disk to go by.
+    leader.cut()?;
+    worker.kill()?;
+    worker.start()?;
+    let [demoted, removed] = [3, 4].map(|index| &nodes[index]);
+    let removed = lab.wait_for("the worker's listener", TIMEOUT, || {
+        client.dial(worker, Some(removed)).map(Some)
+    })?;
+    is_refused(&removed.channel)?;
+    ensure!(client.ask(&client.dial(worker, Some(demoted))?.channel, "Door/Pass")? == '-');
+    leader.heal()?;
+    for node in &nodes[..4] {
+        until(
+            lab,
+            leader,
+            &format!("node rm --force {}", node.node_id()),
+            |_| true,
+        )?;
+    }
+    docker(
+        leader,
+        &format!("node update --availability active {}", worker.name()),
+    )
+    .map(drop)
+}
+
+fn check_table(client: &Client, boards: [&Board; 2], members: &[Vec<wire::Dialed>]) -> Result<()> {
+    let mut wrong = Vec::new();
+    for (call, of_leader, of_worker) in TABLE {
+        for (index, expected) in [(1, of_worker), (0, of_leader)] {
+            // A stranger's connection has a short life.
+            let stranger = client.dial(boards[index], None)?;
+            let callers = members[index].iter().chain([&stranger]);
+            let answers = callers.map(|caller| client.ask(&caller.channel, call));
+            let answers = answers.collect::<Result<String>>()?;
+            if answers != expected {
+                wrong.push(format!(
+                    "{call} on the {}: {answers}, not {expected}",
+                    ["leader", "worker"][index]
+                ));
+            }
+        }
+    }
+    ensure!(wrong.is_empty(), "answers to {CALLERS:?}:\n{}", wrong.join("\n"));
+    Ok(())
+}
