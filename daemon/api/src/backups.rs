@@ -19,6 +19,9 @@ use httpserver::body::{JsonBody, incoming, stream};
 use httpserver::json_lines::lines;
 use model::Secret;
 
+/// The path at which a board works on a repository. Requests to it carry the repository's key.
+pub const BACKUP_WORK: &str = "/bramble/board/backup";
+
 /// The route that only the leader answers.
 pub(crate) fn routes_of_leader() -> Router<ApiState> {
     Router::new().route("/bramble/backup", get(settings))
@@ -27,7 +30,7 @@ pub(crate) fn routes_of_leader() -> Router<ApiState> {
 /// The routes that every board answers for itself.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route("/bramble/board/backup", post(work))
+        .route(BACKUP_WORK, post(work))
         .route("/bramble/board/repository/{folder}/", any(repository))
         .route("/bramble/board/repository/{folder}/{*file}", any(repository))
 }

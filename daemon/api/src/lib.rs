@@ -33,6 +33,7 @@ mod volumes;
 pub use apiserver::builds::Builds;
 pub use apiserver::state::containers_of;
 pub use apiserver::{Backend, Error, Place, backend, roles};
+pub use backups::BACKUP_WORK;
 pub use container::standalone_path;
 pub use containers::volume_option;
 pub use images::{RemovedImages, follow_removed_images, images_of};

@@ -29,8 +29,8 @@ impl manager::EngineApi for ForwardedRequests {
             return self.answer(request).await;
         }
         let known = self.backend.manager().map_err(Error::from).and_then(|manager| {
-            let view = manager.store().view();
-            let known = view.node(&node.into()).map(|node| (**node).clone());
+            let seen = manager.seen();
+            let known = seen.view.node(&node.into()).map(|node| seen.node(node));
             known.ok_or_else(|| Error::NotFound(format!("node {node:?} not found")))
         });
         let answer = match known {

@@ -132,6 +132,10 @@ impl Peers for Backend {
         node: &Node,
         request: http::Request<Stream<Bytes>>,
     ) -> Result<http::Response<Stream<Bytes>>, Error> {
+        // The leader's steps, clients of all releases and relayed workers all pass here.
+        if request.uri().path().ends_with(api::BACKUP_WORK) && !node.is_trusted() {
+            return Err(Error::Forbidden(node.backup_refusal()));
+        }
         let who = node.description.hostname.as_str();
         let (parts, mut body) = request.into_parts();
         let (broke, broken) = tokio::sync::oneshot::channel();

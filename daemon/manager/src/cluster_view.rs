@@ -84,6 +84,7 @@ impl ClusterView {
         // Only for plans.
         shown.lan_since = None;
         shown.spec_version = None;
+        shown.membership.trusted = Some(node.is_trusted_by(self.view.cluster().map(|cluster| &**cluster)));
         if let Some(report) = self.manager.inner.reported.node(&node.id) {
             shown.status.state = report.state;
             shown.status.message = report.message.or(report.unfit.map(|unfit| unfit.text));

@@ -351,6 +351,8 @@ pub struct Membership {
     pub by_hand: bool,
     /// True if it joined by the join key, and not with a token; absent of nodes that joined under an older release.
     pub by_join_key: Option<bool>,
+    /// [`Node::is_trusted_by`] its cluster: filled in for the API, never stored. Read it by [`Node::is_trusted`].
+    pub trusted: Option<bool>,
 }
 
 #[cfg(test)]

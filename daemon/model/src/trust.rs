@@ -1,6 +1,6 @@
 //! Workers that managers answer as they answer each other: the cluster's setting, and its meaning for one node.
 
-use crate::{Cluster, ClusterSpec, Node};
+use crate::{Cluster, ClusterSpec, Node, NodeRole};
 use std::fmt;
 
 /// The label of the cluster's spec that holds the setting. It is a label so that managers of older releases keep it.
@@ -66,6 +66,38 @@ impl Cluster {
                 has_key && worker.joined_by_key()
             }
         }
+    }
+}
+
+impl Node {
+    /// True of managers and trusted workers. Only these get the key of backups, and decide which image a name means.
+    pub fn is_trusted_by(&self, cluster: Option<&Cluster>) -> bool {
+        self.membership.role == NodeRole::Manager || cluster.is_some_and(|cluster| cluster.trusts(self))
+    }
+
+    /// The same of a node as a manager shows it. Leaders of earlier releases don't say, so the default setting is assumed.
+    pub fn is_trusted(&self) -> bool {
+        let membership = &self.membership;
+        let by_default =
+            membership.role == NodeRole::Manager || membership.by_join_key.unwrap_or(!membership.by_hand);
+        membership.trusted.unwrap_or(by_default)
+    }
+
+    /// The commands by which a worker becomes trusted, for messages.
+    pub fn trust_advice(&self) -> String {
+        format!(
+            "to trust it: bramble swarm update --trusted-workers all, or docker node promote {}",
+            self.description.hostname
+        )
+    }
+
+    /// The reason why a worker that is not trusted takes no part in backups and restores.
+    pub fn backup_refusal(&self) -> String {
+        format!(
+            "{} is a worker that the cluster does not trust, so it does not get the key of backups; {}",
+            self.description.hostname,
+            self.trust_advice()
+        )
     }
 }
 

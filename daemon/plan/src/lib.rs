@@ -46,7 +46,7 @@ pub use draft::{
     with_unstored,
 };
 pub use local_volumes::{DataWait, after_fire, data_waits, saved_volumes};
-pub use operations::check_operation;
+pub use operations::{check_operation, volumes_saved_by};
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use scheduler::move_obstacle;

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 /// Three boards, with backups set up. The service `db` has its volume on board 2, and board 3 has a twin.
 fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
     let mut simulated = SimulatedCluster::new(3, 1);
+    trust(&mut simulated, TrustedWorkers::All);
     let mut secret = Secret {
         id: "s".into(),
         meta: Meta::new(simulated.now),
@@ -43,6 +44,13 @@ fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
     }
     simulated.pass(SignedDuration::from_secs(10));
     simulated
+}
+
+fn trust(simulated: &mut SimulatedCluster, workers: TrustedWorkers) {
+    let mut cluster = (**simulated.view.cluster().unwrap()).clone();
+    let labels = cluster.spec.labels.get_or_insert_default();
+    labels.insert(TRUSTED_WORKERS.to_owned(), workers.to_string());
+    simulated.commit(Transaction::new().update(cluster));
 }
 
 fn label(simulated: &SimulatedCluster, name: &str) -> Option<String> {
@@ -290,4 +298,41 @@ fn after_a_fire_a_volume_is_where_it_was_restored_or_missing_also_by_a_store_of_
         );
         assert_eq!(open(&simulated), None);
     }
+}
+
+#[test]
+fn untrusted_workers_get_no_step_and_are_named_with_their_volumes() {
+    let mut simulated = cluster(&[]);
+    simulated.edit_node(1, |node| node.membership.role = NodeRole::Manager);
+    trust(&mut simulated, TrustedWorkers::None);
+    let mut back_up = |volumes: &[&str]| {
+        let spec = Backup {
+            volumes: volumes.iter().map(|name| (*name).to_owned()).collect(),
+            ..Backup::default()
+        };
+        let id = start(&mut simulated, OperationSpec::Backup(spec)).unwrap();
+        let steps = perform(&mut simulated, saves).join(", ");
+        (steps, simulated.view.operation(&id).unwrap().status.clone())
+    };
+    let refusal = "not saved: db. board-2 is a worker that the cluster does not trust";
+    let (steps, status) = back_up(&[]);
+    assert_eq!(steps, "saving on n1, saving the cluster on the leader");
+    assert_eq!(status.state, OperationState::Done);
+    let notes = status.notes.join("\n");
+    for part in [refusal, "board-3", "--trusted-workers all"] {
+        assert!(notes.contains(part), "{notes}");
+    }
+    let (steps, status) = back_up(&["db"]);
+    assert_eq!((steps.as_str(), status.state), ("", OperationState::Failed));
+    assert!(status.error.unwrap().contains(refusal));
+
+    let restore = Restore {
+        snapshot: "a".repeat(64),
+        source: "db".to_owned(),
+        volume: "db".to_owned(),
+        node: node_id(2),
+        ..Restore::default()
+    };
+    let refused = start(&mut simulated, OperationSpec::Restore(restore)).unwrap_err();
+    assert!(refused.contains("board-2 is a worker that"), "{refused}");
 }

@@ -104,7 +104,7 @@ impl Backend {
         )));
         let answer = match node.filter(|node| !self.is_me(node)) {
             Some(node) => {
-                self.post_to_board(node, "/bramble/board/backup", request.to_string().into())
+                self.post_to_board(node, api::BACKUP_WORK, request.to_string().into())
                     .await
             }
             None => {

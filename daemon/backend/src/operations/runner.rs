@@ -110,13 +110,10 @@ async fn attempt(
             .node
             .as_ref()
             .map(|node| cluster.view.node(node).ok_or_else(unknown_board));
+        let node = node.transpose()?.map(|node| cluster.node(node));
         let report =
             |progress| manager.report_step(&request.operation, request.number, StepEvent::Progress(progress));
-        let done = backend.perform_backup_step(
-            node.transpose()?.map(|node| &**node),
-            (&request.operation, work),
-            report,
-        );
+        let done = backend.perform_backup_step(node.as_ref(), (&request.operation, work), report);
         return Box::pin(done).await.map(StepEvent::Done);
     }
     let Some(node) = &step.node else {

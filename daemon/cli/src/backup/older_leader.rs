@@ -6,7 +6,7 @@ use super::settings::Settings;
 use crate::api_client::{ApiClient, Refused, Upload};
 use anyhow::ensure;
 use http::Method;
-use model::{Backup, Contents, LocalVolume, Node};
+use model::{Backup, Cluster, Contents, LocalVolume, Node, TrustedWorkers};
 use serde_json::{Value, json};
 
 pub(super) fn is_cause_of(error: &anyhow::Error) -> bool {
@@ -44,12 +44,30 @@ pub(super) async fn local_volumes(
     Ok(all)
 }
 
+/// The nodes that may get the key. Prints the others.
+async fn trusted_nodes(api_client: &ApiClient) -> anyhow::Result<Vec<Node>> {
+    let cluster: Cluster = api_client.json(Method::GET, "/swarm", None).await?;
+    let mut nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    nodes.retain(|node| {
+        let is_trusted = match TrustedWorkers::of(&cluster.spec) {
+            // Clients are not told whether the cluster has a join key.
+            TrustedWorkers::JoinKey => node.is_trusted(),
+            TrustedWorkers::All | TrustedWorkers::None => node.is_trusted_by(Some(&cluster)),
+        };
+        if !is_trusted {
+            println!("left out: {}", node.backup_refusal());
+        }
+        is_trusted
+    });
+    Ok(nodes)
+}
+
 pub(super) async fn back_up(
     api_client: &ApiClient,
     settings: &Settings,
     spec: &Backup,
 ) -> anyhow::Result<()> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes = trusted_nodes(api_client).await?;
     let leads = |node: &&Node| node.manager_status.as_ref().is_some_and(|status| status.leader);
     let leader = nodes.iter().find(leads).filter(|_| spec.volumes.is_empty());
     let steps = nodes

@@ -2,9 +2,10 @@
 
 use super::Inputs;
 use model::{
-    Condition, ConditionKind, Contents, LocalVolume, Secret, Subject, Timestamp, backup_secret, first_names,
-    is_being_filled,
+    Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp, backup_secret,
+    first_names, is_being_filled,
 };
+use std::sync::Arc;
 use syntax::Schedule;
 
 /// The time by which a scheduled backup may begin late, in seconds.
@@ -17,15 +18,44 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> impl Iterator<Item = Condition>
         .view
         .secrets()
         .find(|secret| secret.spec.name == backup_secret::NAME);
+    let left_out = secret.map(|_| left_out(inputs)).unwrap_or_default();
     let found = [
         secret.and_then(|secret| of_schedule(inputs, secret)),
         secret.and_then(|secret| of_damage(secret)),
-        of_unsaved_volumes(inputs, secret.is_some()),
+        of_unsaved_volumes(inputs, secret.is_some(), &left_out),
     ];
     found
         .into_iter()
         .flatten()
+        .chain(
+            left_out
+                .into_iter()
+                .map(|(node, names)| of_untrusted_worker(&node, &names)),
+        )
         .map(|condition| condition.about(Subject::backups()))
+}
+
+/// The workers that are not trusted and have volumes to save, with those volumes.
+fn left_out(inputs: &Inputs<'_>) -> Vec<(Arc<Node>, Vec<String>)> {
+    let (view, cluster) = (inputs.view, inputs.view.cluster().map(|cluster| &**cluster));
+    let untrusted = view.nodes().filter(|node| !node.is_trusted_by(cluster));
+    let local = plan::with_unstored::<LocalVolume>(view, &inputs.reports.unstored);
+    let all = untrusted.map(|node| {
+        (
+            node.clone(),
+            plan::volumes_saved_by(&node.id, local.values(), view.volumes()),
+        )
+    });
+    all.filter(|(_, names)| !names.is_empty()).collect()
+}
+
+fn of_untrusted_worker(node: &Node, volumes: &[String]) -> Condition {
+    let text = format!(
+        "these volumes of {} are not saved, as the cluster does not trust that worker: {}",
+        node.description.hostname,
+        first_names(volumes)
+    );
+    Condition::new(ConditionKind::BackupLeftOut, text).advise(node.trust_advice())
 }
 
 fn of_damage(secret: &Secret) -> Option<Condition> {
@@ -63,7 +93,11 @@ fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
     })
 }
 
-fn of_unsaved_volumes(inputs: &Inputs<'_>, is_set_up: bool) -> Option<Condition> {
+fn of_unsaved_volumes(
+    inputs: &Inputs<'_>,
+    is_set_up: bool,
+    left_out: &[(Arc<Node>, Vec<String>)],
+) -> Option<Condition> {
     let local = plan::with_unstored::<LocalVolume>(inputs.view, &inputs.reports.unstored);
     let has_files = |volume: &LocalVolume| {
         !volume.is_folder()
@@ -82,6 +116,7 @@ fn of_unsaved_volumes(inputs: &Inputs<'_>, is_set_up: bool) -> Option<Condition>
         .map(|volume| &volume.name)
         .chain(replicated.map(|volume| &volume.spec.name));
     let mut names: Vec<String> = names.cloned().collect();
+    names.retain(|name| left_out.iter().all(|(_, names)| !names.contains(name)));
     names.sort();
     let (text, advice) = match is_set_up {
         false => (

@@ -472,3 +472,20 @@ fn a_board_whose_release_cannot_serve_the_ranges_of_ports_is_named() {
         );
     }
 }
+
+#[test]
+fn volumes_that_backups_leave_out_are_named_with_their_untrusted_worker() {
+    let mut cluster = Cluster::new();
+    cluster.local_volume("n2", json!([copy_on(2)]));
+    assert_eq!(cluster.kinds(0), [NoBackup]);
+    let secret = json!({ "ID": "k", "Spec": { "Name": "bramble-backup" } });
+    cluster.change(|all| _ = all.create(serde_json::from_value::<Secret>(secret).unwrap()));
+    assert_eq!(cluster.kinds(0), [BackupLeftOut]);
+    let text = cluster.at(0)[0].text();
+    for part in ["board-2", "rows", "--trusted-workers all"] {
+        assert!(text.contains(part), "{text}");
+    }
+    let trusting = json!({ "Spec": { "Labels": { "bramble.trusted_workers": "all" } } });
+    cluster.change(|all| _ = all.create(serde_json::from_value::<model::Cluster>(trusting).unwrap()));
+    assert_eq!(cluster.kinds(0), [NoBackup]);
+}

@@ -124,6 +124,8 @@ kinds! {
     BackupOverdue = "backup-overdue", Warning;
     /// The repository of backups is damaged.
     BackupDamaged = "backup-damaged", Warning;
+    /// Backups leave out the volumes of a worker that is not trusted.
+    BackupLeftOut = "backup-left-out", Warning;
     /// Volumes have files and no backup.
     NoBackup = "no-backup", Hint;
     /// The list lacks the rest of the cluster.

@@ -6,14 +6,19 @@
 //! ```
 //! The check comes first, so that the same night saves again what is damaged. A step that fails does not stop the others: the operation fails at
 //! its end, with all reasons. There is nothing to undo, as a snapshot exists either completely or not at all.
+//!
+//! The repository has all keys of the cluster, so workers that are not trusted get no step. That fails only a backup that names their volumes:
+//! a scheduled one would fail every night. The condition `backup-left-out` reports them instead.
 
 use super::{Next, Outcome, add_note, backup_schedule, lock_holder, present};
 use draft::Draft;
 use model::{
-    Action, Backup, BackupOutput, BackupStatus, BackupStep, Contents, LocalCopy, NodeId, NodeState,
-    Operation, Phase, ReplicatedVolume, Step, VolumeBackup, backup_secret, first_names, is_being_filled,
+    Action, Backup, BackupOutput, BackupStatus, BackupStep, Contents, LocalCopy, LocalVolume, Node, NodeId,
+    NodeState, Operation, Phase, ReplicatedVolume, Step, VolumeBackup, backup_secret, first_names,
+    is_being_filled,
 };
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Failures that an operation keeps.
 const MAX_FAILURES: usize = 50;
@@ -23,6 +28,26 @@ const MAX_VOLUMES: usize = 256;
 pub(super) fn check_set_up(draft: &Draft<'_>) -> Result<(), String> {
     let none = "no backups are set up: bramble backup init names the disk for them, and makes their key";
     draft.backup_secret().map(drop).ok_or_else(|| none.to_owned())
+}
+
+pub(super) fn is_trusted(draft: &Draft<'_>, node: &Node) -> bool {
+    node.is_trusted_by(draft.cluster().map(|cluster| &**cluster))
+}
+
+/// The names of the volumes whose files only this board could save, sorted.
+pub fn volumes_saved_by<'a>(
+    node: &NodeId,
+    local: impl Iterator<Item = &'a Arc<LocalVolume>>,
+    replicated: impl Iterator<Item = &'a Arc<ReplicatedVolume>>,
+) -> Vec<String> {
+    let has_files = |copy: &LocalCopy| copy.contents == Contents::Files && !copy.is_superseded;
+    let local = local.filter(|volume| !volume.is_folder() && volume.copy_on(node).is_some_and(has_files));
+    let replicated = replicated
+        .filter(|volume| volume.writer.as_ref() == Some(node) && !is_being_filled(&volume.spec.name));
+    let names = local
+        .map(|volume| &volume.name)
+        .chain(replicated.map(|volume| &volume.spec.name));
+    names.collect::<BTreeSet<_>>().into_iter().cloned().collect()
 }
 
 /// Returns the title.
@@ -244,7 +269,7 @@ fn save_volumes(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) -> 
     let status = operation.status.backup.get_or_insert_default();
     let mut boards: Vec<_> = draft
         .nodes()
-        .filter(|node| node.status.state != NodeState::Down)
+        .filter(|node| node.status.state != NodeState::Down && is_trusted(draft, node))
         .collect();
     boards.sort_by_key(|node| &node.description.hostname);
     let mut boards = boards.into_iter().map(|node| &node.id);
@@ -297,7 +322,10 @@ fn save_volumes(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) -> 
 /// Says why volumes were not saved.
 fn report_unsaved(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) {
     let is_named = !spec.volumes.is_empty();
-    for name in unattempted(draft, spec, operation.status.backup.get_or_insert_default()) {
+    let left_out = report_untrusted(draft, operation, spec);
+    let mut unsaved = unattempted(draft, spec, operation.status.backup.get_or_insert_default());
+    unsaved.retain(|name| !left_out.contains(name));
+    for name in unsaved {
         let (reason, is_failure) = why_unsaved(draft, &name);
         match is_failure || is_named {
             true => add_failure(operation, reason),
@@ -306,7 +334,7 @@ fn report_unsaved(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) {
     }
     for node in draft
         .nodes()
-        .filter(|node| node.status.state == NodeState::Down && !is_named)
+        .filter(|node| node.status.state == NodeState::Down && !is_named && is_trusted(draft, node))
     {
         let text = format!(
             "{} does not answer: its volumes were not saved",
@@ -325,6 +353,34 @@ fn report_unsaved(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) {
             false => add_note(&mut operation.status, text),
         }
     }
+}
+
+/// Names the workers that were left out as they are not trusted, with their volumes. Returns those volumes.
+fn report_untrusted(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) -> Vec<String> {
+    let (is_named, mut left_out) = (!spec.volumes.is_empty(), Vec::new());
+    let unsaved = unattempted(draft, spec, operation.status.backup.get_or_insert_default());
+    for node in draft.nodes().filter(|node| !is_trusted(draft, node)) {
+        let mut names = volumes_saved_by(&node.id, draft.local_volumes(), draft.volumes());
+        if is_named {
+            names.retain(|name| spec.volumes.contains(name));
+            // Also those without files, which have no other board either.
+            let homed = unsaved
+                .iter()
+                .filter(|name| home(draft, name).as_ref() == Some(&node.id));
+            names = Vec::from_iter(names.iter().chain(homed).cloned().collect::<BTreeSet<_>>());
+        }
+        let text = match names.is_empty() {
+            true if is_named => continue,
+            true => format!("left out: {}", node.backup_refusal()),
+            false => format!("not saved: {}. {}", first_names(&names), node.backup_refusal()),
+        };
+        match is_named && names.iter().any(|name| unsaved.contains(name)) {
+            true => add_failure(operation, text),
+            false => add_note(&mut operation.status, text),
+        }
+        left_out.extend(names);
+    }
+    left_out
 }
 
 /// The reason why no board has attempted a volume, and whether that fails a backup of everything.

@@ -12,6 +12,8 @@ mod replicate;
 mod replicated_moves;
 mod restores;
 
+pub use backups::volumes_saved_by;
+
 use crate::{Reason, Reports};
 use draft::Draft;
 use jiff::SignedDuration;

@@ -16,7 +16,15 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String>
     if spec.snapshot.len() != 64 || !spec.snapshot.bytes().all(|digit| digit.is_ascii_hexdigit()) {
         return Err("the id of a snapshot has 64 hexadecimal digits".to_owned());
     }
-    let (name, board) = (&spec.volume, draft.node_name(&present(draft, &spec.node)?.id));
+    let node = present(draft, &spec.node)?;
+    if !backups::is_trusted(draft, node) {
+        return Err(format!(
+            "{} can't be restored there, name another board (--board): {}",
+            spec.volume,
+            node.backup_refusal()
+        ));
+    }
+    let (name, board) = (&spec.volume, draft.node_name(&node.id));
     // Whether a volume is in the way is up to the board: the store may still list one that was just removed.
     match draft.volume_named(name) {
         Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => {
