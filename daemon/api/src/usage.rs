@@ -58,9 +58,10 @@ pub(crate) async fn disk_usage(
     }
     if forwarded.is_none() && (wanted("image") || wanted("container")) {
         let path = "/system/df?type=image&type=container";
-        for (_, answer) in ask_others::<Value>(&*state.backend, "GET", path, TIMEOUT).await {
+        for (node, answer) in ask_others::<Value>(&*state.backend, "GET", path, TIMEOUT).await {
             let other = answer.unwrap_or_default();
-            if wanted("image") {
+            // As in `docker images`.
+            if wanted("image") && node.is_trusted() {
                 add_images(&mut shown, &other);
             }
             if wanted("container") {

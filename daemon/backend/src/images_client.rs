@@ -2,6 +2,7 @@
 
 use super::Backend;
 use async_trait::async_trait;
+use containers::Cluster as _;
 use exec::Error;
 use futures::StreamExt as _;
 use images::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};
@@ -65,7 +66,7 @@ impl Backend {
             Some(leader.boards(BoardsCall {}).await.ok()?.into_inner().boards)
         };
         if let Ok(Some(boards)) = tokio::time::timeout(LEADER_TIMEOUT, boards).await {
-            return boards;
+            return self.with_trust(boards).await;
         }
         match &manager {
             Some(manager) => boards_of(manager),
@@ -73,7 +74,27 @@ impl Backend {
         }
     }
 
-    /// The members that a worker knows by itself.
+    /// Adds which boards are trusted, if the leader has an earlier release. A worker that gets no list of nodes knows only the managers.
+    async fn with_trust(&self, mut boards: Vec<Board>) -> Vec<Board> {
+        if boards.iter().all(|board| board.trusted.is_some()) {
+            return boards;
+        }
+        let members = tokio::time::timeout(LEADER_TIMEOUT, self.members()).await;
+        let members = members.ok().and_then(Result::ok).unwrap_or_default();
+        let mut trusted = candidates::managers_by_id(&self.node);
+        trusted.extend(
+            members
+                .iter()
+                .filter(|node| node.is_trusted())
+                .map(|node| node.id.to_string()),
+        );
+        for board in &mut boards {
+            board.trusted = Some(trusted.contains(&board.node));
+        }
+        boards
+    }
+
+    /// The members that a worker knows by itself. Announcements prove no trust, so only managers have it.
     fn boards_on_lan(&self) -> Vec<Board> {
         let cluster = self.node.membership.borrow().cluster.clone();
         let peers = self.node.peers.borrow().clone();
@@ -84,16 +105,18 @@ impl Backend {
             .map(|peer| Board {
                 node: peer.node.clone(),
                 hostname: peer.hostname.clone(),
-                address: String::new(),
+                ..Board::default()
             })
             .collect();
         for manager in candidates::managers_by_id(&self.node) {
-            if boards.iter().all(|board| board.node != manager) {
-                boards.push(Board {
+            match boards.iter_mut().find(|board| board.node == manager) {
+                Some(board) => board.trusted = Some(true),
+                None => boards.push(Board {
                     hostname: manager.clone(),
                     node: manager,
                     address: String::new(),
-                });
+                    trusted: Some(true),
+                }),
             }
         }
         boards
@@ -132,6 +155,7 @@ pub(super) fn boards_of(manager: &Manager) -> Vec<Board> {
     let up = nodes.filter(|node| node.status.state != NodeState::Down);
     up.map(|node| Board {
         node: node.id.to_string(),
+        trusted: Some(node.is_trusted()),
         address: node
             .membership
             .address
@@ -180,6 +204,10 @@ impl Neighbours for ClusterImages {
 impl Neighbour for OtherBoard {
     fn name(&self) -> &str {
         &self.board.hostname
+    }
+
+    fn is_trusted(&self) -> bool {
+        self.board.trusted == Some(true)
     }
 
     fn keeps_images(&self) -> bool {

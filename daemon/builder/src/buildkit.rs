@@ -3,9 +3,10 @@
 use crate::container;
 use crate::dial::dial;
 use crate::grpc::Connection;
+use crate::placement::Excluded;
 use crate::proto::ListWorkersRequest;
 use crate::proto::control_client::ControlClient;
-use api::{Engine, Error};
+use api::{Backend, Engine, Error};
 use axum::http::Method;
 use images::Config;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
@@ -25,6 +26,8 @@ pub struct BuildKit {
     image: String,
     registries: Config,
     engine: OnceLock<Engine>,
+    /// Knows which boards are trusted. Without it, this board is alone.
+    cluster: Option<Arc<dyn Backend>>,
     /// One client at a time starts it. The others wait, and have the same connection.
     turn: tokio::sync::Mutex<()>,
     last: Mutex<Last>,
@@ -44,8 +47,17 @@ impl BuildKit {
             image,
             registries,
             engine: OnceLock::new(),
+            cluster: None,
             turn: tokio::sync::Mutex::default(),
             last: Mutex::default(),
+        }
+    }
+
+    /// Keeps it to the boards that this cluster trusts.
+    pub fn in_cluster(self, cluster: Arc<dyn Backend>) -> Self {
+        Self {
+            cluster: Some(cluster),
+            ..self
         }
     }
 
@@ -141,12 +153,16 @@ impl BuildKit {
         let engine = self.engine.get().cloned();
         let engine = engine.ok_or_else(|| Error::Unavailable("this board is starting".to_owned()))?;
         let (image, registries) = (self.image.clone(), self.registries.clone());
+        let excluded = match &self.cluster {
+            Some(cluster) => Excluded::read(&**cluster).await?,
+            None => Excluded::default(),
+        };
         let under_way = Arc::new(());
         self.last().start = Arc::downgrade(&under_way);
         // It goes on when its client gives up: what is fetched by then serves the next one.
         let started = tokio::spawn(async move {
             let _under_way = under_way;
-            start(&engine, &image, &registries).await
+            start(&engine, &image, &registries, &excluded).await
         });
         started
             .await
@@ -154,8 +170,13 @@ impl BuildKit {
     }
 }
 
-async fn start(engine: &Engine, image: &str, registries: &Config) -> Result<Connection, Error> {
-    let container = container::start(engine, image, registries).await?;
+async fn start(
+    engine: &Engine,
+    image: &str,
+    registries: &Config,
+    excluded: &Excluded,
+) -> Result<Connection, Error> {
+    let container = container::start(engine, image, registries, excluded).await?;
     let until = Instant::now() + START_TIMEOUT;
     loop {
         let error = match open(engine, &container).await {

@@ -1,5 +1,6 @@
 //! BuildKit's container: made and started like any other one, by the Engine API, on a board that has room. Its cache is in a volume.
 
+use crate::placement::Excluded;
 use crate::settings;
 use api::{Engine, Error};
 use axum::http::Method;
@@ -11,7 +12,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 /// The name of the container, and of the volume with its cache.
-pub const NAME: &str = "bramble-buildkit";
+pub const NAME: &str = model::BUILDKIT;
 /// The folder of BuildKit's cache.
 const CACHE: &str = "/var/lib/buildkit";
 /// Containers that are tried: the board of the first one may not answer.
@@ -113,16 +114,21 @@ async fn remove(engine: &Engine, name: &str) -> Result<(), Error> {
 ///
 /// # Errors
 /// With the reason why it can't be started.
-pub async fn start(engine: &Engine, image: &str, registries: &Config) -> Result<String, Error> {
+pub async fn start(
+    engine: &Engine,
+    image: &str,
+    registries: &Config,
+    excluded: &Excluded,
+) -> Result<String, Error> {
     let mut failure = None;
-    for name in names() {
-        let mut started = start_one(engine, &name, image, registries).await;
+    for name in names().filter(|name| !excluded.names.contains(name)) {
+        let mut started = start_one(engine, &name, image, registries, excluded).await;
         if matches!(started, Err(Error::Unavailable(_))) {
             // Without a leader it is not known whether the container's board answers.
             if engine.ask(Method::GET, "/nodes", None).await.is_err() {
                 return started.map(|()| name);
             }
-            started = start_one(engine, &name, image, registries).await;
+            started = start_one(engine, &name, image, registries, excluded).await;
         }
         match started {
             Ok(()) => return Ok(name),
@@ -133,16 +139,27 @@ pub async fn start(engine: &Engine, image: &str, registries: &Config) -> Result<
             Err(error) => return Err(error),
         }
     }
-    Err(failure.unwrap_or_else(|| Error::Unavailable("BuildKit can't be started".to_owned())))
+    Err(failure.unwrap_or_else(|| {
+        Error::Unavailable(format!(
+            "BuildKit can't be started: workers that are not trusted have containers or volumes of all its names. Remove one pair: \
+             docker rm -f {NAME}; docker volume rm {NAME}"
+        ))
+    }))
 }
 
 /// The names of its containers, first the usual one.
-fn names() -> impl Iterator<Item = String> {
+pub fn names() -> impl Iterator<Item = String> {
     let others = (2..=MAX_TRIES).map(|number| format!("{NAME}-{number}"));
     std::iter::once(NAME.to_owned()).chain(others)
 }
 
-async fn start_one(engine: &Engine, name: &str, image: &str, registries: &Config) -> Result<(), Error> {
+async fn start_one(
+    engine: &Engine,
+    name: &str,
+    image: &str,
+    registries: &Config,
+    excluded: &Excluded,
+) -> Result<(), Error> {
     let path = format!("/containers/{name}");
     match engine.get::<Inspected>(&format!("{path}/json")).await {
         Ok(found) if found.state.running => return Ok(()),
@@ -150,9 +167,9 @@ async fn start_one(engine: &Engine, name: &str, image: &str, registries: &Config
         Ok(_) => {
             // Another image is wanted now. The cache stays.
             engine.ask(Method::DELETE, &path, None).await?;
-            create(engine, name, image).await?;
+            create(engine, name, image, excluded).await?;
         }
-        Err(Error::NotFound(_)) => create(engine, name, image).await?,
+        Err(Error::NotFound(_)) => create(engine, name, image, excluded).await?,
         Err(error) => return Err(error),
     }
     configure(engine, &path, registries).await;
@@ -202,10 +219,11 @@ fn limits(shown: &Value) -> Option<Value> {
     lacks.then(|| json!({ "Memory": memory, "MemorySwap": -1 }))
 }
 
-async fn create(engine: &Engine, name: &str, image: &str) -> Result<(), Error> {
+async fn create(engine: &Engine, name: &str, image: &str, excluded: &Excluded) -> Result<(), Error> {
     tracing::info!(container = name, image, "starting BuildKit");
     let wanted = json!({
         "Image": image,
+        "Env": excluded.constraints(),
         // As Docker's engine does.
         "Cmd": ["--allow-insecure-entitlement", "network.host"],
         "HostConfig": {
@@ -345,7 +363,7 @@ mod tests {
             (down, up, down, None),
         ] {
             let engine = engine(first, second, leader);
-            let started = start(&engine, "image", &Config::default()).await;
+            let started = start(&engine, "image", &Config::default(), &Excluded::default()).await;
             assert_eq!(started.ok().as_deref(), name, "{first} {second} {leader}");
         }
     }

@@ -23,6 +23,7 @@ mod grpc;
 mod idle;
 mod lost;
 mod message;
+mod placement;
 mod progress;
 mod request;
 mod session;
@@ -102,9 +103,9 @@ impl Builder {
         registries: images::Config,
     ) -> Self {
         Self(Arc::new(Inner {
+            buildkit: BuildKit::new(buildkit, registries).in_cluster(backend.clone()),
             backend,
             images,
-            buildkit: BuildKit::new(buildkit, registries),
             sessions: Mutex::default(),
             pushed: Mutex::default(),
         }))

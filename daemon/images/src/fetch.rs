@@ -57,6 +57,18 @@ impl Fetch<'_> {
     /// [`Error::NotFound`] if there is no such image, [`Error::Fatal`] if it does not run on this platform, [`Error::Temporary`] if it
     /// can't be had now.
     pub async fn run(self, labels: HashMap<String, String>) -> Result<Image, Error> {
+        self.run_expecting(None, labels).await
+    }
+
+    /// The same for a digest that another board claims for an image's id. Nothing is recorded if the image has another id.
+    ///
+    /// # Errors
+    /// As for [`Self::run`]; [`Error::Fatal`] also for another id.
+    pub async fn run_expecting(
+        self,
+        id: Option<&str>,
+        labels: HashMap<String, String>,
+    ) -> Result<Image, Error> {
         let leases = leases(self.name, Timestamp::now());
         lease::create(self.client, &leases[0]).await?;
         let client = self.client.with_lease(&leases[0]);
@@ -64,7 +76,7 @@ impl Fetch<'_> {
             client: &client,
             ..self
         };
-        let fetched = fetch.image(labels).await;
+        let fetched = fetch.image(id, labels).await;
         fetch.transfers.of(fetch.name).progress.begin(0);
         if !matches!(fetched, Err(Error::Temporary(_) | Error::Cancelled)) {
             for id in leases {
@@ -74,10 +86,15 @@ impl Fetch<'_> {
         fetched
     }
 
-    async fn image(&self, labels: HashMap<String, String>) -> Result<Image, Error> {
+    async fn image(&self, expected: Option<&str>, labels: HashMap<String, String>) -> Result<Image, Error> {
         tracing::info!(image = %self.reference, "pulling");
         let chosen = choose(self).await?;
         let id = chosen.manifest.config().digest().to_string();
+        if let Some(expected) = expected.filter(|expected| *expected != id) {
+            return Err(Error::Fatal(format!(
+                "No such image: {expected} (another board offered {id} in its place)"
+            )));
+        }
         let config = self.config(&id).await?;
         if config.rootfs.diff_ids.len() != chosen.manifest.layers().len() {
             let name = self.reference.familiar();

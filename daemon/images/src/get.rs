@@ -206,7 +206,12 @@ impl Images {
     async fn copy_by_id(&self, name: &str, id: &str) -> Result<Image, Error> {
         let missing = || Error::Fatal(format!("No such image: {name} (no board that is up has it)"));
         let sources = self.sources().await;
-        let (_, found) = sources.find(id).await.into_iter().next().ok_or_else(missing)?;
+        let mut found = sources.find(id).await;
+        let is_trusted = !found.is_empty();
+        if !is_trusted {
+            found = sources.find_untrusted(id).await;
+        }
+        let (_, found) = found.into_iter().next().ok_or_else(missing)?;
         // By its index, this board would get the image for its own platform instead.
         let is_other = |platform: &Platform| {
             !found.is_local && *platform != Platform::default() && rank(platform, &self.platform) != Some(0)
@@ -222,7 +227,8 @@ impl Images {
         );
         let (full, hex) = (named.to_string(), id.trim_start_matches("sha256:"));
         let is_id = hex.starts_with(name.trim_start_matches("sha256:"));
-        let is_free = !is_id && records::get(&self.client, &full).await?.is_none();
+        // The name would get the time that the other board states, and win on all boards by it.
+        let is_free = is_trusted && !is_id && records::get(&self.client, &full).await?.is_none();
         // As with images that have lost their names.
         let record = if is_free { full.as_str() } else { id };
         // Not that of the record: an id names the config's transfer as well.
@@ -237,8 +243,7 @@ impl Images {
             name: record,
             platform: other.as_ref().unwrap_or(&self.platform),
         };
-        let copied = Box::pin(fetch.run(labels)).await?;
-        Some(copied).filter(|copied| copied.id == id).ok_or_else(missing)
+        Box::pin(fetch.run_expecting(Some(id), labels)).await
     }
 
     /// The name that an image of this digest gets: the one that people used, unless another image has that here.

@@ -46,6 +46,9 @@ pub trait Neighbour: Send + Sync {
     /// Its host name, for messages.
     fn name(&self) -> &str;
 
+    /// True of a manager or a trusted worker. Other boards give only content, which is verified by its digest.
+    fn is_trusted(&self) -> bool;
+
     /// True if it keeps an image that both boards have and nobody needs, when this board's card gets full. Of all boards with an image
     /// the first one keeps it, so that they don't all count on each other.
     fn keeps_images(&self) -> bool;

@@ -5,6 +5,9 @@ use crate::Timestamp;
 /// The registry of names that say none.
 pub const DEFAULT_REGISTRY: &str = "docker.io";
 
+/// The name of the container that builds images, and of the volume with its cache. Substitutes have a number after it.
+pub const BUILDKIT: &str = "bramble-buildkit";
+
 /// Splits an image's name, without its tag and its digest, into its registry and its path there, as Docker completes them: `nginx` is
 /// `library/nginx` of `docker.io`.
 pub fn split_registry(name: &str) -> (&str, String) {

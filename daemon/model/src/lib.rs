@@ -107,7 +107,7 @@ pub use hidden::Hidden;
 pub use host_config::*;
 pub use host_devices::*;
 pub use id::*;
-pub use image_name::{DEFAULT_REGISTRY, NameClaim, split_registry};
+pub use image_name::{BUILDKIT, DEFAULT_REGISTRY, NameClaim, split_registry};
 pub use ipam::*;
 pub use jiff::Timestamp;
 pub use kernel::{CAPABILITIES, ULIMITS, capability, is_namespaced, signal};

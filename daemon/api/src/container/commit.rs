@@ -1,14 +1,15 @@
 //! `docker commit`
 
 use crate::Error;
-use crate::images;
 use crate::state::ApiState;
+use crate::{engine_client, images};
 use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
+use axum::response::{IntoResponse as _, Response};
 use containers::local::Commit;
 use httpserver::{HttpError, Query, body};
-use model::{CreateRequest, LocalContainer};
+use model::{CreateRequest, LocalContainer, Node};
 use serde_json::{Value, json};
 use syntax::ImageChanges;
 
@@ -46,13 +47,9 @@ pub(super) async fn commit(
         .find(query.text("container").unwrap_or_default())
         .await?;
     let text = |key: &str| query.text(key).unwrap_or_default().to_owned();
-    let name = query.text("repo").filter(|repo| !repo.is_empty()).map(|repo| {
-        let tag = query.text("tag").filter(|tag| !tag.is_empty());
-        tag.map_or_else(|| repo.to_owned(), |tag| format!("{repo}:{tag}"))
-    });
     let config = json!(changed_config(&container, config, changes)?);
     let commit = Commit {
-        name,
+        name: name(&query),
         author: text("author"),
         comment: text("comment"),
         change: Box::new(move |known: &mut Value| put(known, &config)),
@@ -60,6 +57,42 @@ pub(super) async fn commit(
     let pauses = query.text("pause").is_none_or(|_| query.flag("pause"));
     let id = state.local.commit(container, commit, pauses).await?;
     Ok((StatusCode::CREATED, Json(json!({ "Id": id }))))
+}
+
+fn name(query: &Query) -> Option<String> {
+    let repo = query.text("repo")?;
+    Some(
+        query
+            .text("tag")
+            .map_or_else(|| repo.to_owned(), |tag| format!("{repo}:{tag}")),
+    )
+}
+
+/// Commits a container of a worker that is not trusted. Names on that board don't count, so this board copies the image and names it.
+pub(super) async fn on_untrusted(state: &ApiState, node: &Node, request: Request) -> Result<Response, Error> {
+    let name = name(&Query::read(request.uri().query()));
+    let answer = super::proxy::pass(state, node, request).await?;
+    if !answer.status().is_success() {
+        return Ok(answer);
+    }
+    let made: Value = engine_client::read(answer.map(body::incoming)).await?;
+    // Anything but an id would be pulled as a name.
+    let is_id = |id: &&str| {
+        id.strip_prefix("sha256:")
+            .is_some_and(|hex| hex.len() == 64 && hex.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    };
+    let id = made["Id"].as_str().filter(is_id);
+    let id = id.ok_or_else(|| {
+        Error::Internal(format!(
+            "{} did not name the new image",
+            node.description.hostname
+        ))
+    })?;
+    state.backend.copy_image(id, id).await?;
+    if let Some(name) = name {
+        state.backend.tag(&images::find(state, id).await?, &name).await?;
+    }
+    Ok((StatusCode::CREATED, Json(json!({ "Id": id }))).into_response())
 }
 
 /// The config of the new image: the container's, with what the client says of it. Changes go by the config that is sent, or else by the

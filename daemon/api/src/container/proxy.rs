@@ -63,6 +63,9 @@ pub(super) async fn to_its_board(State(state): State<ApiState>, request: Request
         }
     }
     let answer = match there {
+        Ok(Some(container)) if request.uri().path() == "/commit" && !container.node.is_trusted() => {
+            super::commit::on_untrusted(&state, &container.node, request).await
+        }
         Ok(Some(container)) => pass(&state, &container.node, request).await,
         Ok(None) => return next.run(request).await,
         Err(error) => Err(error),

@@ -1,5 +1,5 @@
 //! Images of all boards, for any board that is asked. Boards of earlier releases take part: they are asked what their users could ask.
-//! A board that is off keeps what it has.
+//! A board that is off keeps what it has. Workers that are not trusted are told to remove images, but their names and objections don't count.
 
 use super::is_dangling;
 use crate::Error;
@@ -189,9 +189,28 @@ pub(super) async fn find(state: &ApiState, wanted: &str, forwarded: bool) -> Res
     ClusterImages { own, others }.find(wanted)
 }
 
-/// The other boards that answer, with their images.
-pub(super) async fn others(state: &ApiState) -> Vec<(Node, Vec<LocalImage>)> {
-    let answers = ask_others::<Vec<Listed>>(&*state.backend, "GET", "/images/json", LIST_TIMEOUT).await;
+/// The other trusted boards that answer, with their images.
+async fn others(state: &ApiState) -> Vec<(Node, Vec<LocalImage>)> {
+    images_on(state, Node::is_trusted).await
+}
+
+/// All other boards that answer, with their images. Of workers that are not trusted only the use by containers is kept.
+pub(super) async fn others_for_prune(state: &ApiState) -> Vec<(Node, Vec<LocalImage>)> {
+    let mut all = images_on(state, |_| true).await;
+    let untrusted = all.iter_mut().filter(|(node, _)| !node.is_trusted());
+    for image in untrusted.flat_map(|(_, images)| images) {
+        *image = LocalImage {
+            id: std::mem::take(&mut image.id),
+            containers: image.containers,
+            ..LocalImage::default()
+        };
+    }
+    all
+}
+
+async fn images_on(state: &ApiState, is_asked: fn(&Node) -> bool) -> Vec<(Node, Vec<LocalImage>)> {
+    let answers =
+        ask_those::<Vec<Listed>>(&*state.backend, is_asked, "GET", "/images/json", LIST_TIMEOUT).await;
     let answers = answers.into_iter();
     let listed = answers.filter_map(|(node, answer)| Some((node, answer.ok()?)));
     listed
@@ -199,13 +218,14 @@ pub(super) async fn others(state: &ApiState) -> Vec<(Node, Vec<LocalImage>)> {
         .collect()
 }
 
-/// Asks all other boards whether they can let an image go. Those of earlier releases don't object.
+/// Asks the other trusted boards whether they can let an image go. Those of earlier releases don't object.
 ///
 /// # Errors
 /// 409 if a container of another board needs it.
 pub(super) async fn check_removal(state: &ApiState, wanted: &str, force: bool) -> Result<(), Error> {
     let path = format!("/bramble/images/{wanted}?remove=1&force={force}");
-    let answers = ask_others::<IgnoredAny>(&*state.backend, "GET", &path, LIST_TIMEOUT).await;
+    let answers =
+        ask_those::<IgnoredAny>(&*state.backend, Node::is_trusted, "GET", &path, LIST_TIMEOUT).await;
     let refusal = answers.into_iter().find_map(|(node, answer)| match answer {
         Err(Error::Conflict(text)) => Some(format!("{text} on {}", node.description.hostname)),
         _ => None,
@@ -227,7 +247,7 @@ pub(super) async fn remove_elsewhere(
     for (node, answer) in ask_others::<Vec<Value>>(&*state.backend, "DELETE", &path, REMOVE_TIMEOUT).await {
         match answer {
             Ok(lines) => removed.extend(lines),
-            Err(Error::Conflict(text)) => {
+            Err(Error::Conflict(text)) if node.is_trusted() => {
                 let board = node.description.hostname;
                 return Err(Error::Conflict(format!("{text} on {board}")));
             }

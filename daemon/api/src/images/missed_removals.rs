@@ -1,14 +1,14 @@
-//! Images that users removed while this board was off: it removes them as well when it is back.
+//! Images that users removed while this board was off: it removes them as well when it is back. Only notes of trusted boards count.
 
 use super::remove::remove_if_unused;
 use super::removed::TIMEOUT;
 use crate::Error;
 use crate::backend::{Backend, RemovedImage};
 use crate::builds::NoBuilds;
-use crate::engine_client::ask_others;
+use crate::engine_client::ask_those;
 use crate::state::ApiState;
 use jiff::SignedDuration;
-use model::{LocalImage, Timestamp};
+use model::{LocalImage, Node, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +43,8 @@ pub async fn follow(backend: Arc<dyn Backend>, shutdown: CancellationToken) {
 async fn remove_left_images(backend: Arc<dyn Backend>) -> Result<(), Error> {
     let state = ApiState::new(backend, Arc::new(NoBuilds));
     let path = "/bramble/removed-images";
-    let answers = ask_others::<Vec<RemovedImage>>(&*state.backend, "GET", path, TIMEOUT).await;
+    let answers =
+        ask_those::<Vec<RemovedImage>>(&*state.backend, Node::is_trusted, "GET", path, TIMEOUT).await;
     let answers = answers.into_iter().filter_map(|(_, answer)| answer.ok());
     let own = state.backend.removed_images().await;
     let removed = earliest(answers.flatten(), own);

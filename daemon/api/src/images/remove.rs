@@ -221,7 +221,7 @@ async fn prune_own(
         filters.time("until", &ZonedDateTime::now())?,
     );
     // Other boards are asked first, as that takes time: an image that gets a tag or a container meanwhile stays.
-    let others = cluster::others(state).await;
+    let others = cluster::others_for_prune(state).await;
     let containers = state.backend.containers().await?;
     let own = state.backend.images().await?;
     let prunable = cluster::prunable(&own, others, only_dangling, references);

@@ -140,3 +140,16 @@ async fn an_image_is_noted_as_removed_once_it_is() {
     let noted = backend.removed.lock().unwrap()[0].clone();
     assert_eq!((noted.name.as_str(), noted.id.as_str()), ("far:1", "sha256:ff"));
 }
+
+#[tokio::test]
+async fn names_of_an_untrusted_worker_are_not_listed_or_found() {
+    for (other_untrusted, status) in [(false, 200), (true, 404)] {
+        let mock_backend = Arc::new(MockBackend {
+            other_untrusted,
+            ..MockBackend::default()
+        });
+        let (_, listed) = asked(mock_backend.clone(), "GET", "/images/json").await;
+        assert_eq!(listed.contains("far:1"), !other_untrusted, "{listed}");
+        assert_eq!(asked(mock_backend, "GET", "/images/far:1/json").await.0, status);
+    }
+}

@@ -43,6 +43,8 @@ pub(crate) struct MockBackend {
     pub discarded: watch::Sender<Vec<ServiceId>>,
     /// True of a board that is no manager.
     pub worker: bool,
+    /// True if the other board is a worker that is not trusted.
+    pub other_untrusted: bool,
     /// True once a leader was found. Until then a worker knows no containers of other boards.
     pub leader_found: AtomicBool,
     /// True of a board whose containerd does not answer.

@@ -1,6 +1,6 @@
 //! The image of a new container: which one its name means, and which boards can run it therefore.
 //!
-//! An image that any board has is the one that is meant, and no registry is asked for it. It runs on all boards: they copy it from each
+//! An image that a manager or a trusted worker has is the one that is meant, and no registry is asked for it. It runs on all boards: they copy it from each
 //! other. Of several that users gave the same name on different boards, the newest is meant.
 
 use super::AskedBoard;
@@ -94,10 +94,11 @@ impl Containers {
         Ok(true)
     }
 
-    /// Boards that have an image by this name or id, and that image.
+    /// Trusted boards that have an image by this name or id, and that image.
     async fn holders(&self, nodes: &[Node], name: &str) -> Vec<(String, BoardImage)> {
         let asked = nodes.iter().map(async |node| {
-            if node.status.state == NodeState::Down && !self.cluster.is_me(node) {
+            let is_asked = node.status.state != NodeState::Down && node.is_trusted();
+            if !is_asked && !self.cluster.is_me(node) {
                 return None;
             }
             let board = self.boards.of(node);

@@ -108,9 +108,22 @@ impl Sources {
         turn
     }
 
-    /// The images that boards have by a name or an id, each with its board's host name.
+    /// The images that trusted boards have by a name or an id, each with its board's host name.
     pub async fn find(&self, wanted: &str) -> Vec<(String, SharedImage)> {
-        let asked = self.boards().into_iter().map(|board| async move {
+        self.find_on(true, wanted).await
+    }
+
+    /// What the other boards claim to have by an id. Nothing in it is verified.
+    pub async fn find_untrusted(&self, id: &str) -> Vec<(String, SharedImage)> {
+        self.find_on(false, id).await
+    }
+
+    async fn find_on(&self, trusted: bool, wanted: &str) -> Vec<(String, SharedImage)> {
+        let boards = self
+            .boards()
+            .into_iter()
+            .filter(|board| board.is_trusted() == trusted);
+        let asked = boards.map(|board| async move {
             let found = timeout(ANSWER_TIMEOUT, board.find(wanted)).await;
             (board, found)
         });
@@ -124,9 +137,12 @@ impl Sources {
         all
     }
 
-    /// True if another board has the image of a record by the same name, and keeps it.
+    /// True if a trusted board has the image of a record by the same name, and keeps it.
     pub async fn keep(&self, record: &Record) -> bool {
-        let boards = self.boards().into_iter().filter(|board| board.keeps_images());
+        let boards = self
+            .boards()
+            .into_iter()
+            .filter(|board| board.is_trusted() && board.keeps_images());
         let asked =
             boards.map(|board| async move { timeout(ANSWER_TIMEOUT, board.find(&record.name)).await });
         let found = join_all(asked).await.into_iter();
@@ -250,6 +266,9 @@ mod tests {
     impl Neighbour for Stuck {
         fn name(&self) -> &str {
             "stuck"
+        }
+        fn is_trusted(&self) -> bool {
+            true
         }
         fn keeps_images(&self) -> bool {
             false

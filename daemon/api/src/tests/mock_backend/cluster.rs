@@ -157,6 +157,7 @@ impl containers::Cluster for MockBackend {
         let mut other = node();
         other.id = "m1234".into();
         other.description.hostname = "board-2".into();
+        other.membership.trusted = Some(!self.other_untrusted);
         Ok(vec![node(), other])
     }
     async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState> {

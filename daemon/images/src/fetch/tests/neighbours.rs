@@ -8,7 +8,7 @@ use super::{APPENDED, Registry, archive, images, pull, start_boards};
 use crate::neighbours::Neighbour;
 use crate::turns::Turns;
 use crate::{Images, records};
-use boards::{Board, Others, Slow, Unpacking, Unreadable};
+use boards::{Board, Others, Slow, Unpacking, Unreadable, Untrusted};
 use containerd::lease;
 use containerd::testing::Containerd;
 use containerd_client::services::v1::DeleteRequest;
@@ -75,6 +75,27 @@ async fn an_image_that_a_user_made_on_one_board_runs_on_the_others() {
 }
 
 /// `tar --append` makes archives with files that come twice.
+#[tokio::test]
+async fn an_untrusted_worker_gives_verified_content_and_decides_no_name() {
+    let (_engines, [manager, misled, worker]) = start_boards::<3>().await;
+    let name = "localhost/mine:1";
+    let own = import(&manager, name, "own").await;
+    let theirs = import(&worker, name, "newer").await;
+    manager.set_neighbours(others([Untrusted(worker.clone(), None)]));
+    assert_eq!(pull(&manager, name).await, own);
+    assert_eq!(pull(&manager, &theirs).await, theirs);
+    assert_eq!(pull(&manager, name).await, own);
+
+    misled.set_neighbours(others([Untrusted(worker, Some(name))]));
+    let wanted = model::ContainerImage {
+        id: own,
+        repo_digest: None,
+    };
+    let made = misled.for_standalone(name, Some(&wanted), None, async { Ok(None) });
+    assert!(matches!(Box::pin(made).await, Err(Error::Fatal(_))));
+    assert!(misled.list().await.unwrap().is_empty());
+}
+
 #[tokio::test]
 async fn a_layer_that_can_not_be_packed_again_is_for_all_boards_too() {
     let (_engines, [first, second]) = start_boards::<2>().await;

@@ -32,6 +32,16 @@ pub(super) trait MockBoard: Send + Sync {
     /// Its images, if it has any.
     fn images(&self) -> Option<&Images>;
 
+    /// See [`Neighbour::is_trusted`].
+    fn trusted(&self) -> bool {
+        true
+    }
+
+    /// Returns the name by which it looks for the image that is wanted.
+    fn look_for<'a>(&'a self, wanted: &'a str) -> &'a str {
+        wanted
+    }
+
     /// See [`Neighbour::keeps_images`].
     fn keeps(&self) -> bool {
         false
@@ -53,12 +63,15 @@ impl<T: MockBoard> Neighbour for T {
     fn name(&self) -> &str {
         "board"
     }
+    fn is_trusted(&self) -> bool {
+        self.trusted()
+    }
     fn keeps_images(&self) -> bool {
         self.keeps()
     }
     async fn find(&self, wanted: &str) -> Result<Option<SharedImage>, Error> {
         match self.images() {
-            Some(images) => images.find_shared(wanted).await,
+            Some(images) => images.find_shared(self.look_for(wanted)).await,
             None => Ok(None),
         }
     }
@@ -122,6 +135,21 @@ fn all_or_nothing(wanted: &[ContentRef], is_whole: bool) -> Vec<Held> {
         ..Held::default()
     };
     vec![held; wanted.len()]
+}
+
+/// A worker that is not trusted. With a name, it answers every question with the image of that name.
+pub(super) struct Untrusted(pub Images, pub Option<&'static str>);
+
+impl MockBoard for Untrusted {
+    fn images(&self) -> Option<&Images> {
+        Some(&self.0)
+    }
+    fn trusted(&self) -> bool {
+        false
+    }
+    fn look_for<'a>(&'a self, wanted: &'a str) -> &'a str {
+        self.1.unwrap_or(wanted)
+    }
 }
 
 /// A board that has all layers, as it says, and can't read them.
