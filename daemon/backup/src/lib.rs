@@ -6,12 +6,12 @@
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
 //!                     │                └─ index (repairs) ── packs (their format) ── cipher
 //!                     ├─ lock: restic's locks, which all of these take
-//!                     ├─ restore ── metadata (owners, modes, times)
+//!                     ├─ restore ── target (paths that stay inside a folder), metadata (owners, modes, times)
 //!                     └─ storage ─┬─ folder: the repository's files on a disk of this board ── server (for other boards)
 //!                                 ├─ rest: on another board, or on a server of restic's protocol
 //!                                 ├─ s3: in a bucket
 //!                                 └─ sftp ── ssh: on a server that people log in to
-//!  copy ── source, metadata: a folder that another board gets as it is, without a repository
+//!  copy ── source, target, metadata: a folder that another board gets as it is, without a repository
 //! ```
 //! `rustic_core` does the work between: encryption, deduplication, compression. This crate must not know volumes, containers or the
 //! cluster.
@@ -47,6 +47,7 @@ mod snapshots;
 mod source;
 mod ssh;
 mod storage;
+mod target;
 mod tries;
 mod unfinished;
 

@@ -1,10 +1,11 @@
 //! Owners, modes, times and attributes of restored files, and files that are none: links, devices, pipes.
 
 use crate::problems::Problems;
+use crate::target::Target;
 use rustic_core::jiff::Timestamp;
 use rustic_core::repofile::{Metadata, NodeType};
 use rustix::fs::{
-    AtFlags, CWD, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chmodat, chownat, llistxattr,
+    AtFlags, CWD, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, llistxattr,
     llistxattr_query, lremovexattr, lsetxattr, mknodat, syncfs, utimensat,
 };
 use std::fs::File;
@@ -30,20 +31,26 @@ pub(crate) fn create_special(place: &Path, kind: &NodeType) -> Result<()> {
 
 /// Sets owner, mode, times and attributes of a file, and removes its other attributes: an earlier copy may have had more. Those that the file
 /// system does not take are noted.
-pub(crate) fn set(place: &Path, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<()> {
+pub(crate) fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<()> {
+    let place = target.path.as_path();
     remove_other_attributes(place, meta);
-    let (owner, group) = (meta.uid.map(Uid::from_raw), meta.gid.map(Gid::from_raw));
+    // -1 is no id, and rustix panics on it.
+    let valid = |id: Option<u32>| id.filter(|id| *id != u32::MAX);
+    let (owner, group) = (
+        valid(meta.uid).map(Uid::from_raw),
+        valid(meta.gid).map(Gid::from_raw),
+    );
     chownat(CWD, place, owner, group, AtFlags::SYMLINK_NOFOLLOW)?;
     if let Some(mode) = meta.mode.filter(|_| !is_link) {
         // After the owner: a change of that takes bits away.
-        chmodat(CWD, place, Mode::from(linux_mode(mode)), AtFlags::empty())?;
+        disk::root::set_mode(place, linux_mode(mode))?;
     }
     for attribute in &meta.extended_attributes {
         let value = attribute.value.as_deref().unwrap_or_default();
         if let Err(error) = lsetxattr(place, &*attribute.name, value, XattrFlags::empty()) {
             problems.note(format!(
                 "{}: attribute {}: {error}",
-                place.display(),
+                target.name.display(),
                 attribute.name
             ));
         }
@@ -96,6 +103,11 @@ mod tests {
     use rustix::fs::lgetxattr_query;
     use serde_json::json;
 
+    fn target(file: &Path) -> Target {
+        let root = disk::root::Root::at(file.parent().unwrap()).unwrap();
+        Target::of(&root, Path::new(file.file_name().unwrap())).unwrap()
+    }
+
     #[test]
     fn times_before_1970_count_forwards() {
         let time = timespec("1969-12-31T23:59:59.25Z".parse().unwrap());
@@ -119,7 +131,7 @@ mod tests {
             ..Metadata::default()
         };
         let problems = Problems::default();
-        set(file.path(), &meta, false, &problems).unwrap();
+        set(&target(file.path()), &meta, false, &problems).unwrap();
         let lines = problems.lines();
         assert_eq!((lines.len(), lines[10].as_str()), (11, "and 20 more"));
     }
@@ -138,7 +150,7 @@ mod tests {
             extended_attributes: serde_json::from_value(kept).unwrap(),
             ..Metadata::default()
         };
-        set(file.path(), &meta, false, &Problems::default()).unwrap();
+        set(&target(file.path()), &meta, false, &Problems::default()).unwrap();
         let has = |name: &str| lgetxattr_query(file.path(), name).is_ok();
         assert!(has("user.kept") && !has("user.removed"));
     }

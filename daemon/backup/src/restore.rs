@@ -13,6 +13,8 @@ use crate::progress::{Counter, Report};
 use crate::repository::Opened;
 use crate::snapshots::DAMAGED;
 use crate::storage::Storage;
+use crate::target::Target;
+use disk::root::Root;
 use rustic_core::repofile::{Metadata, Node, NodeType, SnapshotFile};
 use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _};
 use serde::{Deserialize, Serialize};
@@ -119,6 +121,7 @@ impl Content {
         })?;
         let mut writer = Writer {
             content: self,
+            root: Root::at(folder).map_err(|error| writing(folder, &error))?,
             room: Room::of(folder, if alone { NO_RESERVE } else { RESERVE }),
             counter: report.counter(),
             linked: HashMap::new(),
@@ -134,13 +137,13 @@ impl Content {
             let Some(node) = nodes.next() else {
                 // Last, as the entries change the folder's times.
                 if let Some(meta) = meta {
-                    set(&folder.join(parent), meta, false, &writer.problems)?;
+                    set(&writer.target(parent)?, meta, false, &writer.problems)?;
                 }
                 open.pop();
                 continue;
             };
             let below = parent.join(checked(Path::new(&node.name()))?);
-            if let Some(children) = writer.add(&node, &below, &folder.join(&below))? {
+            if let Some(children) = writer.add(&node, &below)? {
                 open.push((below, Some(node.meta), children.into_iter()));
             }
         }
@@ -166,6 +169,7 @@ impl Content {
 /// Writes the entries of a snapshot.
 struct Writer<'a> {
     content: &'a Content,
+    root: Root,
     room: Room<'a>,
     counter: Counter,
     /// Files with several names, by device and inode.
@@ -175,9 +179,15 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    fn target(&self, path: &Path) -> Result<Target, Error> {
+        Target::of(&self.root, path).map_err(|error| writing(path, &error))
+    }
+
     /// Writes an entry, or notes that it is lost. Returns the entries of a folder.
-    fn add(&mut self, node: &Node, below: &Path, place: &Path) -> Result<Option<Vec<Node>>, Error> {
-        let failed = |error: io::Error| writing(place, &error);
+    fn add(&mut self, node: &Node, below: &Path) -> Result<Option<Vec<Node>>, Error> {
+        let failed = |error: io::Error| writing(below, &error);
+        let target = self.target(below)?;
+        let place = target.path.as_path();
         if node.name.ends_with(LOST_SUFFIX) && self.content.snapshot.tags.contains(DAMAGED) {
             self.lost
                 .note(below.to_string_lossy().trim_end_matches(LOST_SUFFIX).to_owned());
@@ -194,10 +204,11 @@ impl Writer<'_> {
         let inode = (node.meta.device_id, node.meta.inode);
         let has_links = node.is_file() && node.meta.links > 1 && inode.0 != 0;
         if let Some(first) = self.linked.get(&inode).filter(|_| has_links) {
-            return fs::hard_link(first, place).map(|()| None).map_err(failed);
+            let first = self.target(first)?;
+            return fs::hard_link(&first.path, place).map(|()| None).map_err(failed);
         }
         let is_whole = match &node.node_type {
-            NodeType::File => self.write(node, place)?,
+            NodeType::File => self.write(node, &target)?,
             other => metadata::create_special(place, other)
                 .map(|()| true)
                 .map_err(failed)?,
@@ -208,19 +219,19 @@ impl Writer<'_> {
             return fs::remove_file(place).map(|()| None).map_err(failed);
         }
         if has_links {
-            self.linked.insert(inode, place.to_owned());
+            self.linked.insert(inode, below.to_owned());
         }
-        set(place, &node.meta, node.is_symlink(), &self.problems).map(|()| None)
+        set(&target, &node.meta, node.is_symlink(), &self.problems).map(|()| None)
     }
 
     /// Returns false if a part of the file is lost.
-    fn write(&mut self, node: &Node, place: &Path) -> Result<bool, Error> {
-        let failed = |error: io::Error| writing(place, &error);
+    fn write(&mut self, node: &Node, target: &Target) -> Result<bool, Error> {
+        let failed = |error: io::Error| writing(&target.name, &error);
         let file = OpenOptions::new()
             .write(true)
             .create_new(true)
             .mode(0o600)
-            .open(place);
+            .open(&target.path);
         let mut out = Sparse {
             file: file.map_err(failed)?,
             length: 0,
@@ -231,7 +242,7 @@ impl Writer<'_> {
             out.put(EMPTY_TREE).map_err(failed)?;
         } else if self.content.repository.dump(node, &mut out).is_err() {
             return match out.failure {
-                Some(text) => Err(writing(place, &text)),
+                Some(text) => Err(writing(&target.name, &text)),
                 None => self.content.storage.tolerate().map(|()| false),
             };
         }
@@ -244,12 +255,12 @@ fn writing(place: &Path, error: &dyn std::fmt::Display) -> Error {
     Error::Failed(format!("writing {}: {error}", place.display()))
 }
 
-fn set(place: &Path, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<(), Error> {
-    let set = metadata::set(place, meta, is_link, problems);
+fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Problems) -> Result<(), Error> {
+    let set = metadata::set(target, meta, is_link, problems);
     set.map_err(|error| {
         Error::Failed(format!(
             "setting owner, mode and times of {}: {error}",
-            place.display()
+            target.name.display()
         ))
     })
 }

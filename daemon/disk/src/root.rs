@@ -83,6 +83,17 @@ impl Root {
         Ok(Folder(self.open(path, OFlag::O_RDONLY | OFlag::O_DIRECTORY)?))
     }
 
+    /// A folder whose path has no symbolic link in it: for paths from a stream that creates links as well.
+    pub fn folder_without_links(&self, path: &Path) -> Result<Folder> {
+        let how = OpenHow::new()
+            .flags(OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC)
+            .resolve(ResolveFlag::RESOLVE_BENEATH | ResolveFlag::RESOLVE_NO_SYMLINKS);
+        match openat2(&self.0, &Path::new(".").join(path), how) {
+            Err(nix::errno::Errno::ELOOP) => Err(invalid("its path has a symbolic link".to_owned())),
+            opened => Ok(Folder(opened?)),
+        }
+    }
+
     /// The path that a path leads to once all links in it are followed. What is not there stays as it is written.
     ///
     /// # Errors

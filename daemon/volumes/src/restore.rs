@@ -12,6 +12,9 @@ use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use std::io::{Error as IoError, ErrorKind, Result as IoResult};
 use std::path::{Path, PathBuf};
 
+/// Largest `volume.json` that is read of restored files, in bytes.
+const MAX_METADATA: u64 = 4 << 20;
+
 impl Volumes {
     /// Lists users' volumes whose files are on this board now, with their folders: local ones, and replicated ones that this board writes.
     pub fn with_files(&self) -> Vec<(String, PathBuf)> {
@@ -102,13 +105,15 @@ impl Volumes {
     /// Gives restored files the metadata of a new volume.
     pub(super) fn prepare_restored(&self, folder: &Path, name: &str) -> Result<(), VolumeError> {
         model::check_volume_name(name).map_err(|text| invalid(name, &text))?;
-        if !folder.join("_data").is_dir() {
+        // Another board or a repository has written the folder. Containers would mount whatever a link here leads to.
+        if !std::fs::symlink_metadata(folder.join("_data")).is_ok_and(|data| data.is_dir()) {
             return Err(invalid(name, "the backup has no files of a volume"));
         }
         if self.is_replicated(name) {
             // Its labels are the cluster's.
             return Ok(());
         }
+        remove_foreign_entries(folder).map_err(|error| broken(name, &error))?;
         let saved: Option<Metadata> = files::read_json(&folder.join(metadata::FILE)).ok().flatten();
         let mut labels = saved.and_then(|saved| saved.labels).unwrap_or_default();
         if !is_anonymous(name) {
@@ -152,6 +157,21 @@ impl Volumes {
         self.shared.changed.notify_one();
         Ok(())
     }
+}
+
+/// Leaves only the files and a `volume.json` that is safe to read: the daemon takes everything in a volume's folder for its own.
+fn remove_foreign_entries(folder: &Path) -> IoResult<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        let (name, facts) = (entry.file_name(), entry.metadata()?);
+        let is_metadata = name == metadata::FILE && facts.is_file() && facts.len() <= MAX_METADATA;
+        match facts.is_dir() {
+            _ if name == "_data" || is_metadata => {}
+            true => files::remove_folder(&entry.path())?,
+            false => files::remove(&entry.path())?,
+        }
+    }
+    Ok(())
 }
 
 fn invalid(name: &str, text: &str) -> VolumeError {
@@ -286,5 +306,24 @@ mod tests {
             "new"
         );
         assert!(!folder.exists());
+    }
+
+    #[test]
+    fn links_at_the_top_of_arriving_files_do_not_become_a_volume() {
+        let (state, beside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let volumes = Volumes::open(state.path(), Default::default());
+        let folder = volumes.begin_restore("db", true).unwrap();
+        std::os::unix::fs::symlink(beside.path(), folder.join("_data")).unwrap();
+        assert!(volumes.finish_restore(&folder, "db", true).is_err());
+        assert!(volumes.list().is_empty() && beside.path().is_dir());
+
+        let (folder, other) = (restored(&volumes, "new"), beside.path().join("other"));
+        std::fs::rename(folder.join(metadata::FILE), &other).unwrap();
+        for name in [metadata::FILE, "leftover.json"] {
+            std::os::unix::fs::symlink(&other, folder.join(name)).unwrap();
+        }
+        volumes.finish_restore(&folder, "db", true).unwrap();
+        assert_eq!(volumes.list()[0].labels, None);
+        assert_eq!(std::fs::read_dir(volumes.folder("db")).unwrap().count(), 2);
     }
 }

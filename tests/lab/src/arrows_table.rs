@@ -39,7 +39,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("logs", &["model", "syntax", "exec", "disk"]),
     ("volumes", &["model", "exec", "disk", "events", "files", "lookup"]),
     ("replication", &["model", "exec", "disk", "files"]),
-    ("backup", &["lookup"]),
+    ("backup", &["disk", "lookup"]),
     ("events", &["model"]),
     ("disk", &["model", "exec"]),
     ("containerd", &["exec", "files"]),

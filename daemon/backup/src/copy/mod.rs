@@ -25,4 +25,6 @@ fn hash(value: &(impl Hash + ?Sized)) -> u64 {
 }
 
 #[cfg(test)]
+mod hostile_tests;
+#[cfg(test)]
 mod tests;

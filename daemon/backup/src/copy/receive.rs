@@ -1,4 +1,4 @@
-//! Writing what another board sends of a folder.
+//! Writing what another board sends of a folder. That board may be hostile: nothing in its stream reaches anything outside of the folder.
 
 use super::frames::{self, BLOCK, Content, Entry, Kind, invalid, number};
 use super::{Known, hash};
@@ -6,14 +6,16 @@ use crate::error::Error;
 use crate::metadata;
 use crate::problems::Problems;
 use crate::progress::{Counter, Report};
+use crate::target::Target;
+use disk::root::Root;
 use rustic_core::RusticProgress as _;
 use rustic_core::repofile::Metadata;
-use rustix::fs::{FallocateFlags, fallocate};
+use rustix::fs::{FallocateFlags, OFlags, fallocate};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 /// The outcome of a copy.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,10 +38,13 @@ pub fn receive(
     input: &mut impl Read,
     report: &Report,
 ) -> Result<Received, Error> {
+    let failed = |error: io::Error| Error::Failed(format!("writing {}: {error}", folder.display()));
+    let root = Root::at(folder).map_err(failed)?;
     let mut before = std::mem::take(known);
     before.sort();
     let mut receiver = Receiver {
         folder,
+        root,
         before,
         known,
         seen: Vec::new(),
@@ -48,7 +53,6 @@ pub fn receive(
         problems: Problems::default(),
         done: Received::default(),
     };
-    let failed = |error: io::Error| Error::Failed(format!("writing {}: {error}", folder.display()));
     let broken = |error: io::Error| match error.kind() {
         ErrorKind::UnexpectedEof => Error::Failed("the connection to the other board broke".to_owned()),
         _ => Error::Failed(error.to_string()),
@@ -72,8 +76,12 @@ pub fn receive(
     }
     receiver.remove_gone().map_err(failed)?;
     // What was put into a folder has changed its times.
-    for (place, meta) in receiver.folders.iter().rev() {
-        metadata::set(place, meta, false, &receiver.problems).map_err(failed)?;
+    for (path, meta) in receiver.folders.iter().rev() {
+        let target = Target::of(&receiver.root, path).map_err(failed)?;
+        if !fs::symlink_metadata(&target.path).map_err(failed)?.is_dir() {
+            return Err(failed(invalid("another entry has taken a folder's place")));
+        }
+        metadata::set(&target, meta, false, &receiver.problems).map_err(failed)?;
     }
     metadata::sync(folder).map_err(failed)?;
     receiver.done.problems = receiver.problems.lines();
@@ -82,6 +90,7 @@ pub fn receive(
 
 struct Receiver<'a> {
     folder: &'a Path,
+    root: Root,
     /// The files that it had.
     before: Known,
     /// The files that it has.
@@ -96,7 +105,8 @@ struct Receiver<'a> {
 
 impl Receiver<'_> {
     fn receive(&mut self, path: &Path, input: &mut impl Read) -> io::Result<()> {
-        let place = self.place(path)?;
+        let target = Target::of(&self.root, path)?;
+        let place = target.path.as_path();
         let (kind, body) = frames::read(input)?;
         if kind != Kind::Entry {
             return Err(invalid("an entry is missing"));
@@ -111,38 +121,29 @@ impl Receiver<'_> {
         let mut blocks = Vec::new();
         match content {
             Content::None if node.is_dir() => {
-                if !fs::symlink_metadata(&place).is_ok_and(|there| there.is_dir()) {
-                    clear(&place)?;
-                    fs::create_dir(&place)?;
+                if !fs::symlink_metadata(place).is_ok_and(|there| there.is_dir()) {
+                    clear(place)?;
+                    fs::create_dir(place)?;
                     self.done.changed += 1;
                 }
-                self.folders.push((place, node.meta));
+                self.folders.push((path.to_owned(), node.meta));
                 return Ok(());
             }
             Content::None => {
-                clear(&place)?;
-                metadata::create_special(&place, &node.node_type)?;
+                clear(place)?;
+                metadata::create_special(place, &node.node_type)?;
                 self.done.changed += 1;
             }
             Content::Unchanged => {
                 self.counter.inc(node.meta.size);
                 return self.known.add_unchanged(key, &self.before);
             }
-            Content::Link => return self.link(&place, input),
-            Content::New | Content::Changed => blocks = self.write(&place, content, input)?,
+            Content::Link => return self.link(place, input),
+            Content::New | Content::Changed => blocks = self.write(&target, content, input)?,
         }
         let is_link = node.is_symlink();
-        metadata::set(&place, &node.meta, is_link, &self.problems)?;
+        metadata::set(&target, &node.meta, is_link, &self.problems)?;
         self.known.add(key, stamp, blocks)
-    }
-
-    /// A path of the stream, which must not lead out of the folder.
-    fn place(&self, path: &Path) -> io::Result<PathBuf> {
-        let is_inside = path.components().all(|part| matches!(part, Component::Normal(_)));
-        match is_inside && path.components().next().is_some() {
-            true => Ok(self.folder.join(path)),
-            false => Err(invalid("it is outside of the volume")),
-        }
     }
 
     fn link(&mut self, place: &Path, input: &mut impl Read) -> io::Result<()> {
@@ -150,24 +151,29 @@ impl Receiver<'_> {
         if kind != Kind::Link {
             return Err(invalid("the path of a link is missing"));
         }
-        let first = self.place(Path::new(std::ffi::OsStr::from_bytes(&body)))?;
+        let first = Target::of(&self.root, Path::new(std::ffi::OsStr::from_bytes(&body)))?;
+        first.check_regular()?;
         let file = |path: &Path| fs::symlink_metadata(path).map(|meta| (meta.dev(), meta.ino()));
-        if file(place).ok() != Some(file(&first)?) {
+        if file(place).ok() != Some(file(&first.path)?) {
             clear(place)?;
-            fs::hard_link(first, place)?;
+            fs::hard_link(&first.path, place)?;
             self.done.changed += 1;
         }
         Ok(())
     }
 
     /// Writes a file's blocks. Returns their hashes.
-    fn write(&mut self, place: &Path, content: Content, input: &mut impl Read) -> io::Result<Vec<u64>> {
+    fn write(&mut self, target: &Target, content: Content, input: &mut impl Read) -> io::Result<Vec<u64>> {
         let is_new = content == Content::New;
-        if is_new {
-            clear(place)?;
+        match is_new {
+            true => clear(&target.path)?,
+            false => target.check_regular()?,
         }
         let mut options = OpenOptions::new();
-        let file = options.write(true).create_new(is_new).mode(0o600).open(place)?;
+        options.write(true).create_new(is_new).mode(0o600);
+        let file = options
+            .custom_flags(OFlags::NOFOLLOW.bits().cast_signed())
+            .open(&target.path)?;
         let (mut at, mut hashes, mut changed) = (0, Vec::new(), is_new);
         loop {
             let (kind, body) = frames::read(input)?;
