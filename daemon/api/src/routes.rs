@@ -132,7 +132,7 @@ async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> R
         return HttpError(Error::Unavailable("closing".to_owned())).into_response();
     };
     let client = Client::of(&request);
-    let may = client.may(request.method(), request.uri().path());
+    let may = client.may(request.method(), request.uri());
     let known = match &client.certificate {
         Some(id) => state.backend.accepts_certificate(id),
         None => Some(true),

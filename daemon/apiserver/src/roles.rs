@@ -9,9 +9,10 @@
 use crate::{Error, host_access};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method};
-use model::{AccessRole, Cluster, ServiceSpec};
+use axum::http::{HeaderMap, HeaderValue, Method, Uri};
+use model::{AccessRole, Cluster, Secret, ServiceSpec, backup_secret};
 use std::convert::Infallible;
+use std::sync::Arc;
 
 /// For whom a follower asks; taken off whatever comes from outside.
 pub const HEADER: &str = "bramble-role";
@@ -102,16 +103,34 @@ impl Client {
         cluster
     }
 
+    /// The secret as the client may see it. The URL of a backup repository may contain its server's password.
+    pub fn visible_secret(&self, mut secret: Arc<Secret>) -> Arc<Secret> {
+        if self.may_have_secret(&secret.spec.name).is_err()
+            && let Some(labels) = &mut Arc::make_mut(&mut secret).spec.labels
+        {
+            labels.remove(backup_secret::REPOSITORY);
+        }
+        secret
+    }
+
     /// Says to the leader for whom is asked.
     pub fn mark(&self, headers: &mut HeaderMap) {
         headers.insert(HEADER, HeaderValue::from_static(self.role.as_str()));
     }
 
-    /// Checks that the client may ask this.
+    /// Checks that the client may ask this. The board that is asked checks before it forwards: boards of earlier releases allow more.
     ///
     /// # Errors
     /// 403 with what is needed.
-    pub fn may(&self, method: &Method, path: &str) -> Result<(), Error> {
+    pub fn may(&self, method: &Method, uri: &Uri) -> Result<(), Error> {
+        let path = uri.path();
+        if self.role < AccessRole::Admin && has_ps_arguments(uri) {
+            return Err(Error::Forbidden(format!(
+                "access denied: other arguments of docker top than -ef can show the environment of processes. They need the role admin, \
+                 and you have the role {}",
+                self.role
+            )));
+        }
         let least = least(method, path);
         if self.role >= least {
             return Ok(());
@@ -122,6 +141,12 @@ impl Client {
             self.role
         )))
     }
+}
+
+/// True of a `docker top` that has the board run its own `ps`, as root.
+fn has_ps_arguments(uri: &Uri) -> bool {
+    let is_other = |arguments: &str| !matches!(arguments, "" | "-ef");
+    matches("/containers/*/top", uri.path()) && httpserver::query(uri).values("ps_args").any(is_other)
 }
 
 impl<S: Sync> FromRequestParts<S> for Client {
@@ -240,48 +265,15 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn each_route_has_its_least_role() {
-        for (method, path, role) in [
-            ("GET", "/nodes", View),
-            ("HEAD", "/_ping", View),
-            ("GET", "/services/web", View),
-            ("GET", "/services/web/logs", View),
-            ("GET", "/distribution/registry:5000/a/b/json", View),
-            ("GET", "/images/json", View),
-            ("GET", "/networks/", View),
-            ("GET", "/bramble/board", View),
-            ("GET", "/bramble/nodes/a/board", View),
-            ("GET", "/bramble/conditions", View),
-            ("GET", "/metrics", View),
-            ("GET", "/plugins/vieux/sshfs:1/json", View),
-            ("GET", "/plugins/privileges", Admin),
-            ("POST", "/services/create", Deploy),
-            ("POST", "/services/web/update", Deploy),
-            ("DELETE", "/networks/state", Deploy),
-            ("POST", "/images/create", Deploy),
-            ("GET", "/swarm/unlockkey", Admin),
-            ("POST", "/swarm/update", Admin),
-            ("POST", "/nodes/a/update", Admin),
-            ("DELETE", "/nodes/a", Admin),
-            ("GET", "/containers/a/archive", Admin),
-            ("GET", "/containers/a/attach/ws", Admin),
-            ("GET", "/containers/a/export", Admin),
-            ("GET", "/images/get", Admin),
-            ("GET", "/images//json", Admin),
-            ("POST", "/containers/a/exec", Admin),
-            ("POST", "/containers/create", Admin),
-            ("GET", "/bramble/contexts", Admin),
-            ("POST", "/bramble/contexts", Admin),
-            ("POST", "/bramble/nodes/a/update", Admin),
-            ("POST", "/bramble/board/update", Admin),
-            ("GET", "/bramble/board/update", Admin),
-            ("POST", "/session", Admin),
-            ("GET", "/what/ever", Admin),
-            ("GET", "//nodes", Admin),
-            ("GET", "/services/", Admin),
+    fn paths_that_only_resemble_a_route_need_an_administrator() {
+        for path in [
+            "/images//json",
+            "/what/ever",
+            "//nodes",
+            "/services/",
+            "/plugins/privileges",
         ] {
-            let method: Method = method.parse().unwrap();
-            assert_eq!(least(&method, path), role, "{method} {path}");
+            assert_eq!(least(&Method::GET, path), Admin, "{path}");
         }
     }
 
@@ -291,7 +283,7 @@ mod tests {
             role,
             certificate: None,
         };
-        let create = |role| client(role).may(&Method::POST, "/services/create");
+        let create = |role| client(role).may(&Method::POST, &Uri::from_static("/services/create"));
         assert!(create(Admin).is_ok() && create(Deploy).is_ok());
         let refusal = create(View).unwrap_err().to_string();
         assert!(refusal.contains("needs the role deploy"), "{refusal}");

@@ -26,7 +26,7 @@ trait SecretOrConfig: Named + Serialize + Send + Sync + Sized + 'static {
 
     fn name_in(spec: &Self::Spec) -> &str;
     fn labels(&self) -> &Option<Labels>;
-    async fn all(backend: &dyn Backend) -> Result<Vec<Arc<Self>>, Error>;
+    async fn all(backend: &dyn Backend, client: &Client) -> Result<Vec<Arc<Self>>, Error>;
     async fn create(backend: &dyn Backend, id: String, spec: Self::Spec) -> Result<String, Error>;
     async fn update(backend: &dyn Backend, id: &str, version: Version, spec: Self::Spec)
     -> Result<(), Error>;
@@ -34,7 +34,7 @@ trait SecretOrConfig: Named + Serialize + Send + Sync + Sized + 'static {
 }
 
 macro_rules! secret_or_config {
-    ($object:ident, $spec:ident, $all:ident, $create:ident, $update:ident, $remove:ident) => {
+    ($object:ident, $spec:ident, $all:ident, $create:ident, $update:ident, $remove:ident, $visible:expr) => {
         #[async_trait]
         impl SecretOrConfig for $object {
             type Spec = $spec;
@@ -45,8 +45,9 @@ macro_rules! secret_or_config {
             fn labels(&self) -> &Option<Labels> {
                 &self.spec.labels
             }
-            async fn all(backend: &dyn Backend) -> Result<Vec<Arc<Self>>, Error> {
-                backend.$all().await
+            async fn all(backend: &dyn Backend, client: &Client) -> Result<Vec<Arc<Self>>, Error> {
+                let all = backend.$all().await?.into_iter();
+                Ok(all.map(|one| $visible(client, one)).collect())
             }
             async fn create(backend: &dyn Backend, id: String, spec: $spec) -> Result<String, Error> {
                 backend.$create(id, spec).await
@@ -71,7 +72,8 @@ secret_or_config!(
     secrets,
     create_secret,
     update_secret,
-    remove_secret
+    remove_secret,
+    Client::visible_secret
 );
 secret_or_config!(
     Config,
@@ -79,8 +81,13 @@ secret_or_config!(
     configs,
     create_config,
     update_config,
-    remove_config
+    remove_config,
+    visible_config
 );
+
+fn visible_config(_: &Client, config: Arc<Config>) -> Arc<Config> {
+    config
+}
 
 /// The routes of both.
 pub(crate) fn routes() -> Router<ApiState> {
@@ -98,9 +105,10 @@ fn of<D: SecretOrConfig>(path: &str) -> Router<ApiState> {
 async fn list<D: SecretOrConfig>(
     State(state): State<ApiState>,
     query: Query,
+    client: Client,
 ) -> Result<JsonList<Arc<D>>, HttpError> {
     let filters = query.filters(&["id", "name", "names", "label"])?;
-    let mut all = D::all(&*state.backend).await?;
+    let mut all = D::all(&*state.backend, &client).await?;
     all.retain(|secret_or_config| {
         let name = secret_or_config.name();
         filters.any("id", |id| secret_or_config.id().starts_with(id))
@@ -128,8 +136,9 @@ async fn create<D: SecretOrConfig>(
 async fn inspect<D: SecretOrConfig>(
     State(state): State<ApiState>,
     Path(id): Path<String>,
+    client: Client,
 ) -> Result<Json<Arc<D>>, HttpError> {
-    Ok(Json(find(D::all(&*state.backend).await?, &id)?))
+    Ok(Json(find(D::all(&*state.backend, &client).await?, &id)?))
 }
 
 async fn update<D: SecretOrConfig>(
@@ -140,7 +149,7 @@ async fn update<D: SecretOrConfig>(
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(), HttpError> {
     let version = query.version()?;
-    let secret_or_config = find(D::all(&*state.backend).await?, &id)?;
+    let secret_or_config = find(D::all(&*state.backend, &client).await?, &id)?;
     client.may_have_secret(&secret_or_config.name())?;
     Ok(D::update(&*state.backend, secret_or_config.id(), version, spec).await?)
 }
@@ -150,7 +159,7 @@ async fn remove<D: SecretOrConfig>(
     Path(id): Path<String>,
     client: Client,
 ) -> Result<StatusCode, HttpError> {
-    let secret_or_config = find(D::all(&*state.backend).await?, &id)?;
+    let secret_or_config = find(D::all(&*state.backend, &client).await?, &id)?;
     client.may_have_secret(&secret_or_config.name())?;
     D::remove(&*state.backend, secret_or_config.id()).await?;
     Ok(StatusCode::NO_CONTENT)

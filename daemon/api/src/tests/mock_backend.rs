@@ -221,6 +221,8 @@ impl Backend for MockBackend {
             ..Secret::default()
         };
         backups.spec.name = "bramble-backup".to_owned();
+        let repository = "rest:http://ann:pa55@nas/".to_owned();
+        backups.spec.labels = Some([(backup_secret::REPOSITORY.to_owned(), repository)].into());
         Ok(vec![Arc::default(), Arc::new(backups)])
     }
     async fn create_secret(&self, _: String, spec: SecretSpec) -> Result<String, Error> {

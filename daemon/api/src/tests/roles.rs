@@ -84,6 +84,47 @@ async fn deployers_import_no_images() {
     }
 }
 
+/// Container `d1234` is on another board, which may have an earlier release and would run `ps` for anybody.
+#[tokio::test]
+async fn only_administrators_give_arguments_to_ps() {
+    for (query, is_open) in [
+        ("", true),
+        ("ps_args=", true),
+        ("ps_args=-ef", true),
+        ("ps_args=axe", false),
+        ("ps_args=-ef+e", false),
+        ("ps_args=-ef&ps_args=axe", false),
+        ("ps%5Fargs=axe", false),
+    ] {
+        for role in ["view", "deploy", "admin"] {
+            for container in ["abcd1234", "d1234"] {
+                let path = format!("/v1.41/containers/{container}/top?{query}");
+                let is_refused = asked_as(role, "GET", &path, "").await == 403;
+                assert_eq!(is_refused, !is_open && role != "admin", "{role} {path}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_administrators_see_the_url_of_the_backup_repository() {
+    let filtered = "/secrets?filters=%7B%22label%22%3A%5B%22bramble.backup.repository%22%5D%7D";
+    for role in ["view", "deploy", "admin"] {
+        for (path, text) in [
+            ("/secrets", "pa55"),
+            ("/secrets/b1234", "pa55"),
+            (filtered, "b1234"),
+        ] {
+            let (status, _, shown) = ask_as(role, Arc::default(), "GET", path, "").await;
+            assert_eq!(
+                (status, shown.contains(text)),
+                (200, role == "admin"),
+                "{role} {path}"
+            );
+        }
+    }
+}
+
 async fn asked_as(role: &str, method: &str, path: &str, body: &str) -> u16 {
     ask_as(role, Arc::default(), method, path, body).await.0
 }
