@@ -276,6 +276,7 @@ impl Session<'_> {
         let given = file.known.then(|| File {
             data: Hidden::new(file.data),
             template: file.template,
+            registry: file.registry,
         });
         self.worker.state.engine.executor.add_file(key.clone(), given);
         self.files.insert(key);

@@ -28,7 +28,7 @@ pub enum SpecSource {
 pub struct ServiceRequest {
     /// The service.
     pub spec: ServiceSpec,
-    /// Credentials for the registry of its image; absent: those that are known stay.
+    /// Credentials for the registry of its image; absent: those that are known for that registry stay.
     pub registry_auth: Option<Hidden<String>>,
     /// Of a standalone container; not looked at in updates.
     pub standalone: Option<Standalone>,
@@ -149,11 +149,18 @@ pub fn update(
     networks::for_services(view, &spec)?;
     fill_in(&mut spec);
     keeps_identity(&old.spec, &spec)?;
+    // With a rollback, the docker command sends the login for the image that is being replaced.
+    let is_for_old = wanted == SpecSource::Previous && spec.registry() != old.spec.registry();
     let mut service = with_spec(view, old, spec, status, now);
-    service.registry_auth = registry_auth.or(service.registry_auth);
+    let login = match is_for_old {
+        true => &mut service.previous_registry_auth,
+        false => &mut service.registry_auth,
+    };
+    *login = registry_auth.or(login.take());
     // A large service can be changed, and not rolled back, rather than neither.
     if !size_limits::holds(&service) {
         service.previous_spec = None;
+        service.previous_registry_auth = None;
     }
     let mut transaction = Transaction::new();
     transaction.update(service);
@@ -194,6 +201,7 @@ pub fn with_spec(
     }
     // As in Docker's manual, a rollback undoes the last update, be it a scaling. So going back once more is going forth.
     if !is_repeated(old, &spec) {
+        service.switch_registry_auth(&spec);
         service.previous_spec = Some(service.spec);
     }
     service.endpoint = keep_chosen(endpoint(&spec), &old.endpoint);

@@ -320,3 +320,37 @@ fn renaming_and_another_mode_are_refused() {
         Err(Refusal::Unimplemented(_))
     ));
 }
+
+#[test]
+fn a_login_stays_with_its_registry_through_updates_and_rollbacks() {
+    let (mut view, mut service) = created(web("nginx"));
+    // No image stands for a rollback.
+    for (image, sent, expected) in [
+        (Some("a.lan/app:1"), Some("a"), Some("a")),
+        (Some("a.lan/other:2"), None, Some("a")),
+        (Some("a.lan:5000/app"), None, None),
+        (None, None, Some("a")),
+        (None, Some("new a"), None),
+        (Some("a.lan/app:3"), None, Some("new a")),
+        (Some("b.lan/app"), Some("b"), Some("b")),
+        (None, None, Some("new a")),
+        (Some("nginx"), None, None),
+        (Some("b.lan/app"), None, None),
+    ] {
+        let asked = ServiceRequest {
+            registry_auth: sent.map(|login| Hidden::new(login.to_owned())),
+            ..web(image.unwrap_or_default()).into()
+        };
+        let wanted = image.map_or(SpecSource::Previous, |_| SpecSource::Given);
+        let (id, version) = (service.id.clone(), service.meta.version);
+        let transaction = update(&view, &id, version, asked, wanted, Timestamp::UNIX_EPOCH).unwrap();
+        view = view.apply(view.index() + 1, &transaction).unwrap();
+        service = (**view.service(&id).unwrap()).clone();
+        let login = service
+            .registry_auth
+            .as_ref()
+            .map(|login| login.reveal().as_str());
+        assert_eq!(login, expected, "{image:?} {sent:?}");
+        assert_eq!(service.public().previous_registry_auth, None);
+    }
+}

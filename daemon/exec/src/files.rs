@@ -12,4 +12,6 @@ pub struct File {
     pub data: Hidden<Bytes>,
     /// True if templates in it are to be filled in for each task.
     pub template: bool,
+    /// Of credentials: the only registry that may get them. A service's older tasks may have an image of another one.
+    pub registry: Option<String>,
 }

@@ -42,6 +42,9 @@ pub struct Service {
     /// (see [`Service::public`]) and in no task.
     #[serde(rename = "BrambleRegistryAuth")]
     pub registry_auth: Option<crate::Hidden<String>>,
+    /// The same for the image of the previous spec, if that is of another registry.
+    #[serde(rename = "BramblePreviousRegistryAuth")]
+    pub previous_registry_auth: Option<crate::Hidden<String>>,
     /// Set of a standalone container, which the store keeps as a service. No API answer about services shows those.
     #[serde(rename = "BramblePlain")]
     pub standalone: Option<Standalone>,
@@ -52,8 +55,20 @@ impl Service {
     pub fn public(&self) -> Self {
         Self {
             registry_auth: None,
+            previous_registry_auth: None,
             spec_since: None,
             ..self.clone()
+        }
+    }
+
+    /// Keeps each login with its registry. Call it before `next` becomes the spec, and the spec the previous one.
+    pub fn switch_registry_auth(&mut self, next: &ServiceSpec) {
+        let earlier = self.previous_registry_auth.take();
+        if next.registry() != self.spec.registry() {
+            let previous = self.previous_spec.as_ref();
+            let fits = previous.is_some_and(|previous| previous.registry() == next.registry());
+            self.previous_registry_auth =
+                std::mem::replace(&mut self.registry_auth, earlier.filter(|_| fits));
         }
     }
 
@@ -194,6 +209,13 @@ impl TaskSpec {
 }
 
 impl ServiceSpec {
+    /// The registry of its image.
+    pub fn registry(&self) -> &str {
+        let container = self.task_template.container_spec.as_ref();
+        let image = container.and_then(|container| container.image.as_deref());
+        crate::split_registry(image.unwrap_or_default()).0
+    }
+
     /// The stack that the service belongs to.
     pub fn stack(&self) -> Option<&str> {
         self.labels.get(STACK_LABEL).map(String::as_str)

@@ -216,6 +216,7 @@ mod tests {
         Some(File {
             data: Hidden::new(Bytes::copy_from_slice(text.as_bytes())),
             template: false,
+            registry: None,
         })
     }
 

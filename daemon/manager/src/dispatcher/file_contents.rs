@@ -22,7 +22,12 @@ pub(super) fn message(view: &View, key: &FileKey) -> proto::File {
     let content = content(view, key);
     let known = content.is_some();
     let (data, template) = content.unwrap_or_default();
+    let registry = match key {
+        FileKey::RegistryAuth(id) => view.service(id).map(|service| service.spec.registry().to_owned()),
+        FileKey::Secret(_) | FileKey::Config(_) => None,
+    };
     proto::File {
+        registry,
         key: key.to_string(),
         known,
         data: data.into(),

@@ -42,7 +42,7 @@ impl Container {
     async fn image(&self, name: &str) -> Result<Image, Error> {
         let (client, images) = (&self.engine.client, &self.engine.images);
         if !self.task.is_standalone() {
-            return images.for_service(name, self.credentials()).await;
+            return images.for_service(name, self.credentials(name)).await;
         }
         let record = client.record(&self.id).await?;
         match record.filter(|record| record.labels.contains_key(IMAGE_LABEL)) {
@@ -50,7 +50,8 @@ impl Container {
             None => {
                 let standalone = self.task.origin.standalone.clone().unwrap_or_default();
                 let resolved = standalone.image.as_ref();
-                let image = images.for_standalone(name, resolved, standalone.platform, self.credentials());
+                let image =
+                    images.for_standalone(name, resolved, standalone.platform, self.credentials(name));
                 image.await
             }
         }
@@ -91,8 +92,8 @@ impl Container {
         Ok(false)
     }
 
-    /// The credentials for the service's registry.
-    async fn credentials(&self) -> Result<Option<Credentials>, Error> {
+    /// The service's credentials, if they are for the registry of this image.
+    async fn credentials(&self, image: &str) -> Result<Option<Credentials>, Error> {
         if !self.task.origin.registry_auth {
             return Ok(None);
         }
@@ -102,6 +103,13 @@ impl Container {
             .secrets
             .get(&key, &self.task.origin.service_name)
             .await?;
+        if file
+            .registry
+            .as_deref()
+            .is_some_and(|registry| registry != model::split_registry(image).0)
+        {
+            return Ok(None);
+        }
         let header = String::from_utf8_lossy(file.data.reveal()).into_owned();
         Credentials::read(&header).map_err(Error::Fatal)
     }

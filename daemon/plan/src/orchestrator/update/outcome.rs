@@ -192,9 +192,11 @@ fn why(draft: &Draft<'_>, settings: &Settings, id: &TaskId) -> Option<String> {
 fn roll_back(draft: &mut Draft<'_>, service: &Service, message: String) {
     let now = draft.now;
     draft.edit_service(&service.id, |service| {
-        let Some(spec) = service.previous_spec.take() else {
+        let Some(spec) = service.previous_spec.clone() else {
             return;
         };
+        service.switch_registry_auth(&spec);
+        (service.previous_spec, service.previous_registry_auth) = (None, None);
         service.spec = spec;
         service.spec_version = Some(Version {
             index: service.spec_version.unwrap_or_default().index + 1,
