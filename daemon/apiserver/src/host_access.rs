@@ -1,8 +1,8 @@
 //! Access of a service to its board, past its containers: whoever may ask for that may become the board's root, read the cluster's
 //! keys and be an administrator. So the role `deploy` may not.
 
-use model::{ContainerSpec, Mount, PortProtocol, ServiceSpec};
-use syntax::LabelOptions;
+use model::{ContainerSpec, Mount, Node, PortProtocol, ServiceSpec};
+use syntax::{LabelOptions, capability_name};
 
 /// Capabilities that may be added: those that containers have anyway (Docker's), and two that stay within them.
 const HARMLESS: [&str; 16] = [
@@ -24,9 +24,22 @@ const HARMLESS: [&str; 16] = [
     "SYS_NICE",
 ];
 
-/// The usual port of the web page. To browsers, a service that publishes it is the page: they would give it the sessions of those who
-/// have signed in there.
-const WEB_PAGE: u16 = 2378;
+/// The usual ports of the web page and the Engine API. To browsers, a service that publishes the page's port is the page: they would give it
+/// the sessions of those who have signed in there.
+const USUAL_PORTS: [u16; 2] = [2378, 2376];
+
+/// A port of a board's web page or Engine API that the spec publishes, in words.
+pub(crate) fn own_port(spec: &ServiceSpec, nodes: &[Node]) -> Option<String> {
+    let published = spec.endpoint_spec.as_ref()?.ports.as_ref()?;
+    let chosen = nodes.iter().flat_map(|node| &node.description.chosen_ports);
+    let mut own = USUAL_PORTS.iter().chain(chosen);
+    let taken = own.find(|number| {
+        published
+            .iter()
+            .any(|port| port.publishes(PortProtocol::Tcp, **number))
+    })?;
+    Some(format!("port {taken}, which is the web page's or the API's,"))
+}
 
 /// The first thing in a spec that reaches the board, in words; none if all stays within containers.
 pub(crate) fn needed_by(spec: &ServiceSpec) -> Option<String> {
@@ -42,15 +55,9 @@ pub(crate) fn needed_by(spec: &ServiceSpec) -> Option<String> {
     // All that listens for the board alone would take it for one of its own.
     let mut networks = spec.task_template.networks.iter().chain(&spec.networks).flatten();
     let on_host = networks.any(|network| network.target() == "host");
-    let endpoint = spec.endpoint_spec.iter();
-    let mut ports = endpoint.flat_map(|endpoint| endpoint.ports.iter().flatten());
-    let takes_page = ports.any(|port| {
-        port.published() == Some(WEB_PAGE) && port.protocol.unwrap_or_default() == PortProtocol::Tcp
-    });
     label
         .map(|(_, what)| what.to_owned())
         .or_else(|| on_host.then(|| "the network host".to_owned()))
-        .or_else(|| takes_page.then(|| format!("the web page's port {WEB_PAGE}")))
         .or_else(|| container.and_then(of_container))
 }
 
@@ -59,8 +66,10 @@ fn of_container(container: &ContainerSpec) -> Option<String> {
         return Some(what);
     }
     let added = container.capability_add.iter().flatten();
-    let bare = |name: &String| name.to_ascii_uppercase().trim_start_matches("CAP_").to_owned();
-    if let Some(name) = added.map(bare).find(|name| !HARMLESS.contains(&name.as_str())) {
+    if let Some(name) = added
+        .map(|name| capability_name(name))
+        .find(|name| !HARMLESS.contains(&name.as_str()))
+    {
         return Some(format!("the capability {name}"));
     }
     let privileges = container.privileges.clone().unwrap_or_default();
@@ -158,22 +167,25 @@ mod tests {
     }
 
     #[test]
-    fn the_pages_port_takes_an_administrator() {
-        let publishing = |port: Value| {
+    fn ports_of_the_page_and_the_api_take_an_administrator() {
+        let mut node = Node::default();
+        node.description.chosen_ports = vec![8443];
+        for (port, is_own) in [
+            (json!({ "PublishedPort": 2378 }), true),
+            (json!({ "PublishedPort": 2378, "PublishMode": "host" }), true),
+            (json!({ "PublishedPort": 2376 }), true),
+            (json!({ "PublishedPort": 8443 }), true),
+            (json!({ "PublishedPort": 8000, "BrambleFollowing": 999 }), true),
+            (json!({ "PublishedPort": 80 }), false),
+            (json!({ "TargetPort": 2378 }), false),
+            (json!({ "PublishedPort": 2378, "Protocol": "udp" }), false),
+        ] {
             let spec = json!({ "EndpointSpec": { "Ports": [{ "TargetPort": 80 }, port] } });
-            needed_by(&serde_json::from_value(spec).unwrap())
-        };
-        for port in [
-            json!({ "TargetPort": 80, "PublishedPort": 2378 }),
-            json!({ "TargetPort": 80, "PublishedPort": 2378, "PublishMode": "host" }),
-        ] {
-            assert_eq!(publishing(port).as_deref(), Some("the web page's port 2378"));
-        }
-        for port in [
-            json!({ "TargetPort": 2378, "PublishedPort": 80 }),
-            json!({ "TargetPort": 80, "PublishedPort": 2378, "Protocol": "udp" }),
-        ] {
-            assert_eq!(publishing(port), None);
+            let found = own_port(
+                &serde_json::from_value(spec).unwrap(),
+                std::slice::from_ref(&node),
+            );
+            assert_eq!(found.is_some(), is_own, "{port}");
         }
     }
 

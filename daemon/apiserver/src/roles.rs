@@ -4,13 +4,13 @@
 //! follower checks before it passes a request on, and says in a header for whom it asks; the header counts from managers only.
 //!
 //! `deploy` may run any service that stays within its containers; one that reaches the board itself, by its folders, devices or
-//! privileges, takes an administrator (see `host_access`).
+//! privileges, takes an administrator (see `host_access`), and so do some volumes (`syntax::ReservedVolume`).
 
 use crate::{Error, host_access};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, Uri};
-use model::{AccessRole, Cluster, Secret, ServiceSpec, backup_secret};
+use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, backup_secret};
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -62,12 +62,12 @@ impl Client {
         })
     }
 
-    /// Checks that the client may ask for such a service.
+    /// Checks that the client may ask for such a service in a cluster of these nodes.
     ///
     /// # Errors
     /// 403 with what takes an administrator.
-    pub fn may_run(&self, spec: &ServiceSpec) -> Result<(), Error> {
-        match host_access::needed_by(spec) {
+    pub fn may_run(&self, spec: &ServiceSpec, nodes: &[Node]) -> Result<(), Error> {
+        match host_access::needed_by(spec).or_else(|| host_access::own_port(spec, nodes)) {
             Some(what) if self.role < AccessRole::Admin => Err(Error::Forbidden(format!(
                 "access denied: {what} gives a service access to the board itself. That needs the role admin, and you have the \
                  role {}",
@@ -289,7 +289,7 @@ mod tests {
         assert!(refusal.contains("needs the role deploy"), "{refusal}");
         // Also on the web page, where a role comes with a password.
         let on_host = json!({ "TaskTemplate": { "Networks": [{ "Target": "host" }] } });
-        let on_host = client(Deploy).may_run(&serde_json::from_value(on_host).unwrap());
+        let on_host = client(Deploy).may_run(&serde_json::from_value(on_host).unwrap(), &[]);
         let refusal = on_host.unwrap_err().to_string();
         assert!(refusal.ends_with("and you have the role deploy"), "{refusal}");
     }

@@ -166,6 +166,12 @@ pub struct NodeDescription {
     /// True if its prunes keep the images and volumes that services refer to.
     #[serde(rename = "BramblePrunesSafely", skip_serializing_if = "std::ops::Not::not")]
     pub prunes_safely: bool,
+    /// True if it keeps reserved volumes from tasks of the role `deploy` (`syntax::ReservedVolume`).
+    #[serde(rename = "BrambleReservesVolumes", skip_serializing_if = "std::ops::Not::not")]
+    pub reserves_volumes: bool,
+    /// TCP ports that its settings choose for the web page and the Engine API.
+    #[serde(rename = "BrambleChosenPorts", skip_serializing_if = "Vec::is_empty")]
+    pub chosen_ports: Vec<u16>,
     /// True if it can be a manager of a cluster that has replicated volumes: its release reads their table, and so does the one that
     /// it would go back to.
     #[serde(rename = "BrambleReadsVolumes", skip_serializing_if = "std::ops::Not::not")]

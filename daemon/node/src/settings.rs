@@ -85,6 +85,15 @@ impl Listen {
 }
 
 impl Config {
+    /// The ports that `web` and `api-tls` choose in place of the usual ones.
+    pub fn chosen_ports(&self) -> Vec<u16> {
+        let chosen = |listen| match listen {
+            Listen::At(address) => Some(address.port()),
+            Listen::Off | Listen::Usual => None,
+        };
+        [self.web, self.api_tls].into_iter().filter_map(chosen).collect()
+    }
+
     /// Reads the settings.
     ///
     /// # Errors

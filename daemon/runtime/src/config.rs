@@ -23,6 +23,8 @@ pub struct Config {
     pub insecure_registries: Vec<String>,
     /// Named or counted things of this board that services can reserve.
     pub generic_resources: Vec<model::GenericResource>,
+    /// TCP ports that the settings choose for the web page and the Engine API.
+    pub chosen_ports: Vec<u16>,
     /// Labels of this board's engine.
     pub labels: BTreeMap<String, String>,
     /// Labels that may change while the daemon runs.

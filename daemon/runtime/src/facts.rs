@@ -48,6 +48,8 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         port_ranges: true,
         full_packets: true,
         prunes_safely: true,
+        reserves_volumes: true,
+        chosen_ports: config.chosen_ports.clone(),
         reads_volumes: !labels.contains_key(TRIAL_LABEL),
         store_format: (!labels.contains_key(TRIAL_LABEL)).then_some(model::STORE_FORMAT),
         runs_operations: true,

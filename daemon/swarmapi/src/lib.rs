@@ -1,6 +1,7 @@
 //! The Engine API's requests about the cluster: services, tasks, nodes, networks, secrets, configs, certificates, and the swarm itself. `api`
 //! serves them beside those about containers, images and volumes. This crate must not know the store, Raft or containerd.
 
+mod confinement;
 mod contexts;
 mod keys;
 mod logs;

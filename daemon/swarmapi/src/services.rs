@@ -5,15 +5,15 @@ use crate::find::find;
 use crate::roles::Client;
 use crate::state::ApiState;
 use crate::unfolded::Unfolded;
-use crate::{Error, registry_auth, warnings};
+use crate::{Error, confinement, registry_auth, warnings};
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use bytes::Bytes;
 use httpserver::{HttpError, JsonList, Query, body, query};
 use model::{
-    AccessRole, Replicated, SecretId, Service, ServiceId, ServiceMode, ServiceSpec, ServiceStatus, Task,
-    TaskState, Timestamp,
+    AccessRole, Replicated, Service, ServiceId, ServiceMode, ServiceSpec, ServiceStatus, Task, TaskState,
+    Timestamp,
 };
 use serde_json::{Value, json};
 use std::collections::HashMap;
@@ -58,6 +58,8 @@ pub(crate) async fn list(
 fn shown(mut service: Service) -> Service {
     let specs = Some(&mut service.spec).into_iter();
     for spec in specs.chain(&mut service.previous_spec) {
+        // Clients compare labels with those that they sent.
+        spec.labels.remove(syntax::CONFINED);
         if let Some(endpoint) = &mut spec.endpoint_spec {
             endpoint.mode.get_or_insert_default();
             for port in endpoint.ports.iter_mut().flatten() {
@@ -135,21 +137,6 @@ fn spec_in(body: &Bytes) -> Result<ServiceSpec, Error> {
     Ok(spec)
 }
 
-/// Checks that the client may run a service with such access to boards and secrets.
-async fn check_access(state: &ApiState, client: &Client, spec: &ServiceSpec) -> Result<(), Error> {
-    client.may_run(spec)?;
-    let container = spec.task_template.container_spec.iter();
-    let used = container.flat_map(|container| container.secrets.iter().flatten());
-    let used: Vec<&SecretId> = used.map(|used| &used.secret_id).collect();
-    if client.role == AccessRole::Admin || used.is_empty() {
-        return Ok(());
-    }
-    // A reference's name is only what the client calls it.
-    let secrets = state.backend.secrets().await?;
-    let mut read = secrets.iter().filter(|secret| used.contains(&&secret.id));
-    read.try_for_each(|secret| client.may_have_secret(&secret.spec.name))
-}
-
 /// Warns of those volumes that are local ones. Asked after the commit, which may have created replicated ones.
 async fn volume_warning(state: &ApiState, mut spread: Vec<String>) -> Option<String> {
     if !spread.is_empty() {
@@ -166,8 +153,8 @@ pub(crate) async fn create(
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
     let client = Client::of(&request);
     let (parts, body) = request.into_parts();
-    let spec = spec_in(&body::read(&parts.headers, body).await?)?;
-    check_access(&state, &client, &spec).await?;
+    let mut spec = spec_in(&body::read(&parts.headers, body).await?)?;
+    confinement::admit(&state, &client, &mut spec, None).await?;
     let (mut warnings, spread) = (
         warnings::of(&spec, Timestamp::now()),
         warnings::spread_volumes(&spec),
@@ -253,16 +240,20 @@ pub(crate) async fn update(
     }
     let auth = registry_auth(&parts.headers);
     let body = body::read(&parts.headers, body).await?;
-    let spec = if back {
-        None
-    } else {
-        let spec = spec_in(&body)?;
-        check_access(&state, &client, &spec).await?;
-        Some(spec)
-    };
+    let mut spec = (!back).then(|| spec_in(&body)).transpose()?;
     let service = find(all(&state).await?, &id)?;
-    if back && let Some(previous) = &service.previous_spec {
-        check_access(&state, &client, previous).await?;
+    match (&mut spec, &service.previous_spec) {
+        (Some(spec), _) => confinement::admit(&state, &client, spec, Some(&service.spec)).await?,
+        (None, Some(previous)) => {
+            confinement::admit_rollback(&state, &client, &service.spec, previous).await?
+        }
+        (None, None) => {}
+    }
+    // A version that the service gets only later would pass the store's check, with decisions about an older spec.
+    if client.role < AccessRole::Admin && version > service.meta.version {
+        return Err(
+            Error::Internal("rpc error: code = Unknown desc = update out of sequence".to_owned()).into(),
+        );
     }
     let mut warnings: Vec<String> = spec
         .iter()

@@ -15,10 +15,12 @@
 //!
 //! `placement` and `dirty` compare tasks with such values: whether a board [`fits`] a task, and whether a task is still what its service
 //! wants ([`is_dirty`]). `references` collects the images and volumes that specs name ([`ServiceReferences`]).
+//! `confinement` says which volumes the role `deploy` does not get ([`ReservedVolume`]).
 //!
 //! Pure: results depend on the arguments alone. This crate must not know clocks or the cluster.
 #![deny(missing_docs)]
 
+mod confinement;
 mod constraint;
 mod data_mounts;
 mod dirty;
@@ -33,6 +35,7 @@ mod size;
 pub mod template;
 mod timestamp;
 
+pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is_privileged};
 pub use constraint::{Constraint, ConstraintError};
 pub use data_mounts::{DataMount, data_mounts, folder};
 pub use dirty::{is_dirty, touches_tasks};

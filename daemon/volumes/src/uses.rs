@@ -50,6 +50,29 @@ impl Volumes {
         Ok(ids)
     }
 
+    /// Reads the stored options of a volume, and the tasks of the containers that use it, running or not.
+    ///
+    /// # Errors
+    /// [`VolumeError::Failed`] if either can't be known.
+    pub fn options_and_users(
+        &self,
+        name: &str,
+    ) -> std::result::Result<(Option<Labels>, Vec<Task>), VolumeError> {
+        let unknown = |error: &dyn std::fmt::Display| {
+            VolumeError::Failed(format!("the users of volume {name}: {error}"))
+        };
+        let options = match self.is_replicated(name) {
+            true => None,
+            false => self.metadata(name)?.options,
+        };
+        let mut tasks = Vec::new();
+        for id in self.users(name).map_err(|error| unknown(&error))? {
+            let task = files::read_json::<Task>(&self.shared.containers.join(id).join(TASK_FILE));
+            tasks.extend(task.map_err(|error| unknown(&error))?);
+        }
+        Ok((options, tasks))
+    }
+
     /// All containers, by their ids, and the volumes that they use.
     fn by_container(&self) -> Result<Vec<(String, Vec<Use>)>> {
         let folder = &self.shared.containers;

@@ -55,6 +55,39 @@ async fn deployers_bring_back_no_access_to_boards() {
     }
 }
 
+/// Volume `far` is a folder of the other board, which has an earlier release: it would give the volume to any task.
+#[tokio::test]
+async fn deployers_name_no_reserved_volume() {
+    for (source, is_open) in [
+        ("data", true),
+        ("data-{{.Task.Slot}}", true),
+        ("far", false),
+        ("{{.Service.Name}}", false),
+        ("bramble-buildkit-2", false),
+    ] {
+        let mount = serde_json::json!({ "Type": "Volume", "Source": source, "Target": "/x" });
+        let container = serde_json::json!({ "Image": "x", "Mounts": [mount] });
+        let spec =
+            serde_json::json!({ "Name": "x", "TaskTemplate": { "ContainerSpec": container } }).to_string();
+        for (path, done) in [
+            ("/services/create", 201),
+            ("/services/s1234/update?version=7", 200),
+        ] {
+            let expected = if is_open { done } else { 403 };
+            assert_eq!(
+                asked_as("deploy", "POST", path, &spec).await,
+                expected,
+                "{source} {path}"
+            );
+            assert_eq!(
+                asked_as("admin", "POST", path, &spec).await,
+                done,
+                "{source} {path}"
+            );
+        }
+    }
+}
+
 /// Backups have the keys of the cluster's authority.
 #[tokio::test]
 async fn deployers_have_no_access_to_backups() {

@@ -77,6 +77,7 @@ fn containers(config: &Config, paths: slots::Paths, of_board: watch::Receiver<La
         registry_mirror: config.registry_mirror.clone(),
         insecure_registries: config.insecure_registries.clone(),
         generic_resources: config.generic_resources.clone(),
+        chosen_ports: config.chosen_ports(),
         labels: config.labels.clone(),
         changing_labels: runtime::ChangingLabels(Some(Arc::new(labels))),
     }

@@ -101,6 +101,7 @@ impl Container {
 
     /// Acquires its volumes, and says which of their parts are not there, before the container is.
     async fn acquire_volumes(&self, uses: Vec<Use>, layers: LocalLayers) -> Result<(), Error> {
+        self.check_reserved_volumes(&uses).await?;
         let volumes = &self.engine.volumes;
         let mut later = self.handed_over_volumes().to_vec();
         later.retain(|name| !volumes.is_open(name));

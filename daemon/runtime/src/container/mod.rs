@@ -9,6 +9,7 @@ mod make;
 mod ports;
 mod process;
 mod remove;
+mod reserved_volumes;
 mod rootfs;
 mod run;
 

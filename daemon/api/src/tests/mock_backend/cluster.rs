@@ -14,6 +14,7 @@ fn service() -> Service {
         ..Service::default()
     };
     service.spec.name = "web".into();
+    service.meta.version.index = 7;
     service.spec.mode.replicated = Some(Replicated { replicas: Some(2) });
     // As an administrator had it before.
     let mut previous = service.spec.clone();

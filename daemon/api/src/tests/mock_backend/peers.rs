@@ -112,8 +112,7 @@ impl Peers for MockBackend {
             return Ok(http::Response::new(body));
         }
         if parts.uri.path() == "/volumes" {
-            let volumes =
-                "{\"Volumes\":[{\"Name\":\"data\",\"Status\":{\"Empty\":true}},{\"Name\":\"far\"}]}";
+            let volumes = "{\"Volumes\":[{\"Name\":\"data\",\"Status\":{\"Empty\":true}},{\"Name\":\"far\",\"Options\":{\"device\":\"/srv\"}}]}";
             let body: Stream<Bytes> = Box::pin(futures::stream::once(async { Ok(volumes.into()) }));
             return Ok(http::Response::new(body));
         }
