@@ -30,7 +30,14 @@ pub fn router(backend: Arc<dyn Backend>) -> Router {
 
 /// The API. The version prefix is taken off and requests for the leader are forwarded before a handler runs.
 pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router {
-    let state = ApiState::new(backend, builds);
+    // Outside of the routes, so that they are matched after the prefix is off.
+    Router::new()
+        .fallback_service(routes(ApiState::new(backend, builds)))
+        .layer(middleware::from_fn(strip))
+}
+
+/// All routes, by their paths without the version.
+pub(crate) fn routes(state: ApiState) -> Router {
     let swarm = swarmapi::routes_of_leader()
         .merge(backups::routes_of_leader())
         .layer(middleware::from_fn_with_state(state.clone(), forward_to_leader))
@@ -56,13 +63,9 @@ pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router
         .method_not_allowed_fallback(fallback::no_such_page)
         .with_state(state.clone())
         .merge(state.builds.routes());
-    let routes = routes
+    routes
         .layer(middleware::from_fn(portainer_agent::list_own))
-        .layer(middleware::from_fn_with_state(state, admit));
-    // Outside of the routes, so that they are matched after the prefix is off.
-    Router::new()
-        .fallback_service(routes)
-        .layer(middleware::from_fn(strip))
+        .layer(middleware::from_fn_with_state(state, admit))
 }
 
 /// The API for requests of one client. Its role follows from the connection alone, and from nothing that the client says.

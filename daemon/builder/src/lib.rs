@@ -124,15 +124,18 @@ impl Builder {
     }
 }
 
+fn routes() -> Router<Arc<Inner>> {
+    Router::new()
+        .route("/grpc", post(control))
+        .route("/session", post(session))
+        .route("/build", post(classic::build))
+        .route("/build/prune", post(cache::prune))
+}
+
 #[async_trait]
 impl Builds for Builder {
     fn routes(&self) -> Router {
-        Router::new()
-            .route("/grpc", post(control))
-            .route("/session", post(session))
-            .route("/build", post(classic::build))
-            .route("/build/prune", post(cache::prune))
-            .with_state(self.0.clone())
+        routes().with_state(self.0.clone())
     }
 
     async fn cache(&self) -> Vec<Value> {
@@ -283,4 +286,15 @@ async fn session(State(builder): State<Arc<Inner>>, mut request: Request) -> Res
 fn connection(request: &mut Request) -> Result<OnUpgrade, Error> {
     let missing = || Error::Invalid(format!("this takes a connection that is upgraded to {PROTOCOL}"));
     hijack::own_for(request, PROTOCOL).ok_or_else(missing)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_route_has_a_row_in_the_table_of_roles() {
+        let table = include_str!("../../api/src/tests/route_table.txt");
+        for route in verdict::routes_of(&super::routes()) {
+            assert!(table.contains(&format!(" {route}\n")), "{route}");
+        }
+    }
 }

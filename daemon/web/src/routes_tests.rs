@@ -197,3 +197,115 @@ async fn files_are_sent_once_and_are_small() {
     }
     assert!(all < MAX_FIRST_VIEW, "{all} bytes");
 }
+
+/// The least role of each request, or `anybody`; the route; and the path and form that are sent.
+const ROUTES: [[&str; 4]; 19] = [
+    ["anybody", "GET /", "/", ""],
+    ["anybody", "GET /authority.crt", "/authority.crt", ""],
+    ["anybody", "POST /login", "/login", ""],
+    ["view", "GET /view", "/view", ""],
+    ["view", "GET /panel/{kind}/{id}", "/panel/services/s1", ""],
+    ["view", "GET /logs/{kind}/{id}", "/logs/services/s1", ""],
+    [
+        "deploy",
+        "POST /act/{kind}/{id}",
+        "/act/services/s1",
+        "act=remove",
+    ],
+    ["admin", "POST /act/{kind}/{id}", "/act/containers/c1", "act=stop"],
+    ["admin", "POST /act/{kind}/{id}", "/act/nodes/n1", "act=blink"],
+    [
+        "admin",
+        "POST /act/{kind}/{id}",
+        "/act/operations/o1",
+        "act=cancel",
+    ],
+    ["deploy", "POST /start", "/start", "image=nginx"],
+    ["deploy", "POST /stack", "/stack", "act=check"],
+    ["deploy", "POST /stack", "/stack", "act=start"],
+    ["admin", "POST /password", "/password", ""],
+    ["admin", "POST /update", "/update", "act=check&url=none"],
+    ["admin", "POST /update", "/update", "act=start&url=none"],
+    ["admin", "POST /update/bundle", "/update/bundle", ""],
+    [
+        "admin",
+        "POST /shell/containers/{id}",
+        "/shell/containers/c1",
+        "columns=80&rows=24",
+    ],
+    ["admin", "POST /shell/input/{name}", "/shell/input/x", ""],
+];
+
+/// A page whose Engine API checks roles as the real one does. The password of a lesser role is `ROLE-password`.
+fn page_with_roles(state: &std::path::Path) -> Router {
+    let record = |role: AccessRole| {
+        let record = crate::password::record(&Hidden::new(format!("{role}-password")));
+        (crate::password::label(role), record.unwrap())
+    };
+    let labels = model::Labels::from([AccessRole::View, AccessRole::Deploy].map(record));
+    let engine_api = Router::new().fallback(move |request: Request| {
+        let may = api::roles::Client::of(&request).may(request.method(), request.uri());
+        let answer = match request.uri().path() {
+            "/info" => json!({ "Swarm": { "Cluster": { "Spec": { "Labels": labels } } } }),
+            "/bramble/board" => json!({ "Name": "kitchen", "Cluster": "home" }),
+            "/nodes" | "/services" | "/tasks" | "/containers/json" => json!([]),
+            "/distribution/nginx/json" => json!({ "Descriptor": { "digest": "sha256:a" }, "Platforms": [] }),
+            _ => json!({}),
+        };
+        ready(may.map(|()| Json(answer)).map_err(httpserver::HttpError))
+    });
+    let settings = Settings {
+        state_dir: state.to_owned(),
+        ..settings()
+    };
+    router(settings, engine_api).unwrap()
+}
+
+#[tokio::test]
+async fn every_route_has_a_row_and_admits_exactly_its_roles() {
+    let state = std::env::temp_dir().join(format!("bramble-web-roles-{}", std::process::id()));
+    let page = page_with_roles(&state);
+    let files = FILES.map(|(path, ..)| (format!("GET {path}"), path));
+    let files = files
+        .iter()
+        .map(|(route, path)| ["anybody", route.as_str(), *path, ""]);
+    let rows: Vec<[&str; 4]> = files.chain(ROUTES).collect();
+    let listed: std::collections::BTreeSet<String> = rows.iter().map(|row| row[1].to_owned()).collect();
+    assert_eq!(verdict::routes_of(&page), listed);
+
+    let mut sessions = vec![
+        (None, String::new()),
+        (Some(AccessRole::Admin), sign_in(&page).await),
+    ];
+    for role in [AccessRole::View, AccessRole::Deploy] {
+        let (_, _, token) = ask(
+            &page,
+            "POST",
+            "/login",
+            &[FORM],
+            &format!("password={role}-password"),
+        )
+        .await;
+        sessions.push((Some(role), format!("Bearer {token}")));
+    }
+    for [least, route, path, form] in rows {
+        for (role, session) in &sessions {
+            let length = form.len().to_string();
+            let headers = [
+                FORM,
+                ("authorization", session.as_str()),
+                ("content-length", length.as_str()),
+            ];
+            let method = route.split(' ').next().unwrap();
+            let (status, _, said) = ask(&page, method, path, &headers, form).await;
+            let expected =
+                (*role < AccessRole::parse(least)).then_some(if role.is_some() { 403 } else { 401 });
+            let refusal = Some(status).filter(|status| [401, 403].contains(status));
+            assert_eq!(
+                refusal, expected,
+                "{method} {path} {form} as {role:?}: {status} {said}"
+            );
+        }
+    }
+    files::remove_folder(&state).unwrap();
+}

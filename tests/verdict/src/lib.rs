@@ -2,6 +2,12 @@
 //!
 //! A test writes a [`Note`] as one line on its standard error, and `cargo lab test` reads the line there. This also works through the
 //! serial console of a QEMU machine.
+//!
+//! [`routes_of`] is here because the tests of several crates need it.
+
+mod routes;
+
+pub use routes::routes_of;
 
 use std::{fmt, io::Write, thread};
 

@@ -13,6 +13,7 @@ mod malformed_bodies;
 mod mock_backend;
 mod mock_runtime;
 mod roles;
+mod route_table;
 mod stats;
 mod updates;
 mod volumes;
