@@ -1,8 +1,10 @@
 //! containerd's services, all asked in Bramble's own namespace.
 
+use containerd_client::events::TaskOom;
 use containerd_client::services::v1::containers_client::ContainersClient;
 use containerd_client::services::v1::content_client::ContentClient;
 use containerd_client::services::v1::diff_client::DiffClient;
+use containerd_client::services::v1::events_client::EventsClient;
 use containerd_client::services::v1::images_client::ImagesClient;
 use containerd_client::services::v1::introspection_client::IntrospectionClient;
 use containerd_client::services::v1::leases_client::LeasesClient;
@@ -11,10 +13,13 @@ use containerd_client::services::v1::tasks_client::TasksClient;
 use containerd_client::services::v1::version_client::VersionClient;
 use containerd_client::services::v1::{
     AddResourceRequest, Container as Record, GetContainerRequest, ListContainersRequest, Resource,
+    SubscribeRequest,
 };
 use exec::Error;
 use futures::{Stream, StreamExt as _};
 use hyper_util::rt::TokioIo;
+use prost::Message as _;
+use std::future::ready;
 use std::path::Path;
 use std::time::Duration;
 use tokio::net::UnixStream;
@@ -184,6 +189,7 @@ impl Client {
         containers: ContainersClient,
         content: ContentClient,
         diff: DiffClient,
+        events: EventsClient,
         images: ImagesClient,
         introspection: IntrospectionClient,
         leases: LeasesClient,
@@ -191,6 +197,26 @@ impl Client {
         tasks: TasksClient,
         version: VersionClient
     );
+
+    /// The ids of containers, each time that one runs out of memory. Their shims are notified by the kernel, with either version of control groups.
+    /// The stream ends when containerd does.
+    ///
+    /// # Errors
+    /// If containerd can't be asked.
+    pub async fn out_of_memory(&self) -> Result<impl Stream<Item = String> + use<>, Error> {
+        let filters = vec![format!(r#"topic=="/tasks/oom",namespace=="{NAMESPACE}""#)];
+        let events = self.events().subscribe(SubscribeRequest { filters }).await;
+        let events = events
+            .map_err(status_error("subscribing to events"))?
+            .into_inner();
+        Ok(events
+            .take_while(|event| ready(event.is_ok()))
+            .filter_map(|event| {
+                let event = event.ok().and_then(|envelope| envelope.event);
+                let oom = event.and_then(|event| TaskOom::decode(event.value.as_slice()).ok());
+                ready(oom.map(|oom| oom.container_id))
+            }))
+    }
 
     /// The record of a container; none if there is no such container.
     ///

@@ -12,6 +12,7 @@ use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
 use crate::local::Local;
 use crate::locks::ContainerLocks;
+use crate::oom;
 use crate::paused::PausedNote;
 use crate::secrets::SecretCache;
 use crate::standalone::StandaloneController;
@@ -113,9 +114,9 @@ impl Runtime {
             sysinfo: read_sysinfo(),
             config,
         };
-        Ok(Self {
-            engine: Arc::new(engine),
-        })
+        let engine = Arc::new(engine);
+        tokio::spawn(oom::watch(engine.client.clone(), Arc::downgrade(&engine)));
+        Ok(Self { engine })
     }
 
     /// Requests of users to this board.

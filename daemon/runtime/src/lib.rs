@@ -27,6 +27,7 @@ mod holds;
 mod layers;
 mod local;
 mod locks;
+mod oom;
 mod paused;
 mod probe;
 mod secrets;

@@ -4,7 +4,7 @@ use super::Container;
 use crate::cgroup;
 use crate::container_files;
 use crate::exit_status::{self, ExitStatus};
-use crate::secrets;
+use crate::{oom, secrets};
 use containerd::{ignore_not_found, status_error};
 use containerd_client::services::v1::{
     DeleteTaskRequest, GetRequest, KillRequest, ResumeTaskRequest, UpdateTaskRequest, WaitRequest,
@@ -23,7 +23,7 @@ impl Drop for PublishEnd<'_> {
     fn drop(&mut self) {
         let Self(container, ended) = self;
         container.engine.events.publish_deferred(&container.id);
-        if ended.out_of_memory {
+        if ended.out_of_memory && oom::note(&container.run_folder()) {
             container.publish("oom", &[]);
         }
         let more = [
@@ -140,7 +140,8 @@ impl Container {
             .into_inner();
         let ended = ExitStatus {
             exit_code: answer.exit_status.into(),
-            out_of_memory: exit_status::out_of_memory(&oci::control_group(&self.task, &self.id)),
+            out_of_memory: oom::is_noted(&self.run_folder())
+                || exit_status::out_of_memory(&oci::control_group(&self.task, &self.id)),
             started: container_files::load_start(&self.run_folder()),
             finished: Some(container_files::timestamp(answer.exited_at)),
             error: String::new(),

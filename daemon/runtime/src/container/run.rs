@@ -61,6 +61,7 @@ impl Container {
         // Until runc has mounted them: it takes paths only, no open files.
         let subpaths = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;
         self.attach_logs()?;
+        crate::oom::forget(&self.run_folder());
         let pipe = |source| fifo(&self.run_folder(), source).display().to_string();
         let spec = self.task.spec.container_spec.as_ref();
         let terminal = spec.and_then(|spec| spec.tty).unwrap_or(false);

@@ -241,7 +241,9 @@ impl Local {
                 .as_ref()
                 .map(|ended| ended.error.clone())
                 .unwrap_or_default(),
-            oom_killed: ended.as_ref().is_some_and(|ended| ended.out_of_memory),
+            oom_killed: ended
+                .as_ref()
+                .map_or_else(|| crate::oom::is_noted(&run), |ended| ended.out_of_memory),
             restarts: restart.restarts,
             started: of_end(|ended| ended.started).or_else(|| container_files::load_start(&run)),
             finished: of_end(|ended| ended.finished).or(exited),
