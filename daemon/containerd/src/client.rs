@@ -21,6 +21,7 @@ use hyper_util::rt::TokioIo;
 use prost::Message as _;
 use std::future::ready;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
@@ -54,6 +55,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub struct Client {
     channel: Channel,
     headers: Headers,
+    socket: Option<Arc<Path>>,
 }
 
 /// A client of the containerd at a socket.
@@ -65,14 +67,17 @@ pub(crate) async fn dial(socket: &Path) -> Result<Client, String> {
 
 /// A client of the containerd that will be at a socket. Until then all calls fail for now.
 pub(crate) fn dial_later(socket: &Path) -> Client {
-    let socket = socket.to_owned();
+    let (path, socket) = (Arc::from(socket), socket.to_owned());
     let connector = tower::service_fn(move |_: Uri| {
         let connected = UnixStream::connect(socket.clone());
         async move { connected.await.map(TokioIo::new) }
     });
     let endpoint = Endpoint::from_static("http://containerd");
     let endpoint = endpoint.initial_connection_window_size(CONNECTION_WINDOW);
-    Client::new(endpoint.connect_with_connector_lazy(connector))
+    Client {
+        socket: Some(path),
+        ..Client::new(endpoint.connect_with_connector_lazy(connector))
+    }
 }
 
 /// True if something listens at a socket.
@@ -114,16 +119,23 @@ impl Client {
         Self {
             channel,
             headers: Headers::default(),
+            socket: None,
         }
+    }
+
+    /// containerd's process id; none if it does not listen, or its process can't be seen from here.
+    pub async fn pid(&self) -> Option<i32> {
+        let stream = UnixStream::connect(self.socket.as_deref()?).await.ok()?;
+        stream.peer_cred().ok()?.pid().filter(|pid| *pid > 0)
     }
 
     /// The same, with everything that it makes held by a lease.
     pub fn with_lease(&self, lease: &str) -> Self {
         Self {
-            channel: self.channel.clone(),
             headers: Headers {
                 lease: lease.parse().ok(),
             },
+            ..self.clone()
         }
     }
 

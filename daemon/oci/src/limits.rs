@@ -128,7 +128,10 @@ fn memory(
     Ok(Some(memory).filter(|memory| *memory != LinuxMemory::default()))
 }
 
-/// Limits of each process. Hard limits beyond what this process may give are cut down to that.
+/// The limit of open files without `--ulimit`. containerd's own may be a billion, and programs size tables by it or loop over it.
+const OPEN_FILES: i64 = 1 << 20;
+
+/// Limits of each process. Hard limits beyond what the board can give are cut down to that.
 pub(super) fn rlimits(container: &ContainerSpec, sysinfo: SysInfo) -> Result<Vec<PosixRlimit>, Error> {
     let limit = |limit: &Ulimit| {
         let invalid = || Error::Fatal(format!("invalid ulimit type: {}", limit.name));
@@ -148,5 +151,15 @@ pub(super) fn rlimits(container: &ContainerSpec, sysinfo: SysInfo) -> Result<Vec
         let written = written.soft(cut(limit.soft).min(cut(limit.hard))).build();
         written.map_err(|_| invalid())
     };
-    container.ulimits.iter().flatten().map(limit).collect()
+    let asked = container.ulimits.as_deref().unwrap_or_default();
+    let open_files = Ulimit {
+        name: "nofile".to_owned(),
+        soft: OPEN_FILES,
+        hard: OPEN_FILES,
+    };
+    let default = asked
+        .iter()
+        .all(|own| own.name != open_files.name)
+        .then_some(&open_files);
+    asked.iter().chain(default).map(limit).collect()
 }

@@ -4,6 +4,9 @@ use model::ULIMITS;
 use nix::sys::resource::{Resource, getrlimit};
 use std::path::Path;
 
+/// The number of `CAP_SYS_RESOURCE`, without which no hard limit can be raised.
+const SYS_RESOURCE: u32 = 24;
+
 /// The limits and functions that containers can have on this board. runc fails on more.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SysInfo {
@@ -34,16 +37,16 @@ pub struct SysInfo {
 }
 
 impl SysInfo {
-    /// Asks the kernel.
-    pub fn read() -> Self {
+    /// Asks the kernel. `containerd`: the id of its process, whose limits runc inherits.
+    pub fn read(containerd: Option<i32>) -> Self {
         let own = std::fs::read_to_string("/proc/self/oom_score_adj").ok();
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let bounding = status.lines().find_map(|line| line.strip_prefix("CapBnd:"));
-        let bounding = bounding.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
-        let withheld = bounding.map_or(0, |held| !held);
+        let withheld = withheld(&proc_file("self/status"));
         Self {
             kernel: kernel(),
-            hard_limits: ULIMITS.map(|name| hard_limit(name, withheld)),
+            hard_limits: ULIMITS.map(|name| match name {
+                "nofile" => open_files(containerd),
+                _ => hard_limit(name, withheld),
+            }),
             withheld,
             oom_score_adj: own.and_then(|text| text.trim().parse().ok()).unwrap_or(0),
             cgroup_v2: Path::new(CONTROLLERS).exists(),
@@ -70,13 +73,55 @@ impl SysInfo {
     }
 }
 
+/// A file below `/proc`; empty if it can't be read.
+fn proc_file(path: &str) -> String {
+    std::fs::read_to_string(Path::new("/proc").join(path)).unwrap_or_default()
+}
+
+/// The capabilities that a process with this `status` can't give.
+fn withheld(status: &str) -> u64 {
+    let bounding = status.lines().find_map(|line| line.strip_prefix("CapBnd:"));
+    let bounding = bounding.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
+    bounding.map_or(0, |held| !held)
+}
+
+/// The highest limit of open files that runc can set.
+fn open_files(containerd: Option<i32>) -> Option<u64> {
+    let file = |name| {
+        containerd
+            .map(|pid| proc_file(&format!("{pid}/{name}")))
+            .unwrap_or_default()
+    };
+    let most = most_open_files(
+        hard(Resource::RLIMIT_NOFILE)?,
+        &file("limits"),
+        &file("status"),
+        &file("uid_map"),
+    );
+    // The kernel's own limit holds whatever the capabilities.
+    Some(most.min(proc_file("sys/fs/nr_open").trim().parse().unwrap_or(u64::MAX)))
+}
+
+/// The same by this process's `own` hard limit, and by containerd's files in `/proc`.
+fn most_open_files(own: u64, limits: &str, status: &str, uid_map: &str) -> u64 {
+    let line = limits
+        .lines()
+        .find_map(|line| line.strip_prefix("Max open files"));
+    let Some(inherited) = line.and_then(|line| line.split_whitespace().nth(1)?.parse::<u64>().ok()) else {
+        return own;
+    };
+    // The capability has no effect on limits in a user namespace, as in LXC.
+    let is_in_user_namespace =
+        !uid_map.is_empty() && !uid_map.split_whitespace().eq(["0", "0", "4294967295"]);
+    match withheld(status) & (1 << SYS_RESOURCE) == 0 && !is_in_user_namespace {
+        true => inherited.max(own),
+        false => inherited,
+    }
+}
+
 /// The highest hard limit that this process can give to a container, by Docker's name; none if it can give any.
 fn hard_limit(name: &str, withheld: u64) -> Option<u64> {
-    /// The number of `CAP_SYS_RESOURCE`, without which no hard limit can be raised.
-    const SYS_RESOURCE: u32 = 24;
     let resource = match name {
-        // The kernel has a limit of its own to it (fs.nr_open), whatever the capabilities.
-        "nofile" => return hard(Resource::RLIMIT_NOFILE),
         _ if withheld & (1 << SYS_RESOURCE) == 0 => return None,
         "core" => Resource::RLIMIT_CORE,
         "cpu" => Resource::RLIMIT_CPU,
@@ -151,6 +196,26 @@ mod tests {
             ("", (0, 0)),
         ] {
             assert_eq!(super::kernel_version(text), version, "{text}");
+        }
+    }
+
+    #[test]
+    fn open_files_stay_within_containerds_limit_where_it_cannot_be_raised() {
+        const LIMITS: &str = "Max open files            1024                 4096                 files\n";
+        let (all, without) = ("CapBnd:\t000001ffffffffff", "CapBnd:\t000001fffeffffff");
+        let (initial, mapped) = ("  0  0 4294967295\n", "  0 100000 65536\n");
+        for (own, limits, status, uid_map, most) in [
+            (9_000, LIMITS, all, initial, 9_000),
+            (9_000, LIMITS, without, initial, 4_096),
+            (9_000, LIMITS, all, mapped, 4_096),
+            (2_000, LIMITS, without, initial, 4_096),
+            (9_000, "", "", "", 9_000),
+        ] {
+            assert_eq!(
+                super::most_open_files(own, limits, status, uid_map),
+                most,
+                "{status} {uid_map}"
+            );
         }
     }
 }

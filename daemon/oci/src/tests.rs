@@ -252,6 +252,22 @@ fn options_that_boards_lack_are_refused() {
 }
 
 #[test]
+fn open_files_are_limited_unless_the_user_names_a_limit() {
+    let limits = |ulimits: Value| {
+        let container = serde_json::from_value(serde_json::json!({ "Ulimits": ulimits })).unwrap();
+        let limits = crate::limits::rlimits(&container, SysInfo::default()).unwrap();
+        limits
+            .iter()
+            .map(|limit| (limit.soft(), limit.hard()))
+            .collect::<Vec<_>>()
+    };
+    let named = |name: &str| serde_json::json!([{ "Name": name, "Soft": 10, "Hard": 2_000_000 }]);
+    assert_eq!(limits(Value::Null), [(1_048_576, 1_048_576)]);
+    assert_eq!(limits(named("nofile")), [(10, 2_000_000)]);
+    assert_eq!(limits(named("core")), [(10, 2_000_000), (1_048_576, 1_048_576)]);
+}
+
+#[test]
 fn a_hard_limit_beyond_our_own_is_cut() {
     let limit = model::Ulimit {
         name: "nofile".into(),

@@ -64,6 +64,7 @@ impl Runtime {
         replicated: watch::Receiver<VolumeMounts>,
     ) -> Result<Self, OpenError> {
         let client = connect(&config).await?;
+        let sysinfo = read_sysinfo(client.pid().await);
         let platform = facts::platform();
         let (os, architecture) = (
             platform.os.clone().unwrap_or_default(),
@@ -111,7 +112,7 @@ impl Runtime {
                 os,
                 architecture,
             },
-            sysinfo: read_sysinfo(),
+            sysinfo,
             config,
         };
         let engine = Arc::new(engine);
@@ -165,8 +166,8 @@ async fn connect(config: &Config) -> Result<Client, OpenError> {
 }
 
 /// Reads what the kernel can do for containers, and warns if it can't limit their memory.
-fn read_sysinfo() -> SysInfo {
-    let sysinfo = SysInfo::read();
+fn read_sysinfo(containerd: Option<i32>) -> SysInfo {
+    let sysinfo = SysInfo::read(containerd);
     if !sysinfo.limits_memory {
         tracing::warn!(
             "this board's kernel can't limit memory, so limits of containers have no effect: add cgroup_enable=memory to its \
