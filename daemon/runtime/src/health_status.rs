@@ -71,7 +71,13 @@ pub(crate) fn ended_probe(check: &Check, answer: Answer, start: Timestamp) -> Lo
         end: Timestamp::now(),
         code: answer.code.map_or(-1, i64::from),
         output: match answer.code {
-            None => format!("Health check exceeded timeout ({:?})", check.timeout),
+            None if answer.output.is_empty() => {
+                format!("Health check exceeded timeout ({:?})", check.timeout)
+            }
+            None => format!(
+                "Health check exceeded timeout ({:?}): {}",
+                check.timeout, answer.output
+            ),
             Some(_) => answer.output,
         },
     }
