@@ -3,12 +3,13 @@
 use super::new_container::NewContainer;
 use crate::{Containers, Error};
 use model::{LocalCopy, LocalVolume, Node, NodeState, VolumeUser};
+use syntax::Constraint;
 
 impl Containers {
     /// The id of the board that has a container's folders: that of its predecessor, else `asked`. None if it mounts no folder.
     ///
     /// # Errors
-    /// 503 if the predecessor's board does not answer.
+    /// 503 if the predecessor's board does not answer, 409 if the container's constraints exclude the board that was asked.
     pub(super) async fn board_of_folders(
         &self,
         new: &mut NewContainer,
@@ -22,7 +23,11 @@ impl Containers {
         let Some((path, node)) =
             earlier_board(new, &known, &members).filter(|(_, node)| Some(node.id.as_str()) != asked)
         else {
-            return Ok(asked.map(str::to_owned));
+            let board = members.iter().find(|node| Some(node.id.as_str()) == asked);
+            return match board.and_then(|board| excluded(new, board)) {
+                Some(why) => Err(Error::Conflict(why)),
+                None => Ok(asked.map(str::to_owned)),
+            };
         };
         let board = &node.description.hostname;
         let other = format!("If the folder is on another board now: bramble volume use {path} BOARD");
@@ -36,6 +41,30 @@ impl Containers {
         ));
         Ok(Some(node.id.to_string()))
     }
+}
+
+/// Explains that a container's folder is on a board which one of its constraints excludes; none if the board meets them all.
+fn excluded(new: &NewContainer, board: &Node) -> Option<String> {
+    let template = &new.spec.task_template;
+    let excludes =
+        |text: &&String| Constraint::parse(text).is_ok_and(|one| !one.is_soft() && !one.holds(board));
+    let constraint = template
+        .placement
+        .as_ref()?
+        .constraints
+        .iter()
+        .flatten()
+        .find(excludes)?;
+    let mut mounts = template.container_spec.as_ref()?.mounts.iter().flatten();
+    let folder = mounts
+        .find(|mount| mount.kind.as_deref() == Some("bind"))?
+        .source
+        .as_deref()?;
+    let board = &board.description.hostname;
+    Some(format!(
+        "no suitable node: the folder {folder} binds the container to {board}, the board that was asked, and the constraint {constraint} \
+         excludes {board}. Send the command to the board whose folder you mean (docker -H), or use a volume"
+    ))
 }
 
 /// A folder that the container's predecessor had, and its board. A user who constrains the container to other boards means theirs.
