@@ -1,20 +1,21 @@
-//! Resolves host names of registries and of servers that have volumes.
+//! Resolves host names: of registries, of servers that have volumes or backups, of managers, and `.local` names for containers.
 //!
 //! `/etc/hosts` and `/etc/resolv.conf` are read for each name, because DHCP changes them when a board comes into another network. This
 //! crate must not know who asks.
 
+pub mod mdns;
+
+use futures::FutureExt as _;
 use futures::future::select_ok;
-use futures::{FutureExt as _, TryFutureExt as _};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{GOOGLE, LookupIpStrategy, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
-use mdns_sd::{HostnameResolutionEvent, ScopedIp, ServiceDaemon};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use std::collections::HashSet;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
-/// For a host of the LAN to answer to its name, in milliseconds.
-const MDNS: u64 = 3_000;
+/// For a host of the LAN to answer to its name.
+const MDNS: Duration = Duration::from_secs(3);
 
 /// All addresses of a name. `nas.local` is asked for on the LAN (mDNS), and name servers are asked as well.
 ///
@@ -23,11 +24,19 @@ const MDNS: u64 = 3_000;
 pub async fn addresses(name: &str) -> Result<Vec<IpAddr>, String> {
     let plain = name.trim_end_matches('.').to_lowercase();
     if !plain.ends_with(".local") {
-        return by_name_servers(name).await;
+        // Boxed: the resolver's type is so deep that callers would exceed the compiler's recursion limit.
+        return by_name_servers(name).boxed().await;
     }
-    let on_lan = on_lan(format!("{plain}.")).boxed();
-    let found = select_ok([on_lan, by_name_servers(name).boxed()]);
-    found.map_ok(|(found, _)| found).await
+    let usable = |mut found: Vec<IpAddr>| {
+        // systemd-resolved asks the LAN as well, and passes on link-local addresses without their interface.
+        found.retain(|address| address.is_loopback() || mdns::is_usable(address));
+        (!found.is_empty()).then_some(found).ok_or(())
+    };
+    let on_lan = mdns::addresses(&plain, mdns::Families::Both, MDNS).map(usable);
+    let of_servers = by_name_servers(name).map(|found| usable(found.unwrap_or_default()));
+    let found = select_ok([on_lan.boxed(), of_servers.boxed()]).await;
+    let unknown = |()| format!("no host on the LAN answers to {plain}, and no name server knows it");
+    found.map(|(found, _)| found).map_err(unknown)
 }
 
 async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
@@ -47,48 +56,6 @@ async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
     Ok(found.iter().collect())
 }
 
-/// Its thread and its sockets go when this is dropped: a name server may answer first, and then nobody waits for the LAN any more.
-struct Asker(ServiceDaemon);
-
-impl Drop for Asker {
-    fn drop(&mut self) {
-        let _ = self.0.shutdown();
-    }
-}
-
-/// Asks the LAN for a name that ends with `.local.`.
-async fn on_lan(name: String) -> Result<Vec<IpAddr>, String> {
-    let asker = Asker(ServiceDaemon::new().map_err(|error| error.to_string())?);
-    let answers = asker
-        .0
-        .resolve_hostname(&name, Some(MDNS))
-        .map_err(|error| error.to_string())?;
-    while let Ok(event) = answers.recv_async().await {
-        match event {
-            HostnameResolutionEvent::AddressesFound(_, found) => {
-                let usable = usable(&found);
-                if !usable.is_empty() {
-                    return Ok(usable);
-                }
-            }
-            HostnameResolutionEvent::SearchTimeout(_) | HostnameResolutionEvent::SearchStopped(_) => {
-                break;
-            }
-            _ => {}
-        }
-    }
-    Err(format!("no host on the LAN answers to {name}"))
-}
-
-/// Addresses that can be connected to as they are. Link-local ones of IPv6 (`fe80::`) need an interface as well. A host may answer with one of
-/// these first, and with its others a moment later: many send their IPv4 address by IPv4 alone.
-fn usable(found: &HashSet<ScopedIp>) -> Vec<IpAddr> {
-    let is_link_local =
-        |address: &IpAddr| matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
-    let addresses = found.iter().map(ScopedIp::to_ip_addr);
-    addresses.filter(|address| !is_link_local(address)).collect()
-}
-
 /// Finds the addresses of registries for [`reqwest`].
 pub struct Lookup;
 
@@ -105,16 +72,6 @@ impl Resolve for Lookup {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn addresses_that_need_an_interface_are_left_out() {
-        let [link_local, unique_local, ipv4] =
-            ["fe80::1", "fd00::7", "10.0.0.7"].map(|address| address.parse::<IpAddr>().unwrap());
-        let usable_of = |found: &[IpAddr]| usable(&found.iter().copied().map(ScopedIp::from).collect());
-        assert!(usable_of(&[link_local]).is_empty());
-        assert_eq!(usable_of(&[link_local, ipv4]), [ipv4]);
-        assert_eq!(usable_of(&[unique_local]), [unique_local]);
-    }
 
     #[tokio::test]
     async fn the_boards_own_hosts_file_counts() {

@@ -9,7 +9,7 @@
 //! - `zone`, `message`, `resolvers`, `redirect` and `state` are pure: a name's addresses, bytes in and out, the servers to ask, the
 //!   packet filter, and what differs.
 //! - `process` is a small process of its own with the servers of all tasks (`servers`): `sockets` makes sockets and rules in a
-//!   namespace, `serve` answers, `forward` asks others. It goes on while the daemon is down, killed, or replaced by a new version.
+//!   namespace, `serve` answers, `forward` asks others, `lan` asks for `.local` names. It goes on while the daemon is down, killed, or replaced by a new version.
 //! - [`Names`] is the daemon's handle: the tasks that are answered, and the network map that the answers come from. `supervisor` starts
 //!   the process, sends it its state, and starts it again if it ends; `saved_tasks` has the tasks on disk, for the case that both have
 //!   ended. Names of the cluster are not cached: the next query after [`Names::set_network_map`] is answered from the new map.
@@ -23,6 +23,7 @@
 
 mod connection;
 mod forward;
+mod lan;
 mod message;
 mod process;
 mod protocol;

@@ -3,7 +3,7 @@
 //! A question to other servers is passed on as it came, but for its number, and so is what they answer: nothing that this code does
 //! not know is lost on the way.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use hickory_proto::{
     op::{Edns, Header, Message, MessageType, Metadata, OpCode, Query, ResponseCode},
@@ -153,6 +153,36 @@ impl Question {
         }
         truncate_to(&mut message, limit);
         Some(bytes(&message, limit))
+    }
+
+    /// The name in small letters, if it is that of a host on the LAN: one label and `local`. Longer names belong to name servers.
+    pub fn lan_host(&self) -> Option<String> {
+        let name = text(&self.query.name)?.to_ascii_lowercase();
+        name.split_once('.')
+            .is_some_and(|(_, domain)| domain == "local")
+            .then_some(name)
+    }
+
+    /// True if a name server knows the name, by its answer.
+    pub fn is_answered_by(&self, answer: &[u8]) -> bool {
+        Header::read(&mut BinDecoder::new(answer)).is_ok_and(|header| {
+            let has_content = header.counts.answers > 0 || header.metadata.truncation;
+            header.metadata.response_code == ResponseCode::NoError
+                && (has_content || self.query.query_type != RecordType::A)
+        })
+    }
+
+    /// The answer for a name that has these addresses and no other records.
+    pub fn with_addresses(&self, addresses: &[Ipv4Addr]) -> Vec<u8> {
+        let mut message = self.response(ResponseCode::NoError);
+        let data = addresses.iter().filter_map(|ipv4| {
+            self.data(Addresses {
+                ipv4: *ipv4,
+                ipv6: None,
+            })
+        });
+        message.answers = data.map(|data| self.record(data)).collect();
+        bytes(&message, SMALL)
     }
 
     /// An answer without any content.

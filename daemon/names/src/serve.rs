@@ -23,6 +23,7 @@ use tokio::{
 
 use crate::{
     forward::{self, Source, Transport, framed},
+    lan,
     message::{LARGE, Parsed, Question, parse},
     resolvers::{ADDRESS, PORT},
     sockets::Sockets,
@@ -58,6 +59,7 @@ pub struct TaskServer {
     turns: [AtomicUsize; 2],
     forwarded: Semaphore,
     streams: Semaphore,
+    on_lan: Semaphore,
     /// Until then a name that is not found may be one of a network that the board has not received yet.
     settled: Instant,
 }
@@ -173,6 +175,7 @@ impl TaskServer {
             turns: Default::default(),
             forwarded: Semaphore::new(FORWARDED),
             streams: Semaphore::new(STREAMS),
+            on_lan: Semaphore::new(lan::AT_ONCE),
             settled: Instant::now() + NETWORK_MAP_LAG,
         }
     }
@@ -247,11 +250,16 @@ impl TaskServer {
         let resolvers = self.dns.borrow().resolvers.clone();
         // The board's own servers would carry out what its packet filter keeps in. Those that the service chose are asked from the
         // task's network, and so reached only if they are in it.
-        if resolvers.is_empty() && self.with_newest_zone(|zone| zone.is_closed()) {
+        let is_closed = self.with_newest_zone(|zone| zone.is_closed());
+        if resolvers.is_empty() && is_closed {
             return asked.server_failure();
         }
         let (from, servers) =
             Source::servers(&resolvers, &self.namespace.path, &self.namespace.resolv_conf).await;
-        forward::ask(asked, question, &servers, &from, transport).await
+        let forwarded = forward::ask(asked, question, &servers, &from, transport);
+        match asked.lan_host().filter(|_| !is_closed) {
+            Some(name) => Box::pin(lan::answer(asked, &name, &self.on_lan, forwarded)).await,
+            None => forwarded.await,
+        }
     }
 }

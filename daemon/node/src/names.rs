@@ -1,8 +1,7 @@
-//! Addresses from what people write: `10.0.0.7`, `[fd00::7]:2377`, `pi.example:2377`.
+//! Addresses from what people write: `10.0.0.7`, `[fd00::7]:2377`, `home-1.local:2377`.
 //!
 //! Names are asked for in this process: glibc's getaddrinfo would load libraries of the board's own glibc into a static program.
 
-use hickory_resolver::TokioResolver;
 use std::net::{IpAddr, SocketAddr};
 
 /// The port of managers, if nothing else is said.
@@ -17,12 +16,12 @@ pub async fn resolve(remote: &str) -> Result<Vec<SocketAddr>, String> {
         Remote::Address(address) => return Ok(vec![address]),
         Remote::Name(host, port) => (host, port),
     };
-    let failed = |error: &dyn std::fmt::Display| format!("{host}: {error}");
-    let resolver = TokioResolver::builder_tokio()
-        .and_then(hickory_resolver::ResolverBuilder::build)
-        .map_err(|error| failed(&error))?;
-    let found = resolver.lookup_ip(host).await.map_err(|error| failed(&error))?;
-    Ok(found.iter().map(|ip| SocketAddr::new(ip, port)).collect())
+    let mut found = lookup::addresses(host)
+        .await
+        .map_err(|error| format!("{host}: {error}"))?;
+    // IPv4 first: overlay networks go by the address from which a node calls.
+    found.sort_by_key(IpAddr::is_ipv6);
+    Ok(found.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
 }
 
 #[derive(Debug, PartialEq, Eq)]

@@ -65,7 +65,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("filter", &["model"]),
-    ("names", &["model", "exec", "filter", "files"]),
+    ("names", &["model", "exec", "filter", "files", "lookup"]),
     ("netstate", &["model", "exec", "filter"]),
     (
         "network",
@@ -108,6 +108,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "wire",
             "pki",
             "discovery",
+            "lookup",
             "store",
             "manager",
             "agent",

@@ -117,7 +117,8 @@ fn networks(network: Option<&Network>, wifi: bool, facts: &Facts) -> Vec<SystemF
 
 /// Settings of systemd-networkd (systemd.network(5)). A link-local IPv4 address comes when no DHCP server answers, so that
 /// boards on a bare switch find each other. The DHCP client names itself by its network card: cards that were copied have
-/// one machine id, and would else be given one address.
+/// one machine id, and would else be given one address. systemd-resolved only asks for `.local` names: the daemon answers to the board's own,
+/// and both bind port 5353 with `SO_REUSEADDR`.
 fn networkd(matched: &str, network: &Network, metric: u32) -> String {
     let mut text = format!("[Match]\n{matched}\n\n[Link]\nRequiredForOnline=no\n\n[Network]\n");
     let mut line = |line: String| {
@@ -132,7 +133,7 @@ fn networkd(matched: &str, network: &Network, metric: u32) -> String {
         Some(_) => line("DHCP=ipv4\nLinkLocalAddressing=yes".to_owned()),
         None => line("DHCP=yes\nLinkLocalAddressing=yes".to_owned()),
     }
-    line("IPv6AcceptRA=yes\nMulticastDNS=no".to_owned());
+    line("IPv6AcceptRA=yes\nMulticastDNS=resolve".to_owned());
     for server in network.dns.iter().flatten() {
         line(format!("DNS={server}"));
     }

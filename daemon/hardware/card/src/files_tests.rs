@@ -22,7 +22,7 @@ fn a_static_address() {
     assert_eq!(
         content(&all, "10-bramble.network").unwrap(),
         "[Match]\nType=ether\nKind=!*\n\n[Link]\nRequiredForOnline=no\n\n[Network]\nDHCP=ipv6\n\
-         LinkLocalAddressing=ipv6\nIPv6AcceptRA=yes\nMulticastDNS=no\nDNS=9.9.9.9\nDNS=2620:fe::fe\n\n\
+         LinkLocalAddressing=ipv6\nIPv6AcceptRA=yes\nMulticastDNS=resolve\nDNS=9.9.9.9\nDNS=2620:fe::fe\n\n\
          [Address]\nAddress=192.168.1.10/24\nRouteMetric=100\n\n[Route]\nGateway=192.168.1.1\nMetric=100\n\n\
          [DHCPv4]\nClientIdentifier=mac\nRouteMetric=100\nUseDomains=yes\n\n[DHCPv6]\nDUIDType=link-layer\n\n\
          [IPv6AcceptRA]\nRouteMetric=100\n"

@@ -1,6 +1,7 @@
 //! Names as a container asks for them: at 127.0.0.11, in its own namespace.
 
 mod answers;
+mod lan;
 mod process;
 mod resolvers;
 
