@@ -56,13 +56,24 @@ async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
     Ok(found.iter().collect())
 }
 
+/// The first three addresses of each family. hyper divides its connect timeout among all addresses of a family, and large registries have eight.
+pub fn first_few(mut all: Vec<IpAddr>) -> Vec<IpAddr> {
+    let mut counts = [0; 2];
+    all.retain(|address| {
+        let count = &mut counts[usize::from(address.is_ipv6())];
+        *count += 1;
+        *count <= 3
+    });
+    all
+}
+
 /// Finds the addresses of registries for [`reqwest`].
 pub struct Lookup;
 
 impl Resolve for Lookup {
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(async move {
-            let found = addresses(name.as_str()).await?;
+            let found = first_few(addresses(name.as_str()).await?);
             let all: Addrs = Box::new(found.into_iter().map(|address| SocketAddr::new(address, 0)));
             Ok(all)
         })
@@ -72,6 +83,14 @@ impl Resolve for Lookup {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_addresses_do_not_shorten_the_connect_timeout_of_each() {
+        let ipv6 = IpAddr::from([0xfd00, 0, 0, 0, 0, 0, 0, 1]);
+        let all: Vec<IpAddr> = (1..=8).map(|last| IpAddr::from([10, 0, 0, last])).collect();
+        let few = first_few([&all[..], &[ipv6]].concat());
+        assert_eq!(few, [all[0], all[1], all[2], ipv6]);
+    }
 
     #[tokio::test]
     async fn the_boards_own_hosts_file_counts() {
