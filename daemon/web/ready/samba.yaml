@@ -18,6 +18,9 @@ services:
       - "445:445"
     volumes:
       - files:/shares/files
+    # Its port opens after the first health check, which would wait a whole interval.
+    healthcheck:
+      start_period: 2m
     deploy:
       placement:
         constraints: ["node.hostname == ${BOARD}"]

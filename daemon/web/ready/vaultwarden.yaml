@@ -7,6 +7,8 @@ services:
   vaultwarden:
     image: vaultwarden/server:latest
     environment:
+      # Security keys and attachments work only at this address, which "Open" leads to.
+      DOMAIN: https://${BOARD}.local:${PORT}
       ROCKET_PORT: "443"
       ROCKET_TLS: '{certs="/data/tls.pem",key="/data/tls.key"}'
     # Apple's devices take no certificate that lasts longer. A new one is made at a start in the last month of the old one.
@@ -22,6 +24,9 @@ services:
       - "${PORT}:443"
     volumes:
       - data:/data
+    # Its port opens after the first health check, which would wait a minute.
+    healthcheck:
+      start_period: 5m
     deploy:
       placement:
         constraints: ["node.hostname == ${BOARD}"]

@@ -160,7 +160,11 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
     let published = folded(&service.endpoint.ports).into_iter();
     let published: Vec<PortConfig> = published.filter(|port| port.is_of_mesh()).collect();
     let address = |task: &Task| board_of(&state.nodes, task)?.status.addr.as_deref();
-    let mut ports: Vec<Port> = published.iter().filter_map(|port| Port::of(port, host)).collect();
+    let host_of = |port: &PortConfig| own_host(&state.nodes, &service.spec, port).unwrap_or(host);
+    let mut ports: Vec<Port> = published
+        .iter()
+        .filter_map(|port| Port::of(port, host_of(port)))
+        .collect();
     for task in running {
         let own = task
             .status
@@ -177,17 +181,31 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
         return ports;
     }
     if let Some(page) = LabelOptions::checked(&service.spec.labels).page {
-        let is_everywhere = published.iter().any(|port| {
+        let everywhere = published.iter().find(|port| {
             port.published_span()
                 .is_some_and(|span| span.numbers().contains(&page.port))
         });
-        let at = match is_everywhere {
-            true => Some(host),
-            false => running.first().and_then(|task| address(task)),
+        let at = match everywhere {
+            Some(port) => Some(host_of(port)),
+            None => running.first().and_then(|task| address(task)),
         };
         lead_to_page(&mut ports, &page, at);
     }
     ports
+}
+
+/// The board's name in a variable such as `DOMAIN=https://home-1.local:8443`, if that has this port. A program that is told its own URL
+/// makes its certificate, cookies and links for that name alone.
+fn own_host<'a>(nodes: &[Node], spec: &'a ServiceSpec, port: &PortConfig) -> Option<&'a str> {
+    let published = port.published()?;
+    let variables = spec.task_template.container_spec.as_ref()?.env.as_ref()?;
+    variables.iter().find_map(|variable| {
+        let (_, url) = variable.split_once("://")?;
+        let (host, port) = url.split('/').next()?.split_once(':')?;
+        let board = host.strip_suffix(".local")?;
+        let is_board = |node: &Node| node.description.hostname.eq_ignore_ascii_case(board);
+        (port.parse() == Ok(published) && nodes.iter().any(is_board)).then_some(host)
+    })
 }
 
 /// Puts the service's own page first; whoever has named it knows that other ports have none.

@@ -63,6 +63,25 @@ fn a_service_says_where_it_runs_and_since_when() {
 }
 
 #[test]
+fn a_service_is_opened_by_the_name_that_it_was_given_as_its_own() {
+    for (variable, host) in [
+        ("DOMAIN=http://attic.local:8080", "attic.local"),
+        ("SITE_URL=http://attic.local:8080/photos/", "attic.local"),
+        ("BROKER=mqtt://attic.local:1883", "home.local"),
+        ("UPSTREAM=http://printer.local:8080", "home.local"),
+    ] {
+        let mut service = service(1, 1);
+        service["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] = json!([variable]);
+        let rows = services(&state_of(service), "home.local", Timestamp::UNIX_EPOCH);
+        assert_eq!(
+            rows[0].ports[0].url,
+            Some(format!("http://{host}:8080/")),
+            "{variable}"
+        );
+    }
+}
+
+#[test]
 fn a_service_may_name_its_page() {
     let urls = |page: &str| {
         let mut service = service(1, 1);

@@ -154,6 +154,21 @@ mod tests {
     }
 
     #[test]
+    fn vaultwarden_knows_the_address_that_its_certificate_names() {
+        let file = find("vaultwarden").unwrap().file;
+        assert!(file.contains("DOMAIN: https://${BOARD}.local:${PORT}\n"));
+        assert!(file.contains("subjectAltName=DNS:${BOARD}.local,"));
+    }
+
+    /// These images have a health check without a start period, so their ports would stay closed for its first interval.
+    #[test]
+    fn services_with_a_health_check_have_a_start_period() {
+        for id in ["vaultwarden", "samba", "jellyfin", "pi-hole"] {
+            assert!(find(id).unwrap().file.contains("start_period: "), "{id}");
+        }
+    }
+
+    #[test]
     fn what_a_file_says_of_answers_and_boards_is_used() {
         let photoprism = find("photoprism").unwrap();
         let least: Vec<_> = photoprism
