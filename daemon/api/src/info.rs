@@ -37,6 +37,9 @@ pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Jso
             all.extend(fields);
         }
     }
+    for (field, value) in &facts.proxy {
+        all.insert((*field).to_owned(), value.as_str().into());
+    }
     all.insert("Swarm".to_owned(), swarm(&facts));
     all.insert("Warnings".to_owned(), none_if_empty(&warnings));
     Json(Value::Object(all))

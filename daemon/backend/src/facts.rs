@@ -8,16 +8,9 @@ use node::LocalNodeState;
 use node::Node;
 use runtime::Runtime;
 
-/// Registries of the settings.
-pub struct Registries {
-    /// Asked first for images with plain names.
-    pub mirror: Option<String>,
-    /// Spoken to in plain HTTP.
-    pub insecure: Vec<String>,
-}
-
 /// Gathers what `docker info` shows.
-pub async fn gather(node: &Node, runtime: &Runtime, engine: &Engine, registries: &Registries) -> Facts {
+pub async fn gather(node: &Node, runtime: &Runtime, engine: &Engine) -> Facts {
+    let registries = runtime.images().registries();
     let (versions, sysinfo) = (runtime.versions().await, runtime.sysinfo());
     let mut facts = Facts {
         containerd: versions.containerd,
@@ -25,6 +18,7 @@ pub async fn gather(node: &Node, runtime: &Runtime, engine: &Engine, registries:
         os_version: system::value(OS_RELEASE, "VERSION_ID").unwrap_or_default(),
         insecure_registries: registries.insecure.clone(),
         registry_mirror: registries.mirror.clone(),
+        proxy: registries.proxy.shown(),
         now: node.clock.now(),
         id: node.board.key.clone(),
         description: engine.describe().await.unwrap_or_default(),

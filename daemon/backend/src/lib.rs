@@ -34,7 +34,6 @@ pub use backups::{
     CLUSTER as CLUSTER_BACKUP, FORMATS as FORMATS_IN_BACKUP, REPLICATED as REPLICATED_IN_BACKUP,
 };
 pub use containers_server::ContainersService;
-pub use facts::Registries;
 pub use forwarded::ForwardedRequests;
 pub use images_server::ImagesService;
 
@@ -83,8 +82,6 @@ pub struct Backend {
     cluster_info: CachedClusterInfo,
     /// What is kept between two looks at the conditions.
     condition_cache: conditions::Cache,
-    /// Registries of the settings.
-    pub registries: Registries,
     /// The Engine API's socket, by which jobs of backups reach other boards.
     api_socket: std::path::PathBuf,
     /// The part of the data partition, in percent, from which on unused images go by themselves; 0: they don't.
@@ -113,10 +110,6 @@ impl Backend {
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
             cluster_info: CachedClusterInfo::default(),
             condition_cache: conditions::Cache::default(),
-            registries: Registries {
-                mirror: config.registry_mirror.clone(),
-                insecure: config.insecure_registries.clone(),
-            },
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
             steps: operations::Steps::default(),
@@ -145,7 +138,7 @@ impl Backend {
 #[async_trait]
 impl api::Backend for Backend {
     async fn facts(&self) -> Facts {
-        let mut facts = facts::gather(&self.node, &self.runtime, &self.engine, &self.registries).await;
+        let mut facts = facts::gather(&self.node, &self.runtime, &self.engine).await;
         facts.image_cleanup = self.image_cleanup;
         if self.is_worker() {
             self.add_cluster(&mut facts).await;

@@ -77,7 +77,10 @@ Keys of the card and of settings files, all optional:
   registry-mirror = \"http://10.0.0.2:5000\"
                                    registry that is asked first for images of Docker Hub
   insecure-registries = [\"10.0.0.0/24\"]
-                                   registries that are asked by plain HTTP
+                                   registries that may have any certificate, or no TLS. To trust a
+                                   certificate instead, put it into registries.pem beside this file
+  proxy = \"http://10.0.0.3:3128\"   HTTP proxy for registries; without it, HTTPS_PROXY, HTTP_PROXY and NO_PROXY
+  no-proxy = [\"lan\"]               hosts, domains and networks that are asked without that proxy
   image-cleanup = 85               percentage of the data partition: when more of it is used, images that
                                    nobody needs are removed; \"off\" or 0: never
   buildkit-image = \"moby/buildkit:buildx-stable-1\"

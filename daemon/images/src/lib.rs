@@ -56,9 +56,9 @@ pub use builds::{BuildContent, base_digest};
 pub use cleanup::NeededImages;
 pub use commit::{Commit, parse_tag};
 pub use config::{Defaults, ImageConfig, RootFs};
-pub use distribution::Resolved;
+pub use distribution::{Resolved, Unconfirmed};
 pub use neighbours::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};
-pub use registry::{Config, Credentials, registry_of};
+pub use registry::{Authority, Config, Credentials, Proxy, registry_of};
 pub use room::Space;
 
 pub(crate) use registry::Reference;
@@ -140,6 +140,11 @@ impl Images {
             threads,
             events,
         }
+    }
+
+    /// The board's settings of registries.
+    pub fn registries(&self) -> &Config {
+        self.registry.config()
     }
 
     /// Says how other boards are reached, which are sources of images from then on.

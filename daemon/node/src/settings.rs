@@ -4,6 +4,10 @@
 //! the system's are read leniently, as nobody stands before the board: what is right counts, mistakes become
 //! [`crate::Config::problems`].
 
+mod authorities;
+
+pub use authorities::RegistryAuthority;
+
 use crate::Advertise;
 use anyhow::{Context as _, bail};
 use appliance::card_file::{self, CARD, KEPT_CARD, named};
@@ -44,8 +48,14 @@ pub struct Config {
     pub containerd: PathBuf,
     /// Asked first for images with plain names.
     pub registry_mirror: Option<String>,
-    /// Registries that may be spoken to in plain HTTP, `host[:port]` or a network; loopback always may.
+    /// Registries that may have any certificate, or no TLS: `host[:port]` or a network; loopback always may.
     pub insecure_registries: Vec<String>,
+    /// Certificates that are trusted for registries, beside the system's.
+    pub registry_authorities: Vec<RegistryAuthority>,
+    /// The URL of the HTTP proxy for registries, which may have a password.
+    pub proxy: Option<model::Hidden<String>>,
+    /// Hosts that are asked without it, if not those of the LAN.
+    pub no_proxy: Option<Vec<String>>,
     /// The part of the data partition, in percent, from which on unused images go by themselves; 0: they don't.
     pub image_cleanup: u8,
     /// The image of BuildKit, if it is not the usual one.
@@ -116,6 +126,10 @@ impl Config {
             said = said.overlaid(strictly(path)?);
         }
         let mut config = filled_in(said, &kernel_hostname(), &serial::short(Path::new("/")))?;
+        let mut files: Vec<&Path> = card.iter().chain(&sources.files).map(PathBuf::as_path).collect();
+        files.extend(usual.then_some(Path::new(SYSTEM)));
+        let dockers = Path::new(authorities::DOCKERS);
+        config.registry_authorities = authorities::read(&files, dockers, &mut all.problems);
         let node = &mut config.node;
         node.problems = all.problems;
         restore_join_key(node)?;
@@ -240,6 +254,9 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
         containerd: path(said.containerd, "/run/containerd/containerd.sock"),
         registry_mirror: said.registry_mirror,
         insecure_registries: said.insecure_registries.unwrap_or_default(),
+        registry_authorities: Vec::new(),
+        proxy: said.proxy,
+        no_proxy: said.no_proxy,
         image_cleanup: said.image_cleanup.unwrap_or(IMAGE_CLEANUP),
         buildkit_image: said.buildkit_image,
         log: said.log.unwrap_or_else(|| "info".to_owned()),

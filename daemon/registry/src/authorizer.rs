@@ -3,9 +3,11 @@
 use super::challenge;
 use super::clients::{LazyClients, Patience};
 use super::errors::{Access, denied};
+use super::locations::follow;
 use super::response::unreachable;
 use super::token::{Authorization, RefusedAccess};
-use crate::{Credentials, Reference};
+use super::trust::Trust;
+use crate::{Config, Credentials, Reference};
 use bytes::Bytes;
 use exec::Error;
 use reqwest::header::{CONTENT_TYPE, HeaderName, WWW_AUTHENTICATE};
@@ -17,7 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 const MAX_AUTHORIZATIONS: usize = 8;
 
 /// Sends requests for one user. Cheap to clone.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(super) struct Authorizer {
     clients: Arc<LazyClients>,
     patience: Patience,
@@ -39,9 +41,11 @@ impl CachedAuthorization {
 }
 
 /// A request that can be sent again.
+#[derive(Clone)]
 pub(super) struct Request<'a> {
     pub method: Method,
     pub url: &'a str,
+    pub trust: &'a Trust,
     pub header: (HeaderName, &'a str),
     /// Empty if it has none.
     pub body: Bytes,
@@ -53,6 +57,14 @@ pub(super) struct Request<'a> {
 }
 
 impl Authorizer {
+    pub fn new(config: Arc<Config>) -> Self {
+        Self {
+            clients: Arc::new(LazyClients::new(config)),
+            patience: Patience::Usual,
+            accepted: Arc::default(),
+        }
+    }
+
     /// The same for another user.
     pub fn for_another(&self) -> Self {
         Self {
@@ -73,8 +85,8 @@ impl Authorizer {
     ///
     /// # Errors
     /// As for [`LazyClients::get`].
-    pub async fn client(&self) -> Result<Client, Error> {
-        self.clients.get(self.patience).await
+    pub async fn client(&self, trust: &Trust) -> Result<Client, Error> {
+        self.clients.get(trust, self.patience).await
     }
 
     /// Sends a request, with the authorization that the registry demands. It may redirect to another one, which demands its own. Returns
@@ -82,7 +94,7 @@ impl Authorizer {
     pub async fn send(&self, request: Request<'_>) -> Result<Response, Error> {
         let (url, reference) = (request.url, request.reference);
         let mut at = Url::parse(url).map_err(|error| Error::Fatal(format!("{url}: {error}")))?;
-        let http = self.client().await?;
+        let http = self.client(request.trust).await?;
         let asked = origin(&at);
         let registry_token = request.credentials.and_then(|known| known.registry.clone());
         let mut authorization = self
@@ -134,11 +146,12 @@ impl Authorizer {
         &self,
         method: Method,
         url: &Url,
+        trust: &Trust,
         reference: &Reference,
         body: Body,
     ) -> Result<Response, Error> {
         let authorization = self.accepted(url, reference).unwrap_or(Authorization::None);
-        let request = self.client().await?.request(method, url.clone());
+        let request = self.client(trust).await?.request(method, url.clone());
         let request = request
             .header(CONTENT_TYPE, "application/octet-stream")
             .body(body);
@@ -179,7 +192,7 @@ async fn send_with(
     if !request.body.is_empty() {
         sent = sent.body(request.body.clone());
     }
-    authorization.add_to(sent).send().await.map_err(unreachable)
+    follow(http, authorization.add_to(sent)).await
 }
 
 /// True if two URLs have the same scheme, host and port.
@@ -201,7 +214,7 @@ mod tests {
 
     #[test]
     fn the_last_accepted_authorizations_are_kept() {
-        let authorizer = Authorizer::default();
+        let authorizer = Authorizer::new(Arc::default());
         let url = Url::parse("https://registry.example/v2/").unwrap();
         let image = |number: usize| Reference::parse(&format!("registry.example/app{number}:1")).unwrap();
         let accept =

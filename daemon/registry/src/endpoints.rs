@@ -1,99 +1,99 @@
-//! The places that are asked for an image: a mirror, then the registry of its name.
+//! The scheme and the certificates by which a registry is asked. As with Docker, an insecure registry is asked by TLS without verification,
+//! and by plain HTTP if it has no TLS.
 
-use crate::Reference;
-use crate::reference::{host_of, is_loopback};
-use ipnet::IpNet;
-use model::DEFAULT_REGISTRY;
-use std::net::IpAddr;
+use super::Registry;
+use super::config::Place;
+use super::response::is_web_page;
+use super::trust::Trust;
+use exec::Error;
+use futures::FutureExt as _;
+use reqwest::{Client, Response, StatusCode};
+use std::pin::pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::timeout;
 
-/// Docker Hub, as its API is reached.
-const DOCKER_HUB: &str = "https://registry-1.docker.io";
+/// For TLS alone, before plain HTTP is tried beside it: some servers and firewalls leave a handshake unanswered.
+const TLS_HEAD_START: Duration = Duration::from_secs(2);
 
-/// Settings of registries.
-#[derive(Clone, Debug, Default)]
-pub struct Config {
-    /// A registry that is asked first for images with plain names, as a URL.
-    pub mirror: Option<String>,
-    /// Registries that may be asked in plain HTTP: `host[:port]`, an address, or a network. Loopback always may.
-    pub insecure: Vec<String>,
+/// The way to a place.
+#[derive(Clone, Debug)]
+pub(super) struct Endpoint {
+    /// The beginning of its URLs.
+    pub base: String,
+    pub trust: Trust,
 }
 
-impl Config {
-    /// The beginnings of the URLs that an image is asked for at, in this order.
-    pub(super) fn endpoints(&self, reference: &Reference) -> Vec<String> {
-        if reference.registry != DEFAULT_REGISTRY {
-            return vec![self.endpoint(&reference.registry)];
-        }
-        let mirror = self
-            .mirror
-            .as_ref()
-            .map(|url| url.trim_end_matches('/').to_owned());
-        mirror.into_iter().chain([DOCKER_HUB.to_owned()]).collect()
+/// The endpoints that one pull or push has found.
+#[derive(Default)]
+pub(super) struct Endpoints(Mutex<Vec<(Place, Endpoint)>>);
+
+impl Endpoints {
+    fn all(&self) -> MutexGuard<'_, Vec<(Place, Endpoint)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The beginning of a registry's URLs, by its host and port.
-    pub(super) fn endpoint(&self, registry: &str) -> String {
-        match registry {
-            // The last one is how the docker command calls it at login.
-            "" | DEFAULT_REGISTRY | "index.docker.io" => DOCKER_HUB.to_owned(),
-            registry if self.is_insecure(registry) => format!("http://{registry}"),
-            registry => format!("https://{registry}"),
-        }
+    fn get(&self, place: &Place) -> Option<Endpoint> {
+        let all = self.all();
+        let found = all.iter().find(|(known, _)| known == place);
+        found.map(|(_, endpoint)| endpoint.clone())
     }
 
-    /// True if an image of Docker Hub is asked for at the mirror.
-    pub(super) fn is_mirror(&self, reference: &Reference, url: &str) -> bool {
-        let mirror = self.mirror.as_ref();
-        let mirror = mirror.filter(|_| reference.registry == DEFAULT_REGISTRY);
-        mirror.is_some_and(|mirror| url.starts_with(mirror.trim_end_matches('/')))
-    }
-
-    /// True of a registry, by its host and port, that boards ask in plain HTTP.
-    pub fn is_insecure(&self, registry: &str) -> bool {
-        let host = host_of(registry);
-        let address: Option<IpAddr> = host.parse().ok();
-        let is_meant = |known: &String| {
-            let network: Option<IpNet> = known.parse().ok();
-            known.eq_ignore_ascii_case(registry)
-                || known.trim_matches(['[', ']']).eq_ignore_ascii_case(host)
-                || network
-                    .zip(address)
-                    .is_some_and(|(network, address)| network.contains(&address))
-        };
-        is_loopback(host) || self.insecure.iter().any(is_meant)
+    /// Has the endpoint of a URL detected again: plain HTTP may have been chosen only because the registry was down.
+    pub fn forget(&self, url: &str) {
+        self.all()
+            .retain(|(_, endpoint)| !url.starts_with(&endpoint.base));
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_loopback_and_declared_registries_are_asked_in_plain_http() {
-        let config = Config {
-            mirror: Some("http://mirror/".into()),
-            insecure: ["10.9.0.0/24", "nas:5000", "fd00::1", "[fd00::2]:5000"]
-                .map(String::from)
-                .into(),
-        };
-        let first = |name: &str| config.endpoints(&Reference::parse(name).unwrap())[0].clone();
-        assert_eq!(first("127.0.0.1:5000/a"), "http://127.0.0.1:5000");
-        assert_eq!(first("10.9.0.1:5000/a"), "http://10.9.0.1:5000");
-        assert_eq!(first("10.8.0.1:5000/a"), "https://10.8.0.1:5000");
-        assert_eq!(first("nas:5000/a"), "http://nas:5000");
-        assert_eq!(first("NAS:5000/a"), "http://NAS:5000");
-        assert_eq!(first("nas:5001/a"), "https://nas:5001");
-        assert_eq!(first("[::1]/a"), "http://[::1]");
-        assert_eq!(first("[fd00::1]:5000/a"), "http://[fd00::1]:5000");
-        assert_eq!(first("[fd00::2]:5000/a"), "http://[fd00::2]:5000");
-        assert_eq!(first("[fd00::2]/a"), "https://[fd00::2]");
-        assert_eq!(first("ghcr.io/a"), "https://ghcr.io");
-        assert_eq!(first("nginx"), "http://mirror");
-        let is_mirror = |name, url| config.is_mirror(&Reference::parse(name).unwrap(), url);
-        assert!(is_mirror("nginx", "http://mirror/v2/") && !is_mirror("nginx", DOCKER_HUB));
-        // Its own images take its own credentials.
-        assert!(!is_mirror("mirror:80/a", "http://mirror/v2/"));
-        assert_eq!(config.endpoint(DEFAULT_REGISTRY), DOCKER_HUB);
-        assert_eq!(config.endpoint("index.docker.io"), DOCKER_HUB);
+impl Registry {
+    /// The way to a place.
+    ///
+    /// # Errors
+    /// If no HTTP client can be made.
+    pub(super) async fn endpoint(&self, place: &Place) -> Result<Endpoint, Error> {
+        if let Some(known) = self.endpoints.get(place) {
+            return Ok(known);
+        }
+        let found = self.detect(place).boxed().await?;
+        let mut all = self.endpoints.all();
+        all.retain(|(known, _)| known != place);
+        all.push((place.clone(), found.clone()));
+        Ok(found)
     }
+
+    async fn detect(&self, place: &Place) -> Result<Endpoint, Error> {
+        let (registry, mut base) = (place.registry(), place.url.clone());
+        if !self.config.is_insecure(registry).await {
+            let trust = Trust::of(&self.config, registry);
+            return Ok(Endpoint { base, trust });
+        }
+        let trust = Trust::Unverified;
+        if !place.has_scheme && !speaks_tls(&self.authorizer.client(&trust).await?, registry).await {
+            base = format!("http://{registry}");
+        }
+        Ok(Endpoint { base, trust })
+    }
+}
+
+async fn speaks_tls(http: &Client, registry: &str) -> bool {
+    let ping = |scheme: &str| http.get(format!("{scheme}://{registry}/v2/")).send();
+    let mut tls = pin!(ping("https"));
+    let plain = async { ping("http").await.is_ok_and(|answer| is_registry(&answer)) };
+    match timeout(TLS_HEAD_START, &mut tls).await {
+        Ok(Err(_)) => false,
+        // A NAS may have its own page at port 443, and the registry at port 80.
+        Ok(Ok(answer)) => is_registry(&answer) || !plain.await,
+        Err(_) => tokio::select! {
+            answer = &mut tls => answer.is_ok(),
+            true = plain => false,
+        },
+    }
+}
+
+/// True of a registry's answer to `GET /v2/`.
+fn is_registry(answer: &Response) -> bool {
+    answer.headers().contains_key("docker-distribution-api-version")
+        || answer.status() == StatusCode::UNAUTHORIZED
+        || (answer.status().is_success() && !is_web_page(answer))
 }

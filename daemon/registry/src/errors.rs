@@ -90,6 +90,10 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
         }
         // The registry has lost an upload: another one may succeed.
         (_, "BLOB_UPLOAD_UNKNOWN" | "BLOB_UPLOAD_INVALID") => Error::Temporary(said),
+        (StatusCode::PAYLOAD_TOO_LARGE, _) if said.is_empty() => Error::Fatal(format!(
+            "received unexpected HTTP status: {status}: raise the limit for uploads of the registry's reverse proxy \
+             (nginx: client_max_body_size 0)"
+        )),
         _ if access == Access::Push && !said.is_empty() && is_settled(status) => Error::Fatal(said),
         (StatusCode::NOT_FOUND, "NAME_UNKNOWN") => Error::NotFound(format!(
             "repository {} not found: {said}",
@@ -205,7 +209,7 @@ mod tests {
         let one = r#"{"errors":[{"code":"MANIFEST_INVALID","message":"manifest invalid"}]}"#;
         assert_eq!(error(400, one), "manifest invalid: manifest invalid");
         let text = "received unexpected HTTP status: 413 Payload Too Large";
-        assert_eq!(error(413, "<html>"), text);
+        assert!(error(413, "<html>").starts_with(text));
     }
 
     #[test]

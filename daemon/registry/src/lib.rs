@@ -1,10 +1,11 @@
 //! A client of registries (OCI distribution-spec 1.1), for pulls and pushes. This crate must not know which images a board has.
 //!
 //! ```text
-//!  Registry ─┬─ endpoints (a mirror first, then the registry of the name)
-//!            ├─ pauses, silences (registries that are left alone for now)
+//!  Registry ─┬─ config (a mirror first, then the registry of the name), endpoints (TLS or plain HTTP)
+//!            ├─ pauses, silences (registries that are busy, slow or out of reach)
 //!            ├─ authorizer ─┬─ challenge, token (what a registry demands)
-//!            │              └─ clients (HTTP)
+//!            │              ├─ locations (redirects, and URLs behind reverse proxies)
+//!            │              └─ clients (HTTP) ── trust (certificates), proxy
 //!            ├─ response, errors (its answers, worded as Docker does)
 //!            └─ upload (pushes)
 //! ```
@@ -14,11 +15,14 @@
 mod authorizer;
 mod challenge;
 mod clients;
+mod config;
 mod credentials;
 pub mod digest;
 mod endpoints;
 mod errors;
+mod locations;
 mod pauses;
+mod proxy;
 mod reference;
 mod response;
 mod silences;
@@ -26,25 +30,31 @@ mod silences;
 #[allow(clippy::unwrap_used, reason = "only tests use it")]
 pub mod testing;
 mod token;
+mod trust;
 mod upload;
 
+pub use config::{Authority, Config};
 pub use credentials::Credentials;
-pub use endpoints::Config;
+pub use proxy::Proxy;
 pub use reference::{Reference, registry_of};
 
 use authorizer::{Authorizer, Request};
 use bytes::Bytes;
+use config::Place;
 use digest::{digest_of, is_digest};
+use endpoints::Endpoints;
 use errors::Access;
 use exec::Error;
+use futures::FutureExt as _;
 use pauses::Pauses;
 use reqwest::header::{
     ACCEPT as ACCEPT_HEADER, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, RANGE, RETRY_AFTER,
 };
-use reqwest::{Method, Response};
+use reqwest::{Method, Response, StatusCode, Url};
 use response::{check, header, read};
 use silences::UnresponsiveRegistries;
 use std::sync::Arc;
+use trust::Trust;
 
 /// Largest manifest that is read (the specification's advice), in bytes.
 pub const MAX_MANIFEST: usize = 4 << 20;
@@ -62,6 +72,9 @@ pub struct Registry {
     /// For the registry that an image's name says, never for a mirror.
     credentials: Option<Arc<Credentials>>,
     authorizer: Authorizer,
+    endpoints: Arc<Endpoints>,
+    /// True if a busy registry is asked again.
+    retries: bool,
     pauses: Arc<Pauses>,
     silences: Arc<UnresponsiveRegistries>,
 }
@@ -89,10 +102,13 @@ pub struct Head {
 impl Registry {
     /// A client for those who have no credentials.
     pub fn new(config: Config) -> Self {
+        let config = Arc::new(config);
         Self {
-            config: Arc::new(config),
+            authorizer: Authorizer::new(config.clone()),
+            config,
             credentials: None,
-            authorizer: Authorizer::default(),
+            endpoints: Arc::default(),
+            retries: false,
             pauses: Arc::default(),
             silences: Arc::default(),
         }
@@ -104,15 +120,30 @@ impl Registry {
             config: self.config.clone(),
             credentials: credentials.map(Arc::new),
             authorizer: self.authorizer.for_another(),
+            endpoints: Arc::default(),
+            retries: false,
             pauses: self.pauses.clone(),
             silences: self.silences.clone(),
         }
     }
 
+    /// The same, but a registry that is busy for a moment (429, 502, 503, 504) is asked again after a short backoff.
+    pub fn with_retries(self) -> Self {
+        Self {
+            retries: true,
+            ..self
+        }
+    }
+
+    /// The board's settings.
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
     /// Makes the HTTP clients before the first request. That takes a slow board seconds, which should not count in a caller's time limit. If it
     /// fails, so does the request.
     pub async fn prepare(&self) {
-        let _ = self.authorizer.client().await;
+        let _ = self.authorizer.client(&Trust::Common).await;
     }
 
     /// True if it asks for a user with credentials.
@@ -125,10 +156,20 @@ impl Registry {
     /// # Errors
     /// [`Error::NotFound`] if a place says that there is no such image, and no other has it; [`Error::Temporary`] if none could be asked.
     pub async fn manifest(&self, reference: &Reference, version: &str) -> Result<RawManifest, Error> {
+        let ask = |place: Place| async move { self.manifest_at(&place, reference, version).await };
+        self.at_any_place(reference, ask).await
+    }
+
+    /// The answer of the first place of an image that has one.
+    async fn at_any_place<T, F>(&self, reference: &Reference, ask: impl Fn(Place) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>> + Send,
+    {
         let mut failure = None;
-        for base in self.config.endpoints(reference) {
-            match self.manifest_at(&base, reference, version).await {
-                Ok(answered) => return Ok(answered),
+        for place in self.config.places(reference) {
+            // Without its type erased, the futures of callers nest too deeply for the compiler.
+            match ask(place).boxed().await {
+                Ok(answer) => return Ok(answer),
                 Err(error) => failure = Some(most_relevant(failure, error)),
             }
         }
@@ -141,20 +182,28 @@ impl Registry {
     /// # Errors
     /// As for [`Self::manifest`].
     pub async fn head(&self, reference: &Reference) -> Result<Head, Error> {
-        let mut failure = None;
-        for base in self.config.endpoints(reference) {
-            match self.head_at(&base, reference).await {
-                Ok(head) => return Ok(head),
-                Err(error) => failure = Some(most_relevant(failure, error)),
-            }
-        }
-        Err(failure.unwrap_or_else(|| Error::Temporary("no registry is known".to_owned())))
+        let ask = |place: Place| async move {
+            let response = self.send_head(&place, reference).await?;
+            self.head_of(&place, reference, response).await
+        };
+        self.at_any_place(reference, ask).await
     }
 
-    async fn head_at(&self, base: &str, reference: &Reference) -> Result<Head, Error> {
-        let url = manifest_url(base, reference, reference.version());
-        let request = self.read_request(Method::HEAD, &url, reference, (ACCEPT_HEADER, ACCEPT));
-        let response = self.authorizer.send(request).await?;
+    /// A place's answer to a HEAD request for a manifest, whatever its status.
+    async fn send_head(&self, place: &Place, reference: &Reference) -> Result<Response, Error> {
+        let endpoint = self.endpoint(place).await?;
+        let url = format!(
+            "{}{}",
+            endpoint.base,
+            manifest_path(reference, reference.version())
+        );
+        let accept = (ACCEPT_HEADER, ACCEPT);
+        self.send(self.read_request(Method::HEAD, &url, &endpoint.trust, reference, accept))
+            .await
+    }
+
+    /// The facts in that answer, or else those of the manifest itself.
+    async fn head_of(&self, place: &Place, reference: &Reference, response: Response) -> Result<Head, Error> {
         let digest = header(&response, DIGEST_HEADER).filter(|text| is_digest(text));
         if let Some(digest) = digest.filter(|_| response.status().is_success()) {
             let size = header(&response, CONTENT_LENGTH.as_str());
@@ -165,7 +214,11 @@ impl Registry {
             });
         }
         // The registry's explanation comes with an answer that has a body.
-        let answered = self.manifest_at(base, reference, reference.version()).await?;
+        let once = Self {
+            retries: self.retries && !pauses::is_busy(response.status()),
+            ..self.clone()
+        };
+        let answered = once.manifest_at(place, reference, reference.version()).await?;
         Ok(Head {
             digest: digest_of(&answered.body),
             media_type: answered.media_type,
@@ -176,16 +229,18 @@ impl Registry {
     /// A manifest from one place.
     async fn manifest_at(
         &self,
-        base: &str,
+        place: &Place,
         reference: &Reference,
         version: &str,
     ) -> Result<RawManifest, Error> {
-        let url = manifest_url(base, reference, version);
-        let response = self.get(&url, reference, (ACCEPT_HEADER, ACCEPT)).await?;
-        Ok(RawManifest {
-            media_type: media_type(&response),
-            body: read(response, MAX_MANIFEST).await?,
-        })
+        let path = manifest_path(reference, version);
+        let response = self.get(place, &path, reference, (ACCEPT_HEADER, ACCEPT)).await?;
+        let media_type = media_type(&response);
+        let body = read(response, MAX_MANIFEST).await?;
+        if body.trim_ascii_start().starts_with(b"<") {
+            return Err(response::web_page(place.registry()));
+        }
+        Ok(RawManifest { body, media_type })
     }
 
     /// A small blob, such as an image's config.
@@ -202,15 +257,12 @@ impl Registry {
         } else {
             (ACCEPT_HEADER, "*/*")
         };
-        let mut failure = None;
-        for base in self.config.endpoints(reference) {
-            let url = format!("{base}/v2/{}/blobs/{digest}", reference.repository);
-            match self.get(&url, reference, header.clone()).await {
-                Ok(response) => return Ok(response),
-                Err(error) => failure = Some(most_relevant(failure, error)),
-            }
-        }
-        Err(failure.unwrap_or_else(|| Error::Temporary("no registry is known".to_owned())))
+        let path = &format!("/v2/{}/blobs/{digest}", reference.repository);
+        let ask = |place: Place| {
+            let header = header.clone();
+            async move { self.get(&place, path, reference, header).await }
+        };
+        self.at_any_place(reference, ask).await
     }
 
     /// Asks a registry, `host[:port]` or a URL, whether it accepts the credentials.
@@ -219,7 +271,8 @@ impl Registry {
     /// [`Error::Fatal`] if it does not, [`Error::NotFound`] if the server is no registry.
     pub async fn log_in(&self, server: &str) -> Result<(), Error> {
         let host = registry_of(server);
-        let url = format!("{}/v2/", self.config.endpoint(host));
+        let place = Place::of(host);
+        let url = format!("{}/v2/", self.endpoint(&place).await?.base);
         // Only for messages and scopes.
         let reference = Reference {
             registry: host.to_owned(),
@@ -227,7 +280,7 @@ impl Registry {
             tag: None,
             digest: None,
         };
-        match self.get(&url, &reference, (ACCEPT_HEADER, "*/*")).await {
+        match self.get(&place, "/v2/", &reference, (ACCEPT_HEADER, "*/*")).await {
             Ok(_) => Ok(()),
             Err(error @ Error::Temporary(_)) => Err(error),
             // Often a web page at the same host, and the registry has another port.
@@ -242,21 +295,57 @@ impl Registry {
 
     async fn get(
         &self,
-        url: &str,
+        place: &Place,
+        path: &str,
         reference: &Reference,
         header: (HeaderName, &str),
     ) -> Result<Response, Error> {
-        self.ask(self.read_request(Method::GET, url, reference, header))
+        let endpoint = self.endpoint(place).await?;
+        let url = format!("{}{path}", endpoint.base);
+        self.ask(self.read_request(Method::GET, &url, &endpoint.trust, reference, header))
             .await
     }
 
-    /// Asks a registry for something, unless it wants to be left alone for now.
-    async fn ask(&self, request: Request<'_>) -> Result<Response, Error> {
-        let (url, reference, access) = (request.url, request.reference, request.access);
-        if let Some(error) = self.pauses.error(url, self.credentials.as_deref()) {
+    /// Sends a request, unless the registry wants to be left alone for now. Returns the answer, whatever its status.
+    async fn send(&self, request: Request<'_>) -> Result<Response, Error> {
+        if let Some(error) = self.pauses.error(request.url, self.credentials.as_deref()) {
             return Err(error);
         }
-        let response = self.authorizer.send(request).await?;
+        let mut retried = 0;
+        loop {
+            let sent = self.authorizer.send(request.clone()).boxed().await;
+            // A port with TLS answers plain HTTP with 400.
+            if !sent
+                .as_ref()
+                .is_ok_and(|answer| answer.status() != StatusCode::BAD_REQUEST)
+            {
+                self.endpoints.forget(request.url);
+            }
+            let response = sent.map_err(|error| self.with_proxy(error, request.url))?;
+            let retry_after = header(&response, RETRY_AFTER.as_str());
+            match pauses::backoff(response.status(), retry_after.as_deref(), retried) {
+                Some(pause) if self.retries => tokio::time::sleep(pause).await,
+                _ => return Ok(response),
+            }
+            retried += 1;
+        }
+    }
+
+    /// Names the proxy in the error of a request that went through it.
+    fn with_proxy(&self, error: Error, url: &str) -> Error {
+        let url = Url::parse(url).ok();
+        match (error, url.and_then(|url| self.config.proxy.route(&url))) {
+            (Error::Temporary(text), Some(through)) => {
+                Error::Temporary(format!("{text} (through the proxy {})", proxy::masked(through)))
+            }
+            (error, _) => error,
+        }
+    }
+
+    /// Asks a registry for something; an answer that is no success becomes an error.
+    async fn ask(&self, request: Request<'_>) -> Result<Response, Error> {
+        let (url, reference, access) = (request.url, request.reference, request.access);
+        let response = self.send(request).await?;
         let retry_after = response::header(&response, RETRY_AFTER.as_str());
         let checked = check(response, reference, access).await;
         if let (Err(error @ Error::Temporary(_)), Some(retry_after)) = (&checked, retry_after) {
@@ -271,6 +360,7 @@ impl Registry {
         &'a self,
         method: Method,
         url: &'a str,
+        trust: &'a Trust,
         reference: &'a Reference,
         header: (HeaderName, &'a str),
     ) -> Request<'a> {
@@ -278,6 +368,7 @@ impl Registry {
         Request {
             method,
             url,
+            trust,
             header,
             body: Bytes::new(),
             access: Access::Pull,
@@ -287,8 +378,8 @@ impl Registry {
     }
 }
 
-fn manifest_url(base: &str, reference: &Reference, version: &str) -> String {
-    format!("{base}/v2/{}/manifests/{version}", reference.repository)
+fn manifest_path(reference: &Reference, version: &str) -> String {
+    format!("/v2/{}/manifests/{version}", reference.repository)
 }
 
 fn media_type(response: &Response) -> String {

@@ -1,8 +1,9 @@
-//! Registries that said when they want to be asked again: until then they are not.
+//! Registries that are busy: the backoff before a retry, and the pauses that they ask for by `Retry-After`.
 
 use super::errors::delay;
 use crate::Credentials;
 use exec::Error;
+use reqwest::StatusCode;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -11,6 +12,23 @@ use tokio::time::Instant;
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 /// Most pauses that are remembered.
 const MAX_PAUSES: usize = 64;
+
+/// The pauses before the retries of a request.
+const BACKOFF: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(1)];
+/// Longest `Retry-After` that a retry waits for.
+const MAX_BACKOFF: Duration = Duration::from_secs(3);
+
+/// True of a registry, or of its reverse proxy, that may answer otherwise a moment later.
+pub(super) fn is_busy(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 429 | 502..=504)
+}
+
+/// The pause before a request is sent again that was `retried` so many times; none if its answer stands.
+pub(super) fn backoff(status: StatusCode, retry_after: Option<&str>, retried: usize) -> Option<Duration> {
+    let own = *BACKOFF.get(retried).filter(|_| is_busy(status))?;
+    let pause = retry_after.and_then(delay).map_or(own, |asked| asked.max(own));
+    (pause <= MAX_BACKOFF).then_some(pause)
+}
 
 /// Pauses that registries asked for, each by its server and user.
 #[derive(Default)]

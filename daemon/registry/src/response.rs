@@ -4,7 +4,7 @@ use super::errors::{Access, Answer, error_of};
 use crate::Reference;
 use exec::Error;
 use reqwest::Response;
-use reqwest::header::RETRY_AFTER;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 
 /// Longest part of a registry's explanation that is read.
 const MAX_EXPLANATION: usize = 64 << 10;
@@ -57,5 +57,37 @@ pub(super) fn unreachable(error: reqwest::Error) -> Error {
         text = format!("{text}: {error}");
         cause = error.source();
     }
+    if is_about_certificate(&error) {
+        text.push_str(
+            ". If the registry has its own certificate, put that or its authority into registries.pem beside bramble.toml, \
+             or list the registry in insecure-registries",
+        );
+    }
     Error::Temporary(format!("registry: {text}"))
+}
+
+fn is_about_certificate(error: &(dyn std::error::Error + 'static)) -> bool {
+    if let Some(tls) = error.downcast_ref::<rustls::Error>() {
+        return matches!(tls, rustls::Error::InvalidCertificate(_));
+    }
+    // The `source` of an I/O error skips the error that it wraps.
+    match error
+        .downcast_ref::<std::io::Error>()
+        .and_then(std::io::Error::get_ref)
+    {
+        Some(wrapped) => is_about_certificate(wrapped),
+        None => error.source().is_some_and(is_about_certificate),
+    }
+}
+
+/// True of an answer that says that it is HTML.
+pub(super) fn is_web_page(response: &Response) -> bool {
+    header(response, CONTENT_TYPE.as_str()).is_some_and(|kind| kind.starts_with("text/html"))
+}
+
+/// The error of a server that answers with HTML in place of JSON.
+pub(super) fn web_page(server: &str) -> Error {
+    Error::Temporary(format!(
+        "registry: {server} answers with a web page: it is no registry, or a proxy or a sign-in page is in the way"
+    ))
 }

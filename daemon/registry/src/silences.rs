@@ -1,16 +1,28 @@
-//! Registries that don't answer: whoever can do without them waits for them once, and not again until they do.
+//! Time limits for callers that can do without a registry. A registry that takes connections is slow and gets time. One that takes none is
+//! out of reach: it is waited for once, and checked in the background from then on.
 
-use super::clients::Patience;
+use super::config::Place;
 use super::{Head, Registry};
 use crate::Reference;
 use exec::Error;
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
+use reqwest::Url;
+use std::collections::BTreeMap;
+use std::future::ready;
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-/// For an answer to somebody who can do without it.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// For an answer, before a connection of its own checks whether the registry is in reach.
+const PROBE_DELAY: Duration = Duration::from_millis(300);
+/// A failure that comes sooner costs little, and is not remembered.
+const SLOW_FAILURE: Duration = Duration::from_secs(1);
+/// Between two short tries for people while a registry is known to be silent.
+const TRIAL_INTERVAL: Duration = Duration::from_secs(10);
 /// For an answer to somebody without credentials.
 const PUBLIC_TIMEOUT: Duration = Duration::from_secs(4);
 /// Between two looks whether a registry answers again.
@@ -20,57 +32,150 @@ const MAX_CHECKS: usize = 240;
 /// Most registries that are looked after.
 const MAX_REGISTRIES: usize = 16;
 
-/// Names of registries that did not answer.
+/// The time that a caller has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Wait {
+    /// A task that has an image already.
+    Short,
+    /// A person who wants the newest image.
+    Long,
+}
+
+impl Wait {
+    /// The limits for a TCP connection, and for the whole answer.
+    fn limits(self) -> (Duration, Duration) {
+        match self {
+            Self::Short => (Duration::from_millis(1500), Duration::from_secs(3)),
+            Self::Long => (Duration::from_secs(3), Duration::from_secs(20)),
+        }
+    }
+}
+
+struct Silence {
+    /// The longest wait that was in vain.
+    waited: Wait,
+    next_trial: Instant,
+}
+
+/// Places that did not answer, by their URLs.
 #[derive(Default)]
-pub(super) struct UnresponsiveRegistries(Mutex<BTreeSet<String>>);
+pub(super) struct UnresponsiveRegistries(Mutex<BTreeMap<String, Silence>>);
 
 impl UnresponsiveRegistries {
-    fn contains(&self, registry: &str) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.contains(registry)
+    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Silence>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a registry; false if it is known, or there are too many.
-    fn insert(&self, registry: &str) -> bool {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.len() < MAX_REGISTRIES && all.insert(registry.to_owned())
+    /// The wait that a caller is granted; none if the place is not asked.
+    fn grant(&self, url: &str, wanted: Wait, now: Instant) -> Option<Wait> {
+        let mut all = self.all();
+        let Some(silence) = all.get_mut(url).filter(|silence| silence.waited >= wanted) else {
+            return Some(wanted);
+        };
+        // The registry may be back since the last check.
+        (wanted == Wait::Long && now >= silence.next_trial).then(|| {
+            silence.next_trial = now + TRIAL_INTERVAL;
+            Wait::Short
+        })
     }
 
-    fn remove(&self, registry: &str) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.remove(registry);
+    /// Notes a wait that was in vain; true if the place has to be checked from now on.
+    fn insert(&self, url: &str, waited: Wait, now: Instant) -> bool {
+        let mut all = self.all();
+        if let Some(known) = all.get_mut(url) {
+            known.waited = known.waited.max(waited);
+            return false;
+        }
+        let silence = Silence {
+            waited,
+            next_trial: now,
+        };
+        all.len() < MAX_REGISTRIES && all.insert(url.to_owned(), silence).is_none()
+    }
+
+    fn contains(&self, url: &str) -> bool {
+        self.all().contains_key(url)
+    }
+
+    fn remove(&self, url: &str) {
+        self.all().remove(url);
     }
 }
 
 impl Registry {
-    /// The same as [`Self::head`], for whoever has an image of this name already: without an answer it ends soon, and at once while the
-    /// registry is known not to answer.
+    /// The same as [`Self::head`], for a task that has an image of this name already: without an answer it ends soon, and at once while
+    /// the registry is known not to answer.
     ///
     /// # Errors
     /// As for [`Self::manifest`].
     pub async fn head_soon(&self, reference: &Reference) -> Result<Head, Error> {
-        let silent = || Error::Temporary(format!("{} does not answer", reference.registry));
-        if self.silences.contains(&reference.registry) {
-            return Err(silent());
-        }
+        self.head_within(reference, Wait::Short).await
+    }
+
+    /// The same as [`Self::head`], for a person who waits: a slow registry gets time, and one that is out of reach does not.
+    ///
+    /// # Errors
+    /// As for [`Self::manifest`].
+    pub async fn head_patiently(&self, reference: &Reference) -> Result<Head, Error> {
+        self.head_within(reference, Wait::Long).await
+    }
+
+    async fn head_within(&self, reference: &Reference, wanted: Wait) -> Result<Head, Error> {
         self.prepare().await;
-        let hasty = Self {
-            authorizer: self.authorizer.for_another().with_patience(Patience::Short),
-            ..self.clone()
+        let ask = |place| self.head_at_within(place, reference, wanted);
+        self.at_any_place(reference, ask).await
+    }
+
+    async fn head_at_within(&self, place: Place, reference: &Reference, wanted: Wait) -> Result<Head, Error> {
+        let silent = || Error::Temporary(format!("registry: {} does not answer", place.registry()));
+        let begin = Instant::now();
+        let wait = self
+            .silences
+            .grant(&place.url, wanted, begin)
+            .ok_or_else(silent)?;
+        let (connect, whole) = wait.limits();
+        let sent = tokio::select! {
+            sent = timeout(whole, self.send_head(&place, reference)) => sent.unwrap_or_else(|_| Err(silent())),
+            Err(_) | Ok(false) = timeout(connect, self.is_in_reach(&place).boxed()) => Err(silent()),
         };
-        let asked = timeout(ANSWER_TIMEOUT, hasty.head(reference)).await;
-        let answer = asked.unwrap_or_else(|_| Err(silent()));
-        if let Err(Error::Temporary(error)) = &answer
-            && self.silences.insert(&reference.registry)
-        {
-            tracing::info!(
-                registry = reference.registry,
-                error,
-                "a registry does not answer: until it does, names mean the images that boards have"
-            );
-            tokio::spawn(self.with(None).watch(reference.clone()));
+        match &sent {
+            Err(Error::Temporary(error)) => {
+                if begin.elapsed() >= SLOW_FAILURE && self.silences.insert(&place.url, wait, Instant::now()) {
+                    tracing::info!(
+                        registry = place.registry(),
+                        error,
+                        "a registry does not answer: until it does, names mean the images that boards have"
+                    );
+                    tokio::spawn(self.with(None).watch(place.clone(), reference.clone()));
+                }
+            }
+            _ => self.silences.remove(&place.url),
         }
-        answer
+        let head = timeout_at(begin + whole, self.head_of(&place, reference, sent?)).await;
+        head.unwrap_or_else(|_| Err(silent()))
+    }
+
+    /// True once any address of a place, or of its proxy, accepts or refuses a connection.
+    async fn is_in_reach(&self, place: &Place) -> bool {
+        sleep(PROBE_DELAY).await;
+        let Ok(url) = Url::parse(&place.url) else {
+            return false;
+        };
+        let server = self.config.proxy.route(&url).unwrap_or(&url);
+        let may_be_plain = !place.has_scheme && server.port().is_none() && !self.config.insecure.is_empty();
+        let ports = [server.port_or_known_default(), may_be_plain.then_some(80)];
+        let host = server.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let addresses = match host.parse::<IpAddr>() {
+            Ok(address) => vec![address],
+            Err(_) => lookup::addresses(host).await.unwrap_or_default(),
+        };
+        let probes = FuturesUnordered::new();
+        for address in lookup::first_few(addresses) {
+            for port in ports.into_iter().flatten() {
+                probes.push(answers(address, port));
+            }
+        }
+        probes.any(ready).await
     }
 
     /// True if the registry gives an image to its user, and not to somebody without credentials. It has just given it, so that its answer
@@ -83,16 +188,24 @@ impl Registry {
         answer.is_ok_and(|answer| is_refused(&answer))
     }
 
-    /// Returns when a registry answers again, whatever it says.
-    async fn watch(self, reference: Reference) {
+    /// Returns when a place answers again, whatever it says.
+    async fn watch(self, place: Place, reference: Reference) {
         for _ in 0..MAX_CHECKS {
             sleep(CHECK_INTERVAL).await;
-            if !matches!(self.head(&reference).await, Err(Error::Temporary(_))) {
+            if !self.silences.contains(&place.url) {
+                return;
+            }
+            if !matches!(self.send_head(&place, &reference).await, Err(Error::Temporary(_))) {
                 break;
             }
         }
-        self.silences.remove(&reference.registry);
+        self.silences.remove(&place.url);
     }
+}
+
+async fn answers(address: IpAddr, port: u16) -> bool {
+    let refusal = TcpStream::connect((address, port)).await.err();
+    refusal.is_none_or(|error| error.kind() == ErrorKind::ConnectionRefused)
 }
 
 /// True if a registry has answered, and not with the image. One that can't be asked says nothing of who may have it.
@@ -106,7 +219,6 @@ mod tests {
     use crate::testing::{fake, ok};
     use crate::{Config, Credentials};
     use tokio::net::TcpListener;
-    use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]
     async fn a_registry_that_is_silent_is_waited_for_once() {
@@ -118,7 +230,7 @@ mod tests {
         let asked = registry.head_soon(&reference).await;
         assert!(matches!(asked, Err(Error::Temporary(_))), "{asked:?}");
         let waited = begin.elapsed();
-        assert!(waited > Duration::ZERO && waited <= ANSWER_TIMEOUT + Duration::from_millis(10));
+        assert!(waited > Duration::ZERO && waited <= Wait::Short.limits().1 + Duration::from_millis(10));
         // Other users as well.
         for registry in [registry.with(None), registry] {
             assert!(registry.head_soon(&reference).await.is_err());
@@ -126,14 +238,32 @@ mod tests {
         assert_eq!(begin.elapsed(), waited);
     }
 
+    #[test]
+    fn a_person_waits_long_once_and_then_tries_briefly_now_and_then() {
+        let (silences, now) = (UnresponsiveRegistries::default(), Instant::now());
+        assert!(silences.insert("r", Wait::Short, now));
+        assert_eq!(silences.grant("r", Wait::Short, now), None);
+        // Too slow for a task says nothing of a longer wait.
+        assert_eq!(silences.grant("r", Wait::Long, now), Some(Wait::Long));
+        assert!(!silences.insert("r", Wait::Long, now));
+        assert_eq!(silences.grant("r", Wait::Long, now), Some(Wait::Short));
+        assert!(!silences.insert("r", Wait::Short, now));
+        assert_eq!(silences.grant("r", Wait::Long, now), None);
+        assert_eq!(
+            silences.grant("r", Wait::Long, now + TRIAL_INTERVAL),
+            Some(Wait::Short)
+        );
+        assert_eq!(silences.grant("other", Wait::Short, now), Some(Wait::Short));
+    }
+
     #[tokio::test]
     async fn a_registry_that_answers_again_is_asked_again() {
         let host = fake(|_, _| ok("{}")).await;
         let reference = Reference::parse(&format!("{host}/a:1")).unwrap();
-        let registry = Registry::new(Config::default());
-        assert!(registry.silences.insert(&reference.registry));
+        let (registry, place) = (Registry::new(Config::default()), Place::of(&host));
+        assert!(registry.silences.insert(&place.url, Wait::Long, Instant::now()));
         assert!(registry.head_soon(&reference).await.is_err());
-        let watching = tokio::spawn(registry.clone().watch(reference.clone()));
+        let watching = tokio::spawn(registry.clone().watch(place, reference.clone()));
         tokio::task::yield_now().await;
         tokio::time::pause();
         tokio::time::advance(CHECK_INTERVAL).await;
@@ -161,7 +291,11 @@ mod tests {
         .await;
         let reference = Reference::parse(&format!("{host}/a:1")).unwrap();
         let registry = Registry::new(Config::default());
-        assert!(registry.silences.insert(&reference.registry));
+        assert!(
+            registry
+                .silences
+                .insert(&Place::of(&host).url, Wait::Long, Instant::now())
+        );
         let credentials = Credentials {
             basic: Some(("a".to_owned(), "b".to_owned())),
             identity: None,

@@ -20,10 +20,14 @@ pub async fn fake(answer: impl Fn(&str, &str) -> String + Send + 'static) -> Str
     let host = listener.local_addr().unwrap().to_string();
     let own = host.clone();
     tokio::spawn(async move {
-        while let Ok((mut stream, _)) = listener.accept().await {
+        'connections: while let Ok((mut stream, _)) = listener.accept().await {
             let (mut request, mut buffer) = (String::new(), [0; 4096]);
             loop {
                 let count = stream.read(&mut buffer).await.unwrap_or(0);
+                // No request: a check whether the registry is in reach, or the TLS handshake that insecure registries get first.
+                if request.is_empty() && (count == 0 || buffer[0] == 0x16) {
+                    continue 'connections;
+                }
                 request.push_str(&String::from_utf8_lossy(&buffer[..count]));
                 let length = request
                     .lines()
@@ -294,6 +298,9 @@ async fn answer(State(registry): State<MockRegistry>, request: Request<Body>) ->
     let Some(path) = parts.uri.path().strip_prefix("/v2/") else {
         return registry.token(query, headers);
     };
+    if path.is_empty() {
+        return StatusCode::OK.into_response();
+    }
     let (repository, kind, rest) = match path.split_once("/blobs/") {
         Some((repository, rest)) => (repository, "blobs", rest),
         None => {

@@ -1,6 +1,7 @@
+mod outside;
+
 use super::*;
 use crate::testing::{fake, ok};
-use reqwest::StatusCode;
 use std::sync::Mutex;
 
 fn unauthorized(challenge: &str) -> String {

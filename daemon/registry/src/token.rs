@@ -2,7 +2,8 @@
 
 use super::challenge::Challenge;
 use super::errors::{Access, denied};
-use super::response::{check, read, unreachable};
+use super::locations::{self, follow};
+use super::response::{check, read, web_page};
 use crate::{Credentials, Reference};
 use exec::Error;
 use reqwest::header::CONTENT_TYPE;
@@ -77,13 +78,16 @@ impl RefusedAccess<'_> {
     /// A token for this access, from the place that the challenge names.
     async fn token(&self, challenge: &Challenge) -> Result<String, Error> {
         let request = self.token_request(challenge)?;
-        let response = request.send().await.map_err(unreachable)?;
+        let response = follow(self.http, request).await?;
         let status = response.status();
         if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS {
             return Err(self.denied(""));
         }
         let answer = check(response, self.reference, self.access).await?;
         let body = read(answer, MAX_TOKEN).await?;
+        if body.trim_ascii_start().starts_with(b"<") {
+            return Err(web_page(challenge.parameter("realm").unwrap_or_default()));
+        }
         let token: Token = serde_json::from_slice(&body).map_err(|_| self.denied(""))?;
         token.token.or(token.access_token).ok_or_else(|| self.denied(""))
     }
@@ -96,7 +100,7 @@ impl RefusedAccess<'_> {
             &self.reference.repository,
             self.access,
         );
-        let mut url = Url::parse(realm).map_err(|_| self.denied(""))?;
+        let mut url = locations::realm(self.url, realm).ok_or_else(|| self.denied(""))?;
         // A registry that was asked in private does not make us show a password in the clear.
         if self.credentials.is_some() && url.scheme() != "https" && self.url.scheme() == "https" {
             return Err(Error::Fatal(format!(

@@ -2,9 +2,11 @@
 
 use super::authorizer::{Request, is_same_origin};
 use super::clients::Patience;
+use super::config::Place;
+use super::endpoints::Endpoint;
 use super::errors::Access;
 use super::response::{check, header};
-use super::{ACCEPT, Registry, manifest_url};
+use super::{ACCEPT, Registry, locations, manifest_path};
 use crate::Reference;
 use crate::digest::text_of;
 use bytes::Bytes;
@@ -34,7 +36,8 @@ impl Registry {
     /// # Errors
     /// If the registry can't be asked.
     pub async fn blob_size(&self, to: &Reference, digest: &str) -> Result<Option<u64>, Error> {
-        let url = format!("{}/blobs/{digest}", self.repository_url(to));
+        let repository = self.repository_url(to).await?;
+        let url = format!("{repository}/blobs/{digest}");
         let found = self.look(&url, to, (ACCEPT_HEADER, "*/*")).await?;
         let size = |found| header(&found, CONTENT_LENGTH.as_str())?.parse().ok();
         Ok(found.map(|found| size(found).unwrap_or(0)))
@@ -45,17 +48,17 @@ impl Registry {
     /// # Errors
     /// If the registry can't be asked.
     pub async fn has_manifest(&self, to: &Reference, digest: &str) -> Result<bool, Error> {
-        let url = manifest_url(&self.config.endpoint(&to.registry), to, digest);
+        let url = self.target(to).await?.base + &manifest_path(to, digest);
         let found = self.look(&url, to, (ACCEPT_HEADER, ACCEPT)).await?;
         Ok(found.is_some())
     }
 
     /// Mounts a blob from another repository of the registry; false if the registry does not do that.
     pub async fn mount(&self, to: &Reference, digest: &str, from: &str) -> bool {
-        let url = format!(
-            "{}/blobs/uploads/?mount={digest}&from={from}",
-            self.repository_url(to)
-        );
+        let Ok(repository) = self.repository_url(to).await else {
+            return false;
+        };
+        let url = format!("{repository}/blobs/uploads/?mount={digest}&from={from}");
         let Ok(answer) = self.push(Method::POST, &url, to, NO_BODY, Bytes::new()).await else {
             return false;
         };
@@ -84,7 +87,8 @@ impl Registry {
         to: &Reference,
         data: impl Stream<Item = Result<Bytes, Error>> + Send + Unpin,
     ) -> Result<(String, u64), Error> {
-        let url = format!("{}/blobs/uploads/", self.repository_url(to));
+        let repository = self.repository_url(to).await?;
+        let url = format!("{repository}/blobs/uploads/");
         let begun = self.push(Method::POST, &url, to, NO_BODY, Bytes::new()).await?;
         let upload = location(&begun)?;
         let patient = Self {
@@ -124,13 +128,19 @@ impl Registry {
         media_type: &str,
         body: Bytes,
     ) -> Result<(), Error> {
-        let url = manifest_url(&self.config.endpoint(&to.registry), to, version);
+        let url = self.target(to).await?.base + &manifest_path(to, version);
         let put = self.push(Method::PUT, &url, to, (CONTENT_TYPE, media_type), body);
         put.await.map(drop)
     }
 
-    fn repository_url(&self, to: &Reference) -> String {
-        format!("{}/v2/{}", self.config.endpoint(&to.registry), to.repository)
+    /// The way to the registry that a push goes to, which is never a mirror.
+    async fn target(&self, to: &Reference) -> Result<Endpoint, Error> {
+        self.endpoint(&Place::of(&to.registry)).await
+    }
+
+    async fn repository_url(&self, to: &Reference) -> Result<String, Error> {
+        let base = self.target(to).await?.base;
+        Ok(format!("{base}/v2/{}", to.repository))
     }
 
     /// Sends a HEAD request; none if nothing is there. A refusal counts as that too: the upload that follows fails with the reason.
@@ -157,15 +167,17 @@ impl Registry {
         header: (HeaderName, &str),
         body: Bytes,
     ) -> Result<Response, Error> {
+        let target = self.target(to).await?;
         let credentials = self.credentials.as_deref();
         let request = Request {
             method,
             url,
+            trust: &target.trust,
             header,
             body,
             access: Access::Push,
             reference: to,
-            credentials: credentials.filter(|_| is_same_origin(url, &self.config.endpoint(&to.registry))),
+            credentials: credentials.filter(|_| is_same_origin(url, &target.base)),
         };
         self.ask(request).await
     }
@@ -180,7 +192,8 @@ impl Registry {
         let early = || Error::Temporary("the registry broke off an upload".to_owned());
         let (out, pieces) = mpsc::channel(1);
         let body = Body::wrap_stream(ReceiverStream::new(pieces));
-        let mut sending = pin!(self.authorizer.send_once(Method::PATCH, at, to, body));
+        let trust = self.target(to).await?.trust;
+        let mut sending = pin!(self.authorizer.send_once(Method::PATCH, at, &trust, to, body));
         let sent = tokio::select! {
             answer = &mut sending => {
                 check_data_answer(answer?, to).await?;
@@ -235,24 +248,7 @@ fn silent() -> Error {
 /// If the image would be sent in the clear there, though the registry is asked by TLS.
 fn location(answer: &Response) -> Result<Url, Error> {
     let said = header(answer, LOCATION.as_str()).unwrap_or_default();
-    next_place(answer.url(), &said)
-}
-
-fn next_place(asked: &Url, said: &str) -> Result<Url, Error> {
-    let mut next = asked
-        .join(said)
-        .map_err(|error| Error::Fatal(format!("the registry sends an upload on to \"{said}\": {error}")))?;
-    if asked.scheme() == "https" && next.scheme() == "http" {
-        if next.host() != asked.host() {
-            return Err(Error::Fatal(format!(
-                "the registry sends an upload on to {next}, which is not spoken to in the clear"
-            )));
-        }
-        // Behind a proxy it may not know how it is asked.
-        let _ = next.set_scheme("https");
-        let _ = next.set_port(asked.port());
-    }
-    Ok(next)
+    locations::upload(answer.url(), &said)
 }
 
 #[cfg(test)]

@@ -17,10 +17,8 @@ pub struct Config {
     pub run_dir: PathBuf,
     /// The board's host name.
     pub hostname: String,
-    /// A registry that is asked first for images with plain names, as a URL.
-    pub registry_mirror: Option<String>,
-    /// Registries that may be spoken to in plain HTTP: `host[:port]`, an address, or a network. Loopback always may.
-    pub insecure_registries: Vec<String>,
+    /// The way to registries.
+    pub registries: images::Config,
     /// Named or counted things of this board that services can reserve.
     pub generic_resources: Vec<model::GenericResource>,
     /// TCP ports that the settings choose for the web page and the Engine API.

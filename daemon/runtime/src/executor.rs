@@ -80,14 +80,10 @@ impl Runtime {
         let volumes = run_blocking(move || Volumes::open_beside(&state, published, replicated)).await;
         let volumes = volumes.map_err(|error| OpenError::Volumes(error.to_string()))?;
         let transfers = ThreadPool::new("transfers", TRANSFERS);
-        let registries = images::Config {
-            mirror: config.registry_mirror.clone(),
-            insecure: config.insecure_registries.clone(),
-        };
         let images = Images::new(
             client.clone(),
             platform,
-            registries,
+            config.registries.clone(),
             transfers.clone(),
             events.clone(),
         );

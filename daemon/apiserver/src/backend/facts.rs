@@ -27,10 +27,12 @@ pub struct Facts {
     pub runc: String,
     /// The operating system's version.
     pub os_version: String,
-    /// Registries that may be spoken to in plain HTTP.
+    /// Registries that may have any certificate, or no TLS.
     pub insecure_registries: Vec<String>,
     /// The registry that is asked first, as a URL.
     pub registry_mirror: Option<String>,
+    /// Docker's fields about the HTTP proxy, without credentials.
+    pub proxy: Vec<(&'static str, String)>,
     /// The part of the data partition, in percent, from which on unused images go by themselves; 0: they don't.
     pub image_cleanup: u8,
     /// This board's time.

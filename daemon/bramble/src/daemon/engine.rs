@@ -74,11 +74,26 @@ fn containers(config: &Config, paths: slots::Paths, of_board: watch::Receiver<La
         state_dir: config.node.state_dir.clone(),
         run_dir: config.node.run_dir.clone(),
         hostname: config.node.hostname.clone(),
-        registry_mirror: config.registry_mirror.clone(),
-        insecure_registries: config.insecure_registries.clone(),
+        registries: registries(config),
         generic_resources: config.generic_resources.clone(),
         chosen_ports: config.chosen_ports(),
         labels: config.labels.clone(),
         changing_labels: runtime::ChangingLabels(Some(Arc::new(labels))),
+    }
+}
+
+fn registries(config: &Config) -> images::Config {
+    let authorities = config.registry_authorities.iter().map(|one| images::Authority {
+        registry: one.registry.clone(),
+        pem: one.pem.clone(),
+    });
+    images::Config {
+        mirror: config.registry_mirror.clone(),
+        insecure: config.insecure_registries.clone(),
+        authorities: authorities.collect(),
+        proxy: match &config.proxy {
+            Some(url) => images::Proxy::new(url.reveal(), config.no_proxy.as_deref()),
+            None => images::Proxy::from_environment(|name| std::env::var(name).ok()),
+        },
     }
 }

@@ -64,10 +64,7 @@ impl Sockets {
     ) {
         let node = backend.node.clone();
         let images = backend.runtime.images().clone();
-        let registries = images::Config {
-            mirror: backend.registries.mirror.clone(),
-            insecure: backend.registries.insecure.clone(),
-        };
+        let registries = images.registries().clone();
         let builder = Builder::new(backend.clone(), images, self.buildkit, registries);
         let router = api::router_with(backend.clone(), Arc::new(builder.clone()));
         builder.set_engine_api(&router);

@@ -3,7 +3,7 @@
 use crate::kinds::{Card, Network, Wifi};
 use crate::values::{
     is_address_or_off, is_cluster, is_country, is_hostname, is_interface, is_join_key, is_passphrase,
-    is_pool, is_resource, is_ssh_key, is_timezone, log_filter,
+    is_pool, is_proxy, is_resource, is_ssh_key, is_timezone, log_filter,
 };
 use model::{Hidden, VolumeDriver};
 use std::path::PathBuf;
@@ -42,7 +42,7 @@ pub(crate) const LABELS: &str = "labels";
 pub(crate) const LABEL: &str = "a text in quotes, such as ssd = \"true\"";
 
 /// Every key but labels.
-pub(crate) const KEYS: [Key; 34] = [
+pub(crate) const KEYS: [Key; 36] = [
     text(
         "",
         "cluster",
@@ -174,6 +174,22 @@ pub(crate) const KEYS: [Key; 34] = [
         "insecure-registries",
         "a list such as [\"10.0.0.0/24\", \"registry.lan:5000\"]",
         Take::Texts(|card, text| add(&mut card.insecure_registries, !text.is_empty(), || text.into())),
+    ),
+    secret(
+        "",
+        "proxy",
+        "an address such as \"http://10.0.0.3:3128\" or \"http://name:password@proxy.lan:3128\", with %2F, %3F and %23 for '/', '?' and '#' \
+         in a password",
+        |card, text| put(&mut card.proxy, is_proxy(text), || Hidden::new(text.into())),
+    ),
+    key(
+        "",
+        "no-proxy",
+        "a list such as [\"lan\", \"example.com\", \"203.0.113.0/24\"]",
+        Take::Texts(|card, text| {
+            let is_entry = !text.is_empty() && !text.contains([',', ' ', '@']);
+            add(&mut card.no_proxy, is_entry, || text.to_ascii_lowercase())
+        }),
     ),
     text(
         "",

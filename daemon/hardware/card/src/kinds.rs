@@ -51,8 +51,12 @@ pub struct Card {
     pub containerd: Option<PathBuf>,
     /// Asked first for images with plain names.
     pub registry_mirror: Option<String>,
-    /// Registries that may be spoken to in plain HTTP.
+    /// Registries that may have any certificate, or no TLS.
     pub insecure_registries: Option<Vec<String>>,
+    /// The URL of the HTTP proxy for registries, which may have a password.
+    pub proxy: Option<Hidden<String>>,
+    /// Hosts, domains and networks that are asked without it.
+    pub no_proxy: Option<Vec<String>>,
     /// The part of the data partition, in percent, from which on unused images are removed; 0: they are not.
     pub image_cleanup: Option<u8>,
     /// The image of BuildKit.
@@ -180,6 +184,8 @@ impl Card {
             containerd: over.containerd.or(self.containerd),
             registry_mirror: over.registry_mirror.or(self.registry_mirror),
             insecure_registries: over.insecure_registries.or(self.insecure_registries),
+            proxy: over.proxy.or(self.proxy),
+            no_proxy: over.no_proxy.or(self.no_proxy),
             image_cleanup: over.image_cleanup.or(self.image_cleanup),
             buildkit_image: over.buildkit_image.or(self.buildkit_image),
             generic_resources: over.generic_resources.or(self.generic_resources),

@@ -18,7 +18,7 @@ fn full_card() -> String {
         "cluster = \"home\"\njoin-key = \"0123456789\"\nboards = 3\nhostname = \"k-{{serial}}\"\nssh-keys = [\"{KEY}\"]\n\
          timezone = \"Europe/Berlin\"\napi = \"/run/docker.sock\"\napi-tls = \"off\"\nweb = \"0.0.0.0:80\"\nlisten = \"0.0.0.0:2377\"\n\
          advertise = \"eth0\"\naddress-pool = \"10.20.0.0/16\"\ntrusted-workers = \"none\"\nvolume-driver = \"replicated\"\nstate-dir = \"/s\"\nrun-dir = \"/r\"\ncontainerd = \"/c\"\nregistry-mirror = \"http://m\"\n\
-         insecure-registries = [\"10.0.0.0/8\"]\nimage-cleanup = 80\nbuildkit-image = \"b:1\"\ngeneric-resources = [\"gpu=a\"]\nlog = \"info\"\nled = true\nwatchdog = false\nboard-root = \"/\"\n\n[labels]\nssd = \"true\"\n\n\
+         insecure-registries = [\"10.0.0.0/8\"]\nproxy = \"http://a:b@p:3128\"\nno-proxy = [\"lan\"]\nimage-cleanup = 80\nbuildkit-image = \"b:1\"\ngeneric-resources = [\"gpu=a\"]\nlog = \"info\"\nled = true\nwatchdog = false\nboard-root = \"/\"\n\n[labels]\nssd = \"true\"\n\n\
          [wifi]\nssid = \"net\"\npassphrase = \"12345678\"\ncountry = \"DE\"\nhidden = true\n\n[network]\n\
          address = \"192.168.1.10/24\"\ngateway = \"192.168.1.1\"\ndns = [\"192.168.1.1\"]\ninterface = \"eth0\"\n"
     )
@@ -40,6 +40,24 @@ fn the_manual_explains_each_key() {
     let manual = include_str!("../../../../hardware/settings.md");
     for key in &KEYS {
         assert!(manual.contains(&format!("`{} = ", key.name)), "{}", key.name);
+    }
+}
+
+#[test]
+fn a_wrong_proxy_is_named_without_its_password() {
+    for right in ["p.lan:3128", "https://ann:p@ss@p.lan/", "http://[fd00::1]:3128"] {
+        assert_eq!(problems(&format!("proxy = '{right}'")), "", "{right}");
+    }
+    for wrong in [
+        "socks5://ann:sesame@p",
+        "http://ann:sesame/1@p",
+        "http://ann:sesame",
+    ] {
+        let said = problems(&format!("proxy = '{wrong}'"));
+        assert!(
+            said.contains("proxy: must be") && !said.contains("sesame"),
+            "{said}"
+        );
     }
 }
 

@@ -31,6 +31,26 @@ pub(crate) fn is_join_key(text: &str) -> bool {
     (8..=256).contains(&text.chars().count()) && !text.contains(char::is_control)
 }
 
+/// `[http[s]://][name:password@]host[:port]`
+pub(crate) fn is_proxy(text: &str) -> bool {
+    let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+    let rest = rest.strip_suffix('/').unwrap_or(rest);
+    let server = rest.rsplit('@').next().unwrap_or_default();
+    let (host, port) = match server.rsplit_once(':') {
+        Some(parts) if !server.ends_with(']') => parts,
+        _ => (server, "80"),
+    };
+    let is_name = !host.is_empty()
+        && host
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    let is_ipv6 = host.starts_with('[') && host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    ["http", "https"].contains(&scheme)
+        && (is_name || is_ipv6)
+        && port.parse::<u16>().is_ok()
+        && !rest.contains(|c: char| c.is_control() || "/?#\\".contains(c))
+}
+
 /// A DNS label, once the serial number is in it.
 pub(crate) fn is_hostname(text: &str) -> bool {
     let name = text.replace(SERIAL, "000000");

@@ -111,20 +111,3 @@ async fn who_may_not_push_is_told_so_as_by_docker() {
     }
     assert!(mock.asked().is_empty());
 }
-
-#[test]
-fn an_upload_goes_on_where_the_registry_says() {
-    let next = |asked: &str, said: &str| {
-        let next = next_place(&Url::parse(asked).unwrap(), said);
-        next.map(|url| url.to_string()).ok()
-    };
-    let asked = "https://r.lan:5000/v2/a/blobs/uploads/";
-    let whole = Some("https://r.lan:5000/v2/a/blobs/uploads/1?x=y".to_owned());
-    assert_eq!(next(asked, "/v2/a/blobs/uploads/1?x=y"), whole);
-    assert_eq!(next(asked, "https://r.lan:5000/v2/a/blobs/uploads/1?x=y"), whole);
-    // A registry behind a proxy.
-    assert_eq!(next(asked, "http://r.lan/v2/a/blobs/uploads/1?x=y"), whole);
-    assert_eq!(next(asked, "http://other/1"), None);
-    assert!(next("http://r.lan/v2/", "http://other/1").is_some());
-    assert_eq!(next(asked, "http://[").as_deref(), None);
-}

@@ -33,6 +33,10 @@ async fn halving(registry: String, permits: Arc<Semaphore>) -> String {
             tokio::spawn(async move {
                 let (mut request, mut answer) = (vec![0; 4096], Vec::new());
                 let count = client.read(&mut request).await.unwrap();
+                // A check whether the registry is in reach.
+                if count == 0 {
+                    return;
+                }
                 let mut server = TcpStream::connect(registry).await.unwrap();
                 server.write_all(&request[..count]).await.unwrap();
                 server.read_to_end(&mut answer).await.unwrap();
