@@ -31,6 +31,19 @@ struct Inspected {
 #[serde(rename_all = "PascalCase")]
 struct Settings {
     image: String,
+    entrypoint: Option<Vec<String>>,
+}
+
+impl Settings {
+    /// True if the container is of this image, and reads the proxy's variables where there are any.
+    fn fit(&self, image: &str, registries: &Config) -> bool {
+        let entrypoint = self.entrypoint.as_deref().unwrap_or_default();
+        self.image == image && (entrypoint.starts_with(&settings::with_proxy()) || !has_proxy(registries))
+    }
+}
+
+fn has_proxy(registries: &Config) -> bool {
+    !registries.proxy_variables().is_empty()
 }
 
 #[derive(Deserialize)]
@@ -163,13 +176,13 @@ async fn start_one(
     let path = format!("/containers/{name}");
     match engine.get::<Inspected>(&format!("{path}/json")).await {
         Ok(found) if found.state.running => return Ok(()),
-        Ok(found) if found.config.image == image => {}
+        Ok(found) if found.config.fit(image, registries) => {}
         Ok(_) => {
-            // Another image is wanted now. The cache stays.
+            // Another image or a proxy is wanted now. The cache stays.
             engine.ask(Method::DELETE, &path, None).await?;
-            create(engine, name, image, excluded).await?;
+            create_for(engine, name, image, registries, excluded).await?;
         }
-        Err(Error::NotFound(_)) => create(engine, name, image, excluded).await?,
+        Err(Error::NotFound(_)) => create_for(engine, name, image, registries, excluded).await?,
         Err(error) => return Err(error),
     }
     configure(engine, &path, registries).await;
@@ -219,11 +232,42 @@ fn limits(shown: &Value) -> Option<Value> {
     lacks.then(|| json!({ "Memory": memory, "MemorySwap": -1 }))
 }
 
-async fn create(engine: &Engine, name: &str, image: &str, excluded: &Excluded) -> Result<(), Error> {
+/// Creates the container. Behind a proxy it is created twice, as the image's entrypoint is only known once a board has pulled the image.
+async fn create_for(
+    engine: &Engine,
+    name: &str,
+    image: &str,
+    registries: &Config,
+    excluded: &Excluded,
+) -> Result<(), Error> {
     tracing::info!(container = name, image, "starting BuildKit");
+    create(engine, name, image, excluded, None).await?;
+    if !has_proxy(registries) {
+        return Ok(());
+    }
+    let path = format!("/containers/{name}");
+    let found: Inspected = engine.get(&format!("{path}/json")).await?;
+    // Another board was faster.
+    if found.state.running || found.config.fit(image, registries) {
+        return Ok(());
+    }
+    let mut entrypoint = settings::with_proxy().to_vec();
+    entrypoint.extend(found.config.entrypoint.unwrap_or_default());
+    engine.ask(Method::DELETE, &path, None).await?;
+    create(engine, name, image, excluded, Some(entrypoint)).await
+}
+
+async fn create(
+    engine: &Engine,
+    name: &str,
+    image: &str,
+    excluded: &Excluded,
+    entrypoint: Option<Vec<String>>,
+) -> Result<(), Error> {
     let wanted = json!({
         "Image": image,
         "Env": excluded.constraints(),
+        "Entrypoint": entrypoint,
         // As Docker's engine does.
         "Cmd": ["--allow-insecure-entitlement", "network.host"],
         "HostConfig": {
@@ -348,6 +392,30 @@ mod tests {
             format!("/containers/{third}"),
         ];
         assert_eq!(*asked.lock().unwrap(), expected);
+    }
+
+    #[tokio::test]
+    async fn a_proxy_is_read_before_the_images_entrypoint_and_is_in_no_request() {
+        let created = Arc::new(Mutex::new(Vec::<Value>::new()));
+        let noted = created.clone();
+        let config = json!({ "Image": "image", "Entrypoint": ["buildkitd"] });
+        let shown = json!({ "Config": config, "State": { "Running": false } });
+        let create = post(async move |Json(wanted): Json<Value>| noted.lock().unwrap().push(wanted));
+        let routes = Router::new()
+            .route("/containers/{name}/json", get(async move || Json(shown)))
+            .route("/containers/create", create)
+            .fallback(async || StatusCode::NO_CONTENT);
+        let engine = Engine::new(routes, AccessRole::Admin);
+        let mut registries = Config::default();
+        let excluded = Excluded::default();
+        start(&engine, "image", &registries, &excluded).await.unwrap();
+        assert!(created.lock().unwrap().is_empty());
+        registries.proxy = images::Proxy::new("http://ann:sesame@proxy.lan", None);
+        start(&engine, "image", &registries, &excluded).await.unwrap();
+        let last = created.lock().unwrap().pop().unwrap();
+        let expected = [&settings::with_proxy()[..], &["buildkitd".to_owned()]].concat();
+        assert_eq!(last["Entrypoint"], json!(expected));
+        assert!(!last.to_string().contains("sesame"), "{last}");
     }
 
     #[tokio::test]

@@ -5,7 +5,7 @@ use crate::dockerfile::{self, Dockerfile};
 use crate::grpc::{self, Connection, Request, Response};
 use crate::message::{fields, put};
 use crate::proto::{Entry, ListWorkersResponse, Platform, WorkerRecord};
-use crate::settings::needs_plain_http;
+use crate::settings::is_insecure_unlisted;
 use crate::{Inner, SOLVE, container, lost, solve};
 use api::Error;
 use bytes::{Bytes, BytesMut};
@@ -142,7 +142,7 @@ impl Control {
         answer.map_err(lost::explained)
     }
 
-    /// Gets base images that BuildKit can't: it does not know that their registries are asked in plain HTTP.
+    /// Gets base images that BuildKit can't: it does not know that their registries are insecure.
     async fn pull_bases(
         &self,
         dockerfile: &Dockerfile,
@@ -155,7 +155,7 @@ impl Control {
         let mut pulled = Vec::new();
         for name in &dockerfile.bases {
             let is_here = !asks_registries(options) && images.iter().any(|image| has(image, name));
-            if is_here || !needs_plain_http(config, name) {
+            if is_here || !is_insecure_unlisted(config, name).await {
                 continue;
             }
             let pull = async {

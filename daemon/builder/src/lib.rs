@@ -198,7 +198,13 @@ impl Inner {
         }
         let (message, kept) = solve::redirect(&message)?;
         let config = self.buildkit.registries();
-        let message = solve::push_in_http(&message, |name| settings::needs_plain_http(config, name))?;
+        let mut insecure = Vec::new();
+        for name in solve::exported_names(&message)? {
+            if settings::is_insecure_unlisted(config, &name).await {
+                insecure.push(name);
+            }
+        }
+        let message = solve::push_insecurely(&message, |name| insecure.iter().any(|one| one == name))?;
         let content = kept.as_ref().map(|kept| self.session(&kept.session));
         if let Some(content) = &content {
             content.keep_results();

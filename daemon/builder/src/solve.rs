@@ -131,11 +131,26 @@ pub fn redirect(request: &Bytes) -> Result<(Bytes, Option<Kept>), Status> {
     Ok((changed.freeze(), Some(kept)))
 }
 
-/// Says that an image is pushed in plain HTTP, if that is so for all its names.
+/// The names of the images that BuildKit may push.
 ///
 /// # Errors
 /// If the request can't be read.
-pub fn push_in_http(request: &Bytes, is_so: impl Fn(&str) -> bool) -> Result<Bytes, Status> {
+pub fn exported_names(request: &Bytes) -> Result<Vec<String>, Status> {
+    let mut names = Vec::new();
+    for field in fields(request)?.iter().filter(|field| field.number == EXPORTERS) {
+        let exporter = read::<Exporter>(&field.content)?;
+        if let Some(all) = exporter.attrs.get("name").filter(|_| exporter.r#type == "image") {
+            names.extend(all.split(',').map(str::to_owned));
+        }
+    }
+    Ok(names)
+}
+
+/// Says that an image is pushed to an insecure registry, if that is so for all its names.
+///
+/// # Errors
+/// If the request can't be read.
+pub fn push_insecurely(request: &Bytes, is_so: impl Fn(&str) -> bool) -> Result<Bytes, Status> {
     let mut changed = BytesMut::new();
     for field in fields(request)? {
         let mut exporter = match field.number {

@@ -94,7 +94,7 @@ fn only_registries_without_tls_are_pushed_to_in_plain_http() {
     let pushed = |name: &str| {
         let image = exporter("image", &[("name", name)]);
         let request = request(&[image, exporter("oci", &[("name", "r/a")])]);
-        let changed = push_in_http(&request, |name| name.starts_with("r/")).unwrap();
+        let changed = push_insecurely(&request, |name| name.starts_with("r/")).unwrap();
         assert_eq!(fields(&changed).unwrap().len(), fields(&request).unwrap().len());
         exporters(&changed)
             .into_iter()
