@@ -1,6 +1,6 @@
 //! Questions to registries: `POST /auth` and `GET /distribution/NAME/json`.
 
-use crate::backend::{Distribution, RegistryAuth};
+use crate::backend::{Distribution, Fallback, RegistryAuth};
 use crate::state::ApiState;
 use crate::{Error, registry_auth};
 use axum::Json;
@@ -38,6 +38,14 @@ pub(crate) async fn distribution(
     let name = rest
         .strip_suffix("/json")
         .ok_or_else(|| Error::NotFound("page not found".to_owned()))?;
-    let found = state.backend.resolve_image(name, registry_auth(&headers)).await?;
-    Ok(Json(found))
+    let found = state.backend.resolve_image(name, registry_auth(&headers)).await;
+    let notes = &state.unconfirmed_images;
+    match &found {
+        Ok(image) => notes.note(name, Some(&image.digest), image.fallback.as_ref()),
+        Err(error @ Error::Internal(_)) => {
+            notes.note(name, None, Some(&Fallback::without_image(name, error)))
+        }
+        Err(_) => notes.note(name, None, None),
+    }
+    Ok(Json(found?))
 }

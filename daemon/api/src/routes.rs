@@ -11,6 +11,7 @@ use crate::{
     Error, backups, container, creations, events, fallback, images, info, on_node, operations, plugins,
     portainer_agent, registry, system, usage, version, volumes,
 };
+use apiserver::unconfirmed_images;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
@@ -41,6 +42,10 @@ pub(crate) fn routes(state: ApiState) -> Router {
     let swarm = swarmapi::routes_of_leader()
         .merge(backups::routes_of_leader())
         .layer(middleware::from_fn_with_state(state.clone(), forward_to_leader))
+        .layer(middleware::from_fn_with_state(
+            state.clone(),
+            unconfirmed_images::pass_on,
+        ))
         .layer(middleware::from_fn_with_state(state.clone(), show_as_manager))
         .layer(middleware::from_fn_with_state(state.clone(), in_swarm));
     let networks = networks::routes()

@@ -18,6 +18,7 @@ mod refusal;
 mod registry_auth;
 pub mod roles;
 pub mod state;
+pub mod unconfirmed_images;
 
 pub use backend::{Backend, Place};
 pub use model::errdefs::Error;

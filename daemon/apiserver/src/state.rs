@@ -5,6 +5,7 @@ use crate::backend::Backend;
 use crate::boards::ClusterBoards;
 use crate::builds::Builds;
 use crate::find::find;
+use crate::unconfirmed_images::UnconfirmedImages;
 use containers::Containers;
 use containers::local::LocalContainers;
 use model::Node;
@@ -25,6 +26,8 @@ pub struct ApiState {
     pub local: LocalContainers,
     /// The builder of images.
     pub builds: Arc<dyn Builds>,
+    /// Images that clients were given lately without a registry's word.
+    pub unconfirmed_images: Arc<UnconfirmedImages>,
     /// Bounds the requests that are answered at the same time.
     pub requests: Arc<Semaphore>,
 }
@@ -38,6 +41,7 @@ impl ApiState {
             containers,
             backend,
             builds,
+            unconfirmed_images: Arc::default(),
             requests: Arc::new(Semaphore::new(CONCURRENT)),
         }
     }

@@ -2,7 +2,7 @@
 
 use super::Backend;
 use api::Error;
-use api::backend::{Distribution, RegistryAuth};
+use api::backend::{Distribution, Fallback, RegistryAuth};
 use images::Credentials;
 
 /// The credentials in a request, for the registry.
@@ -25,6 +25,10 @@ impl Backend {
             digest: found.digest,
             size: found.size,
             platforms: found.platforms,
+            fallback: found.fallback.map(|unconfirmed| Fallback {
+                warning: unconfirmed.error.map(|error| Fallback::warning_of(name, &error)),
+                pulled: unconfirmed.pulled,
+            }),
         })
     }
 

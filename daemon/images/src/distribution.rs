@@ -5,13 +5,16 @@ use crate::config::ImageConfig;
 use crate::errors::{failed, unavailable};
 use crate::list::platforms_of;
 use crate::manifest::{Manifest, parse, platforms};
-use crate::meaning::TIMEOUT;
 use crate::neighbours::SharedImage;
 use crate::{Credentials, Images, Reference, records};
 use exec::Error;
-use model::{Platform, errdefs};
+use model::{DEFAULT_REGISTRY, Platform, Timestamp, errdefs};
 use registry::{Head, Registry, digest::digest_of};
+use std::time::Duration;
 use tokio::time::timeout;
+
+/// For an image's manifest and config, once its registry has told the digest.
+const MANIFEST_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// An image that a name means.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,17 +27,39 @@ pub struct Resolved {
     pub size: u64,
     /// Platforms that it runs on.
     pub platforms: Vec<Platform>,
+    /// Set if it is the image that boards have, and no registry has confirmed it.
+    pub fallback: Option<Unconfirmed>,
 }
 
-impl From<SharedImage> for Resolved {
-    fn from(image: SharedImage) -> Self {
+/// An image that boards have by a name, in place of its registry's answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unconfirmed {
+    /// The registry's error; none if no registry is expected to have the image.
+    pub error: Option<errdefs::Error>,
+    /// The time at which it was pulled; none if a user gave it the name.
+    pub pulled: Option<Timestamp>,
+}
+
+impl Resolved {
+    fn of_cluster(image: SharedImage, error: Option<errdefs::Error>) -> Self {
         Self {
+            fallback: Some(Unconfirmed {
+                error,
+                pulled: (!image.is_local).then_some(image.tagged),
+            }),
             media_type: image.media_type,
             digest: image.digest,
             size: image.size,
             platforms: image.platforms,
         }
     }
+}
+
+/// True if the registry of a name may well have another image by it than the one that boards have. A digest never changes, and a name
+/// such as `mine:1` that a user gave is only by default one of Docker Hub.
+fn may_have_newer(name: &Reference, known: &SharedImage) -> bool {
+    let is_plain = name.registry == DEFAULT_REGISTRY && name.repository.starts_with("library/");
+    name.digest.is_none() && !(known.is_local && is_plain)
 }
 
 impl Images {
@@ -48,23 +73,47 @@ impl Images {
         name: &str,
         credentials: Option<Credentials>,
     ) -> Result<Resolved, errdefs::Error> {
-        let registry = self.registry.with(credentials);
         let reference = Reference::parse(name).map_err(errdefs::Error::Invalid)?;
         let known = self.in_cluster(&reference).await;
-        let Some(known) = known else {
-            let head = registry.head(&reference).await.map_err(unavailable)?;
-            let resolved = self.resolve_head(&registry, &reference, head).await;
-            return resolved.map_err(unavailable);
-        };
-        registry.prepare().await;
-        let asked = async {
-            let head = registry.head_soon(&reference).await?;
-            self.resolve_head(&registry, &reference, head).await
-        };
-        match timeout(TIMEOUT, asked).await {
-            Ok(Ok(resolved)) => Ok(resolved),
-            _ => Ok(known.into()),
+        let is_needed = known
+            .as_ref()
+            .is_none_or(|known| may_have_newer(&reference, known));
+        let asked = Box::pin(self.in_registry(&reference, credentials, is_needed)).await;
+        match (asked, known) {
+            (Ok(resolved), _) => Ok(resolved),
+            (Err(error), None) => Err(unavailable(error)),
+            (Err(error), Some(known)) => {
+                // A registry that has refused the name has no newer image than the user's.
+                let is_settled = !is_needed || (known.is_local && !error.is_temporary());
+                let error = (!is_settled).then(|| unavailable(error));
+                Ok(Resolved::of_cluster(known, error))
+            }
         }
+    }
+
+    /// The image that a registry has by a name. One that is not needed gets little time for its first answer.
+    async fn in_registry(
+        &self,
+        reference: &Reference,
+        credentials: Option<Credentials>,
+        is_needed: bool,
+    ) -> Result<Resolved, Error> {
+        let mut registry = self.registry.with(credentials);
+        let head = match is_needed {
+            true => {
+                registry = registry.with_retries();
+                registry.head_patiently(reference).await?
+            }
+            false => registry.head_soon(reference).await?,
+        };
+        let resolved = timeout(MANIFEST_TIMEOUT, self.resolve_head(&registry, reference, head)).await;
+        let slow = || {
+            Error::Temporary(format!(
+                "registry: {} does not send the manifest",
+                reference.registry
+            ))
+        };
+        resolved.unwrap_or_else(|_| Err(slow()))
     }
 
     /// Finds out the rest about an image whose digest a registry has told.
@@ -88,6 +137,7 @@ impl Images {
                 digest: head.digest,
                 size: head.size,
                 platforms,
+                fallback: None,
             });
         }
         let answered = registry.manifest(reference, &head.digest).await?;
@@ -104,6 +154,7 @@ impl Images {
             digest: digest_of(&answered.body),
             size: answered.body.len() as u64,
             platforms,
+            fallback: None,
         })
     }
 

@@ -6,6 +6,7 @@ use crate::roles::Client;
 use crate::state::ApiState;
 use crate::unfolded::Unfolded;
 use crate::{Error, confinement, registry_auth, warnings};
+use apiserver::unconfirmed_images;
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
@@ -159,6 +160,7 @@ pub(crate) async fn create(
         warnings::of(&spec, Timestamp::now()),
         warnings::spread_volumes(&spec),
     );
+    warnings.extend(unconfirmed_images::settle(&parts.headers, &mut spec, None));
     let id = state
         .backend
         .create_service(new_id(&parts.headers).into(), spec, registry_auth(&parts.headers))
@@ -242,6 +244,8 @@ pub(crate) async fn update(
     let body = body::read(&parts.headers, body).await?;
     let mut spec = (!back).then(|| spec_in(&body)).transpose()?;
     let service = find(all(&state).await?, &id)?;
+    let settle = |spec| unconfirmed_images::settle(&parts.headers, spec, Some(&service));
+    let unconfirmed = spec.as_mut().and_then(settle);
     match (&mut spec, &service.previous_spec) {
         (Some(spec), _) => confinement::admit(&state, &client, spec, Some(&service.spec)).await?,
         (None, Some(previous)) => {
@@ -259,6 +263,7 @@ pub(crate) async fn update(
         .iter()
         .flat_map(|spec| warnings::of(spec, Timestamp::now()))
         .collect();
+    warnings.extend(unconfirmed);
     let mut spread: Vec<String> = spec.iter().flat_map(warnings::spread_volumes).collect();
     let before = warnings::spread_volumes(&service.spec);
     spread.retain(|name| !before.contains(name));

@@ -5,7 +5,7 @@ use crate::object::{Object, change, to_json};
 use crate::{recreate, removal};
 use api::{Engine, Error, OPERATIONS};
 use axum::http::Method;
-use model::{Availability, NodeSpec, ServiceSpec};
+use model::{Availability, NodeSpec, Service, ServiceSpec};
 use serde::Deserialize;
 
 /// A form of the page.
@@ -58,7 +58,7 @@ impl SpecChange {
             Self::Scale(0) => format!("{name} is stopped."),
             Self::Scale(1) => format!("{name} is set to 1 copy."),
             Self::Scale(replicas) => format!("{name} is set to {replicas} copies."),
-            Self::Image(image) => format!("{name} is updated to {}.", image.short()),
+            Self::Image(image) => image.with_warning(format!("{name} is updated to {}.", image.short())),
             Self::Restart => format!("{name} restarts."),
         }
     }
@@ -116,15 +116,15 @@ async fn act_on_service(engine: &Engine, path: &str, form: &Form) -> Result<Stri
         }
         "image" => {
             let image = image::find(engine, &form.value).await?;
-            let service: Object<ServiceSpec> = engine.get(path).await?;
+            let service: Service = engine.get(path).await?;
             let container = service.spec.task_template.container_spec.as_ref();
-            let known = container.and_then(|container| container.image.as_ref());
-            if known == Some(&image.name) && image.name.contains('@') {
-                return Ok(format!(
-                    "{} has the newest {} already.",
-                    service.spec.name,
-                    image.short()
-                ));
+            let known = container.and_then(|container| container.image.as_deref());
+            let known = known.unwrap_or_default();
+            let is_same = known == image.name && known.contains('@');
+            if let Some(said) =
+                image.no_update(&service.spec.name, (known, service.meta.updated_at), is_same)?
+            {
+                return Ok(said);
             }
             change_service(engine, path, &SpecChange::Image(image)).await
         }

@@ -1,13 +1,13 @@
 //! The image that a name means now. The docker command looks for it too before it makes or changes a service: then all boards run the
 //! same one, and a name that means none is refused at once.
 
-use api::backend::Distribution;
+use api::backend::{Distribution, Fallback};
 use api::{Engine, Error};
-use model::{Platform, TaskSpec};
+use model::{Platform, TaskSpec, Timestamp};
 use std::time::Duration;
 
-/// For the registry to answer.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
+/// For the Engine API, whose own limits for a mirror and a slow registry are shorter.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// An image for a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,6 +16,8 @@ pub(crate) struct Image {
     pub name: String,
     /// The platforms that it runs on, if they are known.
     pub platforms: Vec<Platform>,
+    /// Set unless a registry has said that the name means this image.
+    pub fallback: Option<Fallback>,
 }
 
 /// Looks for an image. While its registry can't be asked, it is known by its name alone.
@@ -32,27 +34,44 @@ pub(crate) async fn find(engine: &Engine, name: &str) -> Result<Image, Error> {
         return Err(Error::Invalid("invalid reference format".to_owned()));
     }
     let path = format!("/distribution/{name}/json");
-    match tokio::time::timeout(ANSWER_TIMEOUT, engine.get::<Distribution>(&path)).await {
-        Ok(Ok(found)) => Ok(image(name, found)),
-        Ok(Err(error @ (Error::Invalid(_) | Error::NotFound(_)))) => Err(error),
-        _ => Ok(Image {
-            name: name.to_owned(),
-            ..Image::default()
+    let error = match tokio::time::timeout(ANSWER_TIMEOUT, engine.get::<Distribution>(&path)).await {
+        Ok(Ok(found)) => return Ok(image(name, found)),
+        Ok(Err(error @ (Error::Invalid(_) | Error::NotFound(_)))) => return Err(error),
+        Ok(Err(error)) => error,
+        Err(_) => Error::Unavailable("no answer".to_owned()),
+    };
+    Ok(Image {
+        name: name.to_owned(),
+        platforms: Vec::new(),
+        fallback: Some(match name.contains('@') {
+            true => Fallback::default(),
+            false => Fallback::without_image(name, &error),
         }),
+    })
+}
+
+/// A name without its digest, and with the tag that it means.
+fn tagged(name: &str) -> String {
+    let name = name.split('@').next().unwrap_or(name);
+    match name.rsplit('/').next().is_some_and(|last| last.contains(':')) {
+        true => name.to_owned(),
+        false => format!("{name}:latest"),
     }
 }
 
 fn image(name: &str, found: Distribution) -> Image {
-    let has_tag = name.rsplit('/').next().is_some_and(|last| last.contains(':'));
     let platforms = found.platforms.into_iter();
     let platforms = platforms.filter(|platform| platform.os.is_some());
     Image {
-        name: match (name.contains('@'), has_tag) {
-            (true, _) => name.to_owned(),
-            (false, true) => format!("{name}@{}", found.digest),
-            (false, false) => format!("{name}:latest@{}", found.digest),
+        name: match name.contains('@') {
+            true => name.to_owned(),
+            false => format!("{}@{}", tagged(name), found.digest),
         },
         platforms: platforms.collect(),
+        // A digest that somebody has typed says nothing of newer images.
+        fallback: found
+            .fallback
+            .or_else(|| name.contains('@').then(Fallback::default)),
     }
 }
 
@@ -60,6 +79,44 @@ impl Image {
     /// Its name as people write it.
     pub fn short(&self) -> &str {
         self.name.split('@').next().unwrap_or(&self.name)
+    }
+
+    /// The answer if `owner`, which has had its image by the name `current` since a time, is not to be updated; none if it is.
+    /// `is_same`: its image is this one.
+    ///
+    /// # Errors
+    /// If the registry was not reached, and the cluster has nothing newer.
+    pub fn no_update(
+        &self,
+        owner: &str,
+        (current, since): (&str, Timestamp),
+        is_same: bool,
+    ) -> Result<Option<String>, Error> {
+        let short = self.short();
+        let Some(fallback) = &self.fallback else {
+            return Ok(is_same.then(|| format!("{owner} has the newest {short} already.")));
+        };
+        let Some(warning) = &fallback.warning else {
+            return Ok(is_same.then(|| format!("{owner} has this cluster's {short} already.")));
+        };
+        let (current, wanted) = (tagged(current), tagged(short));
+        let is_same_name = model::split_registry(&current) == model::split_registry(&wanted);
+        match is_same || (is_same_name && !fallback.is_newer_than(since)) {
+            true => Err(Error::Conflict(format!("{owner} stays as it is. {warning}."))),
+            false => Ok(None),
+        }
+    }
+
+    /// The message of an update to this image, with the warning if its registry was not reached.
+    pub fn with_warning(&self, done: String) -> String {
+        match self
+            .fallback
+            .as_ref()
+            .and_then(|fallback| fallback.warning.as_ref())
+        {
+            Some(warning) => format!("{done} {warning}."),
+            None => done,
+        }
     }
 
     /// Gives it to the tasks of a service; false if they have no `ContainerSpec`.
@@ -102,6 +159,38 @@ mod tests {
                 get(async || StatusCode::INTERNAL_SERVER_ERROR),
             );
         Engine::new(router, AccessRole::View)
+    }
+
+    #[test]
+    fn only_a_registry_says_that_an_image_is_the_newest() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let said = |fallback: Option<(Option<&str>, Option<i64>)>, current: &str, is_same: bool| {
+            let image = Image {
+                name: "a:latest@sha256:00".to_owned(),
+                platforms: Vec::new(),
+                fallback: fallback.map(|(warning, pulled)| Fallback {
+                    warning: warning.map(str::to_owned),
+                    pulled: pulled.map(at),
+                }),
+            };
+            let answer = image.no_update("web", (current, at(10)), is_same);
+            answer
+                .unwrap_or_else(|error| Some(error.to_string()))
+                .unwrap_or_default()
+        };
+        assert_eq!(said(None, "a", true), "web has the newest a:latest already.");
+        assert_eq!(said(None, "a", false), "");
+        let built = Some((None, None));
+        assert_eq!(said(built, "a", true), "web has this cluster's a:latest already.");
+        let (older, newer) = (Some((Some("Away"), Some(5))), Some((Some("Away"), Some(15))));
+        for (fallback, current, is_same) in [
+            (newer, "a", true),
+            (older, "docker.io/library/a@sha256:11", false),
+        ] {
+            assert_eq!(said(fallback, current, is_same), "web stays as it is. Away.");
+        }
+        assert_eq!(said(newer, "a", false), "");
+        assert_eq!(said(older, "a:1", false), "");
     }
 
     #[tokio::test]

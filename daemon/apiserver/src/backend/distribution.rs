@@ -1,6 +1,7 @@
 //! An image as a registry has it, with the JSON of `GET /distribution/NAME/json`.
 
-use model::Platform;
+use crate::Error;
+use model::{Platform, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// An image as a registry has it.
@@ -15,6 +16,43 @@ pub struct Distribution {
     pub size: u64,
     /// The platforms that it runs on.
     pub platforms: Vec<Platform>,
+    /// Set if it is the image that boards have, and no registry has confirmed it.
+    pub fallback: Option<Fallback>,
+}
+
+/// An answer in place of a registry's.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Fallback {
+    /// For the user; none if no registry is expected to have the image.
+    pub warning: Option<String>,
+    /// The time at which the image was pulled; none if a user gave it the name.
+    pub pulled: Option<Timestamp>,
+}
+
+impl Fallback {
+    /// For a name that its registry did not resolve, and that boards have no image by.
+    pub fn without_image(name: &str, error: &Error) -> Self {
+        Self {
+            warning: Some(Self::warning_of(name, error)),
+            pulled: Some(Timestamp::UNIX_EPOCH),
+        }
+    }
+
+    /// The warning for a registry's error.
+    pub fn warning_of(name: &str, error: &Error) -> String {
+        match error {
+            Error::NotFound(_) => {
+                format!("The registry does not give {name}, so a newer image may exist ({error})")
+            }
+            _ => format!("The registry was not reached for {name}, so a newer image may exist ({error})"),
+        }
+    }
+
+    /// True if its image may replace the one that a service or a container got by the same name at this time.
+    pub fn is_newer_than(&self, time: Timestamp) -> bool {
+        self.pulled.is_none_or(|pulled| pulled > time)
+    }
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -22,6 +60,8 @@ pub struct Distribution {
 struct Inspected {
     descriptor: Descriptor,
     platforms: Vec<IndexPlatform>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bramble_fallback: Option<Fallback>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -56,6 +96,7 @@ impl From<Distribution> for Inspected {
                 size: image.size,
             },
             platforms: image.platforms.into_iter().map(platform).collect(),
+            bramble_fallback: image.fallback,
         }
     }
 }
@@ -73,6 +114,7 @@ impl From<Inspected> for Distribution {
             digest: answer.descriptor.digest,
             size: answer.descriptor.size,
             platforms: answer.platforms.into_iter().map(platform).collect(),
+            fallback: answer.bramble_fallback,
         }
     }
 }
@@ -96,6 +138,7 @@ mod tests {
                 },
                 Platform::default(),
             ],
+            fallback: None,
         };
         let answer = json!({
             "Descriptor": { "mediaType": "application/vnd.oci.image.index.v1+json", "digest": "sha256:00", "size": 7 },

@@ -11,7 +11,7 @@ pub mod updates;
 pub mod volumes;
 
 pub use containers::Stream;
-pub use distribution::Distribution;
+pub use distribution::{Distribution, Fallback};
 pub use facts::{Facts, KernelLimits};
 pub use peers::{Peers, Unanswered};
 pub use requests::{ContextRequest, InitRequest, JoinRequest, NewContext, Rotate, UnlockRequest};

@@ -52,8 +52,9 @@ pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<S
     let old: Container = engine.get(&format!("/containers/{id}/json")).await?;
     let name = old.name.trim_start_matches('/').to_owned();
     let was: OldImage = engine.get(&format!("/images/{}/json", old.image)).await?;
-    if was.is(image) {
-        return Ok(format!("{name} has the newest {} already.", image.short()));
+    let current = (old.config.image.as_str(), old.created);
+    if let Some(said) = image.no_update(&name, current, was.is(image))? {
+        return Ok(said);
     }
     check(engine, &old).await?;
     let (id, runs, restart) = (old.id.clone(), old.state.running, old.host_config.restart_policy);
@@ -80,7 +81,7 @@ pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<S
             }));
         }
     }
-    let done = format!("{name} has the image {} now.", image.short());
+    let done = image.with_warning(format!("{name} has the image {} now.", image.short()));
     match replacement.remove(&id).await {
         Ok(()) => Ok(done),
         Err(error) => Err(Error::Conflict(format!(

@@ -1,6 +1,6 @@
 //! A container as `docker inspect` shows it, and the request that makes it anew. Pure.
 
-use model::{CONTAINER_MODE, CreateRequest, EndpointSettings, HostConfig, Mount};
+use model::{CONTAINER_MODE, CreateRequest, EndpointSettings, HostConfig, Mount, Timestamp};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 pub(super) struct Container {
     pub id: String,
     pub name: String,
+    pub created: Timestamp,
     /// The id of its image.
     pub image: String,
     pub restart_count: u64,

@@ -25,7 +25,7 @@ const MAX_REQUEST: usize = 4 << 20;
 pub(super) struct DryRun {
     engine: Engine,
     asked: Mutex<Vec<(Step, Listed)>>,
-    /// Answers of registries about images that they don't have.
+    /// Answers of registries about images that they don't have, and warnings about those that were not reached.
     missing_images: Mutex<Vec<String>>,
     /// Relative folders that services mount, each with a remedy.
     relative_folders: Mutex<BTreeSet<String>>,
@@ -135,16 +135,21 @@ impl DryRun {
     }
 
     async fn note_image(&self, answer: Response) -> Result<Response, Error> {
-        if answer.status() != StatusCode::NOT_FOUND {
+        let status = answer.status();
+        if ![StatusCode::OK, StatusCode::NOT_FOUND].contains(&status) {
             return Ok(answer);
         }
         let said = read(answer.into_body()).await?;
         let mut missing = self.missing_images.lock().unwrap_or_else(PoisonError::into_inner);
-        let text = said["message"].as_str().map(|text| readable(text.to_owned()));
+        let warning = said["BrambleFallback"]["Warning"].as_str();
+        let text = said["message"]
+            .as_str()
+            .or(warning)
+            .map(|text| readable(text.to_owned()));
         let new = text.filter(|text| !missing.contains(text));
         missing.extend(new);
         drop(missing);
-        Ok((StatusCode::NOT_FOUND, Json(said)).into_response())
+        Ok((status, Json(said)).into_response())
     }
 
     /// A list of what there is, and of what was asked for: the docker command looks for its secrets and configs.

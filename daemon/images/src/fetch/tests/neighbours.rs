@@ -157,6 +157,36 @@ async fn an_image_is_copied_as_boards_have_it() {
     assert_eq!(pull(&other, &name).await, newer);
 }
 
+#[tokio::test]
+async fn an_answer_says_whether_a_registry_has_confirmed_it() {
+    let (_engines, [maker, running]) = start_boards::<2>().await;
+    let mock = MockRegistry::start(None).await;
+    let name = format!("{}/a:1", mock.host);
+    push(&maker, &name, "one").await;
+    pull(&running, &name).await;
+    let old = running.resolve(&name, None).await.unwrap();
+    push(&maker, &name, "two").await;
+    // The HEAD request fails, or only the one for the new manifest.
+    for (head, get, said) in [
+        (vec![500], vec![500], "500"),
+        (Vec::new(), vec![429; 3], "toomanyrequests"),
+    ] {
+        mock.answer_next("HEAD manifests", &head);
+        mock.answer_next("GET manifests", &get);
+        let found = running.resolve(&name, None).await.unwrap();
+        let fallback = found.fallback.unwrap();
+        assert_eq!(found.digest, old.digest);
+        assert!(fallback.pulled.is_some() && fallback.error.unwrap().to_string().contains(said));
+    }
+    let new = running.resolve(&name, None).await.unwrap();
+    assert!(old.fallback.is_none() && new.fallback.is_none() && new.digest != old.digest);
+    // The registry says that it has no such image.
+    let own = format!("{}/mine:1", mock.host);
+    import(&running, &own, "three").await;
+    let fallback = running.resolve(&own, None).await.unwrap().fallback.unwrap();
+    assert_eq!((fallback.error, fallback.pulled), (None, None));
+}
+
 /// An image that was loaded once must not keep services from what its registry has by the name since.
 #[tokio::test]
 async fn a_new_service_gets_the_image_that_a_registry_has_by_its_name() {
