@@ -40,6 +40,7 @@ mod networks;
 mod node_calls;
 mod operations;
 mod orchestration;
+mod outside_registries;
 mod outside_world;
 mod page;
 mod page_address;

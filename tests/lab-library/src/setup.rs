@@ -81,6 +81,12 @@ const PYTHON: [(&str, Sign); 1] = [("python3-venv", Sign::Package)];
 /// Packages for tests of web pages.
 const BROWSER: [(&str, Sign); 1] = [("chromium", Sign::Program("chromium"))];
 
+/// Packages for an HTTP proxy, and for the certificates of registries.
+const PROXY: [(&str, Sign); 2] = [
+    ("openssl", Sign::Program("openssl")),
+    ("tinyproxy-bin", Sign::Program("tinyproxy")),
+];
+
 /// Packages for the kernel's NFS server.
 const NFS_SERVER: [(&str, Sign); 1] = [("nfs-kernel-server", Sign::Program("exportfs"))];
 
@@ -136,6 +142,14 @@ pub fn machines(tell: impl FnMut(&str)) -> Result<()> {
 /// When its package cannot be had.
 pub fn browser() -> Result<()> {
     install_missing(&BROWSER, |_| ()).map(drop)
+}
+
+/// Installs an HTTP proxy. None is started.
+///
+/// # Errors
+/// When its package cannot be had.
+pub fn proxy() -> Result<()> {
+    install_missing(&PROXY, |_| ()).map(drop)
 }
 
 /// Installs what an NFS server needs beside the kernel. None is started.
