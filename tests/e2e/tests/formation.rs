@@ -233,8 +233,8 @@ fn managers_that_leave_by_force() -> Result<()> {
 
 /// A board's links, packet filters, network files and forwarding, which must be the same before and after Bramble.
 fn bare(lab: &Lab, board: &Board) -> Result<String> {
-    const LOOK: &str = "ip -o link | cut -d: -f2; nft list tables; ls /run/bramble | grep -e fabric -e network; \
-                        cat /proc/sys/net/ipv4/ip_forward";
+    const LOOK: &str = "ip -o link | cut -d: -f2; nft list tables | grep -v bramble_mdns; \
+                        ls /run/bramble | grep -e fabric -e network; cat /proc/sys/net/ipv4/ip_forward";
     lab.wait_for("a board without networks", bramble_e2e::TIMEOUT, || {
         let found = board.sh(&["sh", "-c", LOOK]).ok()?;
         let ours = ["bramble", "fabric", "network"];

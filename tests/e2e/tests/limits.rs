@@ -67,8 +67,9 @@ fn a_board_at_its_limits_lets_a_board_join_and_an_owner_sign_in() -> Result<()> 
     let failures = [names, head, crowd].into_iter().filter_map(Result::err);
     let failures: Vec<String> = failures.map(|error| format!("{error:#}")).collect();
     ensure!(failures.is_empty(), "{failures:#?}");
+    part("mDNS", || a_flood_of_records_is_flushed(lab, board))?;
     ensure!(board.daemon_pid() == pid, "the daemon was killed");
-    part("mDNS", || a_flood_of_records_is_flushed(lab, board))
+    Ok(())
 }
 
 fn ip(namespace: &str, line: &str) -> Result<()> {
@@ -265,8 +266,10 @@ fn unfinished_calls() -> Vec<u8> {
 fn a_flood_of_records_is_flushed(lab: &Lab, board: &Board) -> Result<()> {
     let socket = lab.on_switch(|| Ok(UdpSocket::bind((computer(0), 5353))?))?;
     let mut number = 0;
+    let rules = board.sh(&["nft", "list", "table", "inet", "bramble_mdns"]).ok()?;
+    ensure!(rules.contains("limit rate over"), "{rules}");
     lab.wait_for("a flush of the mDNS cache", TIMEOUT, || {
-        for _ in 0..10 {
+        for _ in 0..1000 {
             // A response with 50 addresses of new names, each to be kept for a day.
             let mut packet = vec![0, 0, 0x84, 0, 0, 0, 0, 50, 0, 0, 0, 0];
             for _ in 0..50 {

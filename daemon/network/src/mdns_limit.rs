@@ -1,0 +1,61 @@
+//! A rate limit for incoming mDNS packets, in the board's packet filter.
+//!
+//! mdns-sd reads its socket until that is empty, and caches all records. Under a flood at line rate it would fill the memory before `discovery`
+//! could flush it.
+
+use filter::{Family, TableId};
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// Apart from the board's table, which exists only while the board has networks.
+const TABLE: TableId = TableId {
+    family: Family::Inet,
+    name: "bramble_mdns",
+};
+/// For one sender. A board announces itself in less than a kilobyte.
+const SOURCE_RATE: &str = "64 kbytes/second";
+/// For all senders together.
+const TOTAL_RATE: &str = "256 kbytes/second";
+/// Between two checks whether another program has flushed the table.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Keeps the limit in force until shutdown. A kernel without the module `nft_limit` goes without it.
+pub async fn limit_mdns(shutdown: CancellationToken) {
+    if let Some(error) = shutdown.run_until_cancelled(keep()).await {
+        return tracing::warn!(%error, "limiting the rate of mDNS packets failed");
+    }
+    if let Err(error) = filter::remove(None, &[TABLE]).await {
+        tracing::warn!(%error, "removing the rate limit of mDNS packets failed");
+    }
+}
+
+async fn keep() -> filter::Error {
+    loop {
+        if let Err(error) = filter::by_nft(None, &script()).await {
+            return error;
+        }
+        while filter::has_table(TABLE).await.unwrap_or(true) {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// Replaces the table. It is no [`filter::Table`], as the kernel fills its sets.
+fn script() -> String {
+    let options = "flags dynamic,timeout; timeout 10s; size 1024;";
+    format!(
+        "table {TABLE}
+        delete table {TABLE}
+        table {TABLE} {{
+            set senders {{ type ipv4_addr; {options} }}
+            set senders6 {{ type ipv6_addr; {options} }}
+            chain entering {{
+                type filter hook input priority filter;
+                udp dport 5353 update @senders {{ ip saddr limit rate over {SOURCE_RATE} }} drop
+                udp dport 5353 update @senders6 {{ ip6 saddr limit rate over {SOURCE_RATE} }} drop
+                udp dport 5353 limit rate over {TOTAL_RATE} drop
+            }}
+        }}\n"
+    )
+}
