@@ -54,6 +54,7 @@ mod page_update;
 mod prune;
 mod quickstart;
 mod registry;
+mod roles;
 mod secrets_configs;
 mod security;
 mod shared;

@@ -306,6 +306,10 @@ fn contexts_and_roles(lab: &Lab) -> Result<()> {
     let token = remote("view", "swarm join-token -q worker").ok()?;
     assert!(!token.contains("SWMTKN"), "{token}");
     settled(lab, asked, "web", 1)?;
+    docker(
+        asked,
+        &format!("volume create -o type=none -o o=bind -o device={at} folder"),
+    )?;
     for (role, line, says) in [
         (
             "view",
@@ -324,6 +328,11 @@ fn contexts_and_roles(lab: &Lab) -> Result<()> {
             "deploy",
             "service create -d --name own --network host nginx:1.10",
             "the network host gives a service access to the board itself",
+        ),
+        (
+            "deploy",
+            "service create -d --name own --mount source=folder,target=/v nginx:1.10",
+            "volume folder has the options type, o or device",
         ),
         (
             "deploy",
