@@ -135,6 +135,6 @@ first_password() {
 page_addresses() {
     local name=${1%%.*}
     ! matches "$name" '[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?' ||
-        printf 'http://%s.local or ' "$(printf %s "$name" | tr '[:upper:]' '[:lower:]')"
+        printf 'http://%s.local:2378 or ' "$(printf %s "$name" | tr '[:upper:]' '[:lower:]')"
     printf 'http://BOARD.local:2378\n'
 }

@@ -21,7 +21,7 @@ Examples:
   docker node ls                           list the boards of the cluster
   docker run -d -p 80:80 nginx             run a container on one of them
   bramble context create --role deploy     let someone deploy from another computer
-  bramble password                         show the password of the web page, http://CLUSTER.local
+  bramble password                         show the password of the web page, http://CLUSTER.local:2378
   bramble volume move db board-2           move a volume, and the containers that use it, to another board
   bramble backup init /mnt/usb/backups     make a place for backups of all volumes
   bramble update --bundle bramble.raucb    update the system of all boards

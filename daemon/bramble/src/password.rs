@@ -19,9 +19,10 @@ Examples:
   bramble password --role view --new            make a password for people who may only look
   bramble password --role view --off            remove that password
 
-The page is at http://CLUSTER.local, and at http://BOARD:2378 on every board. The password opens everything
-there. With the password of the role view people can only look, and with that of the role deploy they can also
-start and change services. Whoever has signed in with an old password has to sign in again.";
+The page is at http://CLUSTER.local:2378, and at that port of every board. Sign in only there: a service may
+answer at port 80. The password opens everything. With the password of the role view people can only look, and
+with that of the role deploy they can also start and change services. Whoever has signed in with an old
+password has to sign in again.";
 
 /// `bramble password`
 #[derive(Args)]
