@@ -23,6 +23,9 @@ pub fn apply(draft: &mut Draft<'_>) {
         return;
     }
     let mut taken: TakenPorts = services.iter().flat_map(|service| numbers(service)).collect();
+    // A service there would be taken for the web page or the API.
+    let own = draft.nodes().flat_map(|node| &node.description.chosen_ports);
+    taken.extend(own.map(|number| (PortProtocol::Tcp, *number)));
     for service in unsettled {
         let (ports, reasons) = choose(service, &mut taken);
         draft.edit_service(&service.id, |service| {
