@@ -126,7 +126,9 @@ fn closed(replicated: &[&ClusterVolume], node: &Node) -> Option<Error> {
 
 /// True of a volume that another board can have as well.
 fn is_movable(one: &ClusterVolume) -> bool {
-    !one.away && (one.is_fresh() || one.volume.options.as_ref().is_some_and(is_remote))
+    // Options from a worker that is not trusted could name any folder of the other board.
+    let is_copyable = one.volume.options.is_none() || one.node.as_ref().is_none_or(Node::is_trusted);
+    is_copyable && !one.away && (one.is_fresh() || one.volume.options.as_ref().is_some_and(is_remote))
 }
 
 /// True if a volume's files are on a server, or in memory.
@@ -191,6 +193,16 @@ mod tests {
             refused.starts_with("volume db is on b1, and the container has to run on b2"),
             "{refused}"
         );
+    }
+
+    #[test]
+    fn options_of_an_untrusted_workers_volume_go_to_no_other_board() {
+        let mut bind = on("b2", "root", "empty", 1);
+        bind.volume.options = Some(Labels::from([("device".to_owned(), "//".to_owned())]));
+        bind.node.as_mut().unwrap().membership.trusted = Some(false);
+        let all = cluster(vec![on("b1", "db", "", 1), bind]);
+        assert_eq!(at(&all, &["root"], "").unwrap(), "b2 with ");
+        assert!(at(&all, &["db", "root"], "").is_err());
     }
 
     #[test]
