@@ -8,7 +8,7 @@ use crate::version::{ENGINE_VERSION, RELEASE};
 use axum::Json;
 use axum::extract::{Request, State};
 use ipnet::IpNet;
-use model::{Condition, LocalState};
+use model::{AccessRole, Condition, LocalState};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -27,6 +27,11 @@ pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Jso
         .map(|one| warning(one, &facts.node_id))
         .collect();
     facts.cluster = facts.cluster.map(|cluster| Client::of(&request).visible(cluster));
+    // Its URL may contain a password.
+    let is_admin = Client::of(&request).role == AccessRole::Admin;
+    facts
+        .registry_mirror
+        .take_if(|url| !is_admin && url.contains('@'));
     // buildx does not show why a build waits: `docker info` does.
     let starting = state.builds.starting().await;
     warnings.extend(starting.map(|text| format!("WARNING: a build waits: {text}")));

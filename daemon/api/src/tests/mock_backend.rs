@@ -88,6 +88,7 @@ impl Backend for MockBackend {
             manager: !self.worker,
             control: !self.worker,
             node_id: "n1234".into(),
+            registry_mirror: Some("http://ann:pa55@mirror".into()),
             managers: vec![("m1234".into(), "192.0.2.2:2377".into())],
             ..Facts::default()
         }

@@ -140,10 +140,11 @@ async fn only_administrators_give_arguments_to_ps() {
 }
 
 #[tokio::test]
-async fn only_administrators_see_the_url_of_the_backup_repository() {
+async fn only_administrators_see_urls_with_passwords() {
     let filtered = "/secrets?filters=%7B%22label%22%3A%5B%22bramble.backup.repository%22%5D%7D";
     for role in ["view", "deploy", "admin"] {
         for (path, text) in [
+            ("/info", "pa55"),
             ("/secrets", "pa55"),
             ("/secrets/b1234", "pa55"),
             (filtered, "b1234"),
