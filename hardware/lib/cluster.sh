@@ -60,7 +60,7 @@ cluster_take() {
     key=$(kept join-key) next=$(kept next)
     if [ -n "$key" ] && [ -n "$set_join_key" ] && [ "$key" != "$set_join_key" ]; then
         cluster_end
-        die "$cluster_file has another join key for $set_cluster: give none, or remove the file if that cluster is gone"
+        die "$cluster_file has another join key for $set_cluster: give none, put the new key there if it was replaced, or remove the file if that cluster is gone"
     fi
     set_join_key=${key:-${set_join_key:-$(new_join_key)}}
     is_number "$next" || next=1
