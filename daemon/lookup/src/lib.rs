@@ -6,7 +6,7 @@
 pub mod mdns;
 
 use futures::FutureExt as _;
-use futures::future::select_ok;
+use futures::future::{Either, select, select_ok};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{GOOGLE, LookupIpStrategy, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
@@ -16,6 +16,8 @@ use std::time::Duration;
 
 /// For a host of the LAN to answer to its name.
 const MDNS: Duration = Duration::from_secs(3);
+/// For the IPv6 addresses of a name once its IPv4 addresses are known.
+const IPV6_GRACE: Duration = Duration::from_millis(300);
 
 /// All addresses of a name. `nas.local` is asked for on the LAN (mDNS), and name servers are asked as well.
 ///
@@ -39,7 +41,24 @@ pub async fn addresses(name: &str) -> Result<Vec<IpAddr>, String> {
     found.map(|(found, _)| found).map_err(unknown)
 }
 
+/// A name that `/etc/hosts` has for IPv4 does not wait for a name server that is away, and some routers never answer for IPv6.
 async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
+    let ask = |family| of_family(name, family).boxed();
+    let (ipv6, ipv4) = match select(ask(LookupIpStrategy::Ipv6Only), ask(LookupIpStrategy::Ipv4Only)).await {
+        Either::Left((ipv6, ipv4)) => (ipv6, ipv4.await),
+        Either::Right((Err(error), ipv6)) => (ipv6.await, Err(error)),
+        Either::Right((ipv4, ipv6)) => {
+            let ipv6 = tokio::time::timeout(IPV6_GRACE, ipv6).await;
+            (ipv6.unwrap_or(Ok(Vec::new())), ipv4)
+        }
+    };
+    match (ipv6, ipv4) {
+        (Err(_), Err(error)) => Err(error),
+        (ipv6, ipv4) => Ok([ipv6, ipv4].into_iter().flatten().flatten().collect()),
+    }
+}
+
+async fn of_family(name: &str, family: LookupIpStrategy) -> Result<Vec<IpAddr>, String> {
     let mut builder = TokioResolver::builder_tokio().unwrap_or_else(|error| {
         tracing::debug!(%error, "no name servers in /etc/resolv.conf");
         TokioResolver::builder_with_config(
@@ -47,7 +66,7 @@ async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
             TokioRuntimeProvider::default(),
         )
     });
-    builder.options_mut().ip_strategy = LookupIpStrategy::Ipv6AndIpv4;
+    builder.options_mut().ip_strategy = family;
     let resolver = builder.build().map_err(|error| error.to_string())?;
     let found = resolver
         .lookup_ip(name)
