@@ -9,9 +9,9 @@ export CARGO_TARGET_DIR=$repository/target/cross/build
 # The daemon for trying out is built with the feature of tokio that the crates' tests need: else tokio and
 # all that depends on it would be built twice.
 quick_daemon=(--package bramble --features tokio/test-util)
-# Cargo.toml has these optimized for large stores and for backups, which takes more than a minute.
+# Cargo.toml has these optimized for large stores, backups and simulations, which takes minutes.
 if [[ -z ${CARGO_PROFILE_DEV_OPT_LEVEL:-} ]]; then
-    for library in redb rustic_core zstd-sys; do
+    for library in redb rustic_core zstd-sys bramble-{plan,draft,allocator,state,ipam}; do
         quick_daemon+=(--config "profile.dev.package.$library.opt-level=0")
     done
 fi
