@@ -17,13 +17,15 @@ use tokio::io::{
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
 use tonic::metadata::{AsciiMetadataKey, AsciiMetadataValue};
+use tonic::{Status, Streaming};
 
 /// Headers with these beginnings describe a session, for BuildKit.
 const HEADERS: [&str; 2] = ["x-docker-expose-session-", "x-buildkit-session-"];
 /// The header with its id.
 pub const ID: &str = "x-docker-expose-session-uuid";
+/// The call by which BuildKit offers that the client fetches registries' tokens. If that is not implemented, BuildKit fetches them itself.
+const TOKEN_AUTHORITY: &str = "/moby.filesync.v1.Auth/GetTokenAuthority";
 /// Bytes that wait in each direction, and those of one piece.
 const BUFFER: usize = 256 << 10;
 const CHUNK_SIZE: usize = 32 << 10;
@@ -48,9 +50,17 @@ pub async fn serve(
     content.set_client(&client);
     content.set_open();
     let to_client = client.clone();
+    // The client has neither the board's proxy nor its trust in certificates.
+    let registries = builder.buildkit.registries();
+    let needs_own_way = !(registries.proxy_variables().is_empty()
+        && registries.authorities.is_empty()
+        && registries.insecure.is_empty());
     let answer = move |request: grpc::Request| {
         let (client, content) = (to_client.clone(), content.clone());
         async move {
+            if needs_own_way && request.uri().path() == TOKEN_AUTHORITY {
+                return Status::unimplemented("BuildKit fetches tokens itself").into_http();
+            }
             match content.is_for_images(&request) {
                 true => content.answer(request).await,
                 false => client.forward(request).await,
