@@ -1,6 +1,7 @@
 //! The table of mounts that a process sees (proc_pid_mountinfo(5)).
 
 use std::io::{Error, Result};
+use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 
 /// All that is mounted.
@@ -8,6 +9,7 @@ pub struct Mounts(String);
 
 /// A line of the table.
 struct Mount<'a> {
+    id: &'a str,
     /// `major:minor`
     device: &'a str,
     /// The part of its file system that is mounted.
@@ -49,9 +51,10 @@ impl Mounts {
 
     fn all(&self) -> impl Iterator<Item = Mount<'_>> {
         self.0.lines().filter_map(|line| {
-            let mut words = line.split(' ').skip(2);
+            let mut words = line.split(' ');
             Some(Mount {
-                device: words.next()?,
+                id: words.next()?,
+                device: words.nth(1)?,
                 root: words.next()?,
                 place: words.next()?,
             })
@@ -77,13 +80,45 @@ impl Mounts {
         places.find(|place| place.starts_with(&folder))
     }
 
-    /// True if a folder, or a part of it, is mounted at another place. It is known by its name and its parent's, since a file system has paths of
-    /// its own.
-    pub fn has_part_of(&self, folder: &Path) -> bool {
-        let parts = folder.iter().count();
-        let end: PathBuf = folder.iter().skip(parts.saturating_sub(2)).collect();
-        let end = format!("/{}/", escaped(&end));
-        self.all().any(|mount| format!("{}/", mount.root).contains(&end))
+    /// Translates a path below the mount with this id into a path of that mount's file system.
+    fn locate(&self, mount_id: &str, path: &Path) -> Option<Location> {
+        let mount = self.all().find(|mount| mount.id == mount_id)?;
+        let below = Path::new(&escaped(path))
+            .strip_prefix(mount.place)
+            .ok()?
+            .to_owned();
+        Some(Location {
+            device: mount.device.to_owned(),
+            path: Path::new(mount.root).join(below),
+        })
+    }
+
+    /// True if a folder, or a part of it, is the root of a mount.
+    fn has_part_of(&self, folder: &Location) -> bool {
+        self.all()
+            .any(|mount| mount.device == folder.device && Path::new(mount.root).starts_with(&folder.path))
+    }
+}
+
+/// A folder as all mount namespaces name it.
+struct Location {
+    /// `major:minor`
+    device: String,
+    /// From the root of the file system, as the table writes it.
+    path: PathBuf,
+}
+
+impl Location {
+    /// Locates a folder in its parent's file system, whatever is mounted on the folder itself.
+    fn of(folder: &Path) -> Result<Self> {
+        let unknown = || Error::other(format!("no mount has {}", folder.display()));
+        let (parent, name) = folder.parent().zip(folder.file_name()).ok_or_else(unknown)?;
+        let parent = parent.canonicalize()?;
+        let open = std::fs::File::open(&parent)?;
+        let info = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", open.as_raw_fd()))?;
+        let mount_id = info.lines().find_map(|line| line.strip_prefix("mnt_id:"));
+        let located = Mounts::read()?.locate(mount_id.ok_or_else(unknown)?.trim(), &parent.join(name));
+        located.ok_or_else(unknown)
     }
 }
 
@@ -92,7 +127,8 @@ impl Mounts {
 /// # Errors
 /// If that is not known.
 pub fn is_in_container(folder: &Path) -> Result<bool> {
-    Ok(Mounts::of_all()?.any(|(_, mounts)| mounts.has_part_of(folder)))
+    let folder = Location::of(folder)?;
+    Ok(Mounts::of_all()?.any(|(_, mounts)| mounts.has_part_of(&folder)))
 }
 
 /// A path as the table writes it.
@@ -120,11 +156,35 @@ mod tests {
 
     #[test]
     fn a_container_has_a_part_of_a_folder() {
-        let mounts =
+        let board = Mounts::parse(
+            "30 22 179:7 /bramble /var/lib/bramble rw - ext4 /dev/mmcblk0p7 rw\n\
+             31 22 179:7 / /data rw - ext4 /dev/mmcblk0p7 rw\n\
+             32 22 8:1 / /mnt/usb rw - ext4 /dev/sda1 rw\n",
+        );
+        let container =
             Mounts::parse("91 90 179:7 /bramble/volumes/db/_data /data rw - ext4 /dev/mmcblk0p7 rw\n");
-        let has = |path: &str| mounts.has_part_of(Path::new(path));
-        assert!(has("/var/lib/bramble/volumes/db"));
-        assert!(has("/var/lib/bramble/volumes/db/_data"));
-        assert!(!has("/var/lib/bramble/volumes/d") && !has("/var/lib/bramble/volumes/db.local"));
+        for (mount_id, folder, is_mounted) in [
+            ("30", "/var/lib/bramble/volumes/db", true),
+            ("30", "/var/lib/bramble/volumes/db/_data", true),
+            ("30", "/var/lib/bramble/volumes/d", false),
+            ("30", "/var/lib/bramble/volumes/db.local", false),
+            ("31", "/data/docker/volumes/db", false),
+            ("32", "/mnt/usb/bramble/volumes/db", false),
+        ] {
+            let location = board.locate(mount_id, Path::new(folder)).unwrap();
+            assert_eq!(container.has_part_of(&location), is_mounted, "{folder}");
+        }
+    }
+
+    #[test]
+    fn a_folder_is_located_in_the_file_system_of_its_parent() {
+        let location = Location::of(Path::new("/proc/self/../sys")).unwrap();
+        assert_eq!(location.path, Path::new("/sys"));
+        assert!(
+            Mounts::read()
+                .unwrap()
+                .devices_at(Path::new("/proc"))
+                .contains(&&*location.device)
+        );
     }
 }
