@@ -1,6 +1,6 @@
 //! Mistakes on a card, and the join key, which does not stay there.
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{TIMEOUT, contains, docker};
 use lab::{Board, Lab};
 use serde_json::Value;
@@ -9,6 +9,15 @@ use std::fs;
 /// A board's report of itself.
 fn report(board: &Board) -> Result<Value> {
     board.api("GET", "/bramble/board", None)?.ok()?.json()
+}
+
+/// After a restart the store still lists a board as ready, before its session has begun.
+fn has_no_problems(board: &Board) -> Result<()> {
+    lab::must_become("a report without problems", TIMEOUT, || {
+        let problems = &report(board)?["Problems"];
+        ensure!(*problems == serde_json::json!([]), "{problems}");
+        Ok(())
+    })
 }
 
 /// A card with mistakes still makes a member: what is right on it counts, and the mistakes are told where the board is
@@ -37,7 +46,7 @@ fn mistakes_do_not_keep_a_board_out() -> Result<()> {
     )?;
     contains(&problems, "labels.ssd = [1]: must be a text in quotes")?;
     contains(&fs::read_to_string(wrong.log())?, "did you mean boards?")?;
-    assert_eq!(report(right)?["Problems"], serde_json::json!([]));
+    has_no_problems(right)?;
 
     // By mDNS.
     lab.wait_for("the neighbour's trouble", TIMEOUT, || {
@@ -54,8 +63,7 @@ fn mistakes_do_not_keep_a_board_out() -> Result<()> {
     fs::write(wrong.config(), mended)?;
     wrong.start()?;
     lab.ready()?;
-    assert_eq!(report(wrong)?["Problems"], serde_json::json!([]));
-    Ok(())
+    has_no_problems(wrong)
 }
 
 /// Once boards are in, their join key is off their cards; after all have lost power, they still let a board in by it. They are switched on
