@@ -33,9 +33,6 @@ pub struct Test {
     /// Only this part; may be given more than once
     #[arg(long, value_name = "PART")]
     only: Vec<Part>,
-    /// Also run the part `vm`, which CI has no time for; no test may stay skipped then
-    #[arg(long)]
-    with_vm: bool,
 }
 
 /// The parts.
@@ -123,11 +120,7 @@ impl Test {
     }
 
     fn wants(&self, part: Part) -> bool {
-        let by_default = match part {
-            Part::Vm => self.with_vm,
-            _ => self.only.is_empty(),
-        };
-        by_default || self.only.contains(&part)
+        self.only.is_empty() || self.only.contains(&part)
     }
 
     /// Installs and makes what tests need and compiling does not, all at once: later, several would ask for it at the same time.
