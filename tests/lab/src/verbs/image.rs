@@ -55,6 +55,8 @@ pub enum Part {
     Boot,
     /// Three machines with the same card on one LAN become a cluster and run a service of three
     Cluster,
+    /// Two machines: `docker compose` on a board, and `.local` names there and in containers
+    Shell,
     /// Three cards as Raspberry Pi Imager writes them become a cluster; a fourth of somebody else stays out until it is asked in
     Imager,
     /// Power cuts in first and later starts: the next start works
@@ -123,6 +125,7 @@ impl Part {
         match self {
             Part::Boot => boot::boot(task, story),
             Part::Cluster => cluster::cluster(task, story),
+            Part::Shell => shell::shell(task, story),
             Part::Imager => imager::imager(task, story),
             Part::Cuts => cuts::cuts(task, story),
             Part::Update => update::update(task, story),

@@ -9,12 +9,10 @@ use machine::{Hardware, Machine, Site};
 use super::{
     Task,
     checks::{BOOT, PAGE, card_of, create, fetched, keep, load_image, log_of, reachable, running},
-    shell,
     story::StepReport,
 };
 
 const BOARDS: usize = 3;
-const NAME: &str = "three";
 
 pub fn cluster(task: &Task, story: &mut StepReport) -> Result<()> {
     let mut site = Site::new("image-cluster")?;
@@ -32,26 +30,6 @@ pub fn cluster(task: &Task, story: &mut StepReport) -> Result<()> {
             .iter()
             .try_for_each(|machine| fetched(machine, 8080).map(drop))
     })?;
-    story.step(
-        "names with .local resolve on every board and in its containers",
-        &log,
-        || {
-            let hosts = machines[0]
-                .docker(&["node", "ls", "--format", "{{.Hostname}}"])
-                .ok()?;
-            let names: Vec<String> = hosts
-                .lines()
-                .chain([NAME])
-                .map(|name| format!("{name}.local"))
-                .collect();
-            machines
-                .iter()
-                .try_for_each(|machine| shell::resolves(machine, &names))
-        },
-    )?;
-    story.step("docker compose works on a board", &log, || {
-        shell::composes(&machines[1])
-    })?;
     keep(task, &site)
 }
 
@@ -59,7 +37,7 @@ pub fn cluster(task: &Task, story: &mut StepReport) -> Result<()> {
 pub fn form(task: &Task, story: &mut StepReport, site: &mut Site) -> Result<()> {
     let since = Stopwatch::now();
     for _ in 0..BOARDS {
-        site.add(&task.image, Hardware::ONE_OF_SEVERAL, &card_of(NAME, BOARDS))?
+        site.add(&task.image, Hardware::ONE_OF_SEVERAL, &card_of("three", BOARDS))?
             .power_on()?;
     }
     let log = log_of(site);

@@ -1,9 +1,46 @@
 //! What an owner does in a board's shell: log in to a registry, use Compose, reach boards by their names.
 
 use anyhow::{Result, ensure};
-use machine::{Machine, Registry};
+use machine::{Hardware, Machine, Registry, Site};
 
-use super::checks::{BUSYBOX, DEED, PAGE, fetched};
+use super::{
+    Task,
+    checks::{BUSYBOX, DEED, PAGE, card_of, fetched, keep, load_image, log_of, reachable},
+    cluster::sees,
+    story::StepReport,
+};
+
+const BOARDS: usize = 2;
+const CLUSTER: &str = "two";
+
+/// Two machines, as one of them has to look up the other's name.
+pub fn shell(task: &Task, story: &mut StepReport) -> Result<()> {
+    let mut site = Site::new("image-shell")?;
+    for _ in 0..BOARDS {
+        site.add(&task.image, Hardware::ONE_OF_SEVERAL, &card_of(CLUSTER, BOARDS))?
+            .power_on()?;
+    }
+    let (log, machines) = (log_of(&site), site.machines());
+    story.step("two machines are one cluster", &log, || {
+        machines.iter().try_for_each(reachable)?;
+        sees(&machines[0], BOARDS)
+    })?;
+    story.step("one gets an image", &log, || load_image(&machines[0]))?;
+    story.step("docker compose up works", &log, || composes(&machines[0]))?;
+    let hosts = machines[0]
+        .docker(&["node", "ls", "--format", "{{.Hostname}}"])
+        .ok()?;
+    let names: Vec<String> = hosts
+        .lines()
+        .chain([CLUSTER])
+        .map(|name| format!("{name}.local"))
+        .collect();
+    for machine in machines {
+        let title = format!("{} and its containers resolve .local names", machine.name());
+        story.step(&title, &log, || resolves(machine, &names))?;
+    }
+    keep(task, &site)
+}
 
 /// The login is saved in root's home, where the next command finds it.
 pub fn logs_in_and_pushes(machine: &Machine) -> Result<()> {
@@ -18,7 +55,7 @@ pub fn logs_in_and_pushes(machine: &Machine) -> Result<()> {
 }
 
 /// A Compose file in root's home starts a container that answers at its port.
-pub fn composes(machine: &Machine) -> Result<()> {
+fn composes(machine: &Machine) -> Result<()> {
     let project = serde_json::json!({ "services": { "site": {
         "image": BUSYBOX,
         "command": ["sh", "-c", PAGE],
@@ -30,7 +67,7 @@ pub fn composes(machine: &Machine) -> Result<()> {
 }
 
 /// The `.local` names of all boards and of the cluster resolve on the board, and in containers with either kind of network.
-pub fn resolves(machine: &Machine, names: &[String]) -> Result<()> {
+fn resolves(machine: &Machine, names: &[String]) -> Result<()> {
     let names = names.join(" ");
     let on_board = format!("for name in {names}; do getent hosts $name || exit; done");
     machine.wait_for("the names on the board", DEED, || {
