@@ -171,7 +171,7 @@ impl Supervisor {
         }
         self.duplicates.send_if_modified(|known| {
             let is_news = peer.addresses.iter().any(|address| !known.contains(address));
-            // A board has few; whoever announces more is none.
+            // A board has few addresses: a host that announces more is not a board.
             if known.len() > MAX_ADDRESSES {
                 known.clear();
             }

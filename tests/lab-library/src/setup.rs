@@ -125,7 +125,11 @@ pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
 /// # Errors
 /// When a package cannot be had.
 pub fn tests(tell: impl FnMut(&str)) -> Result<()> {
-    install_missing(&[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS].concat(), tell).map(drop)
+    install_missing(
+        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY].concat(),
+        tell,
+    )
+    .map(drop)
 }
 
 /// Installs what QEMU machines need beside the rest.
