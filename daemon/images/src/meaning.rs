@@ -4,7 +4,7 @@
 //! name that images were only pulled by means what its registry says, or what boards have while that can't be asked. `docker service
 //! create` pins an image before any board looks for it, and asks the registry for all names (`distribution`).
 //!
-//! Only managers and trusted workers are asked for names: whoever decides a name decides what other boards run, also as root.
+//! Only managers and trusted workers are asked for names: a name decides what other boards run, also as root.
 
 use crate::neighbours::{SharedImage, Sources};
 use crate::records::{LOCAL_LABEL, TAGGED_LABEL, USERS_IMAGE_LABEL};

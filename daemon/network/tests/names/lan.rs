@@ -61,7 +61,7 @@ fn local_names_are_those_of_name_servers_and_of_hosts_on_the_lan() {
         .await;
         serve(host, |name, from| match name {
             "nas.local." | "slow.local." => Some((Some(PEER), from)),
-            // Small devices answer by multicast, whoever asks.
+            // Small devices answer by multicast, even to a one-shot query.
             "lamp.local." => Some((Some(PEER), (GROUP, 5353).into())),
             _ => None,
         });
