@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The boards on the LAN, from their records (daemon/discovery, announcement.rs tells the texts), and what each is at.
+# The boards on the LAN, from their records (daemon/network/discovery, announcement.rs tells the texts), and what each is at.
 
 # one_text KEY TEXTS: a value of a record's texts, which are quoted: "v=1" "role=new". Quotes within one have a backslash (not with an avahi
 # before 0.8), and avahi writes the bytes of letters beyond ASCII as numbers: \194\176 is a degree sign.

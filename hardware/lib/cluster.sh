@@ -117,7 +117,7 @@ new_join_key() {
 }
 
 # first_password KEY: what the web page of the cluster with this join key asks for until somebody changes it. The daemon works out the same
-# (daemon/web/src/password.rs).
+# (daemon/api/web/src/password.rs).
 first_password() {
     local letters=abcdefghijkmnpqrstuvwxyz23456789 sum text='' count byte
     sum=$(printf 'bramble web password %s' "$1" | sum256)
@@ -130,7 +130,7 @@ first_password() {
     printf '%s\n' "$text"
 }
 
-# page_addresses CLUSTER: the cluster's own name leads to its web page, if it can be a host's (daemon/discovery/src/host.rs, label), and so does
+# page_addresses CLUSTER: the cluster's own name leads to its web page, if it can be a host's (daemon/network/discovery/src/host.rs, label), and so does
 # that of each board.
 page_addresses() {
     local name=${1%%.*}

@@ -55,7 +55,7 @@ const TABLE: [(&str, &str, &str); 22] = [
 #[test]
 fn every_call_between_nodes_has_a_row() {
     let (mut service, mut calls) = ("", Vec::new());
-    for line in include_str!("../../../daemon/wire/proto/bramble.proto").lines() {
+    for line in include_str!("../../../daemon/cluster/wire/proto/bramble.proto").lines() {
         match line.trim().split([' ', '(']).collect::<Vec<_>>()[..] {
             ["service", name, ..] => service = name,
             ["rpc", name, ..] => calls.push(format!("{service}/{name}")),

@@ -154,7 +154,7 @@ mod tests {
             { "manifest_path": "/r/tests/e2e/Cargo.toml", "targets": [
                 { "name": "bramble_e2e", "kind": ["lib"] }, { "name": "mesh", "kind": ["test"] },
             ] },
-            { "manifest_path": "/r/daemon/network/Cargo.toml", "targets": [{ "name": "names", "kind": ["test"] }] },
+            { "manifest_path": "/r/daemon/network/dataplane/Cargo.toml", "targets": [{ "name": "names", "kind": ["test"] }] },
         ] });
         assert_eq!(tests_of_clusters(&metadata), ["mesh"]);
     }

@@ -298,7 +298,7 @@ fn connection(request: &mut Request) -> Result<OnUpgrade, Error> {
 mod tests {
     #[test]
     fn every_route_has_a_row_in_the_table_of_roles() {
-        let table = include_str!("../../api/src/tests/route_table.txt");
+        let table = include_str!("../../server/src/tests/route_table.txt");
         for route in verdict::routes_of(&super::routes()) {
             assert!(table.contains(&format!(" {route}\n")), "{route}");
         }

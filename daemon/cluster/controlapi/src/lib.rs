@@ -48,7 +48,7 @@ pub mod volumes;
 pub use refusal::Refusal;
 
 #[cfg(test)]
-#[path = "../../model/tests/malformed/mod.rs"]
+#[path = "../../../model/tests/malformed/mod.rs"]
 mod malformed;
 #[cfg(test)]
 mod malformed_specs;

@@ -56,7 +56,7 @@ pub(super) fn next_steps(keys: &KeyStatus) -> String {
         )
     });
     format!(
-        "{}Left to you (\"A card is lost\" in daemon/pki/KEYS.md):\n\
+        "{}Left to you (\"A card is lost\" in daemon/cluster/pki/KEYS.md):\n\
          - A manager's card has the backup key. Begin a new repository before the next backup: bramble backup init\n\
          - Make a backup, as older ones bring the old keys back: bramble backup\n\
          - Make new certificates for other computers: bramble context create\n\

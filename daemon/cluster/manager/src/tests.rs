@@ -3,7 +3,7 @@
 #[path = "../../store/tests/in_process/mod.rs"]
 pub mod in_process;
 mod leaving_manager;
-#[path = "../../model/tests/malformed/mod.rs"]
+#[path = "../../../model/tests/malformed/mod.rs"]
 mod malformed;
 mod malformed_requests;
 mod replaced_leader;
