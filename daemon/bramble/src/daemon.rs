@@ -77,7 +77,7 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     tasks.spawn("addresses", watcher.follow(node.others(), shutdown.clone()));
     let routing = routes::follow(node.clone(), network, shutdown.clone());
     tasks.spawn("routes", routing);
-    tasks.spawn_optional("mDNS rate limit", network::limit_mdns(shutdown.clone()));
+    tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(shutdown.clone()));
     tasks.spawn(
         "mDNS",
         neighbours::announce(node, discovery, page_port, shutdown.clone()),

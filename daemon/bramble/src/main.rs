@@ -138,7 +138,7 @@ fn main() -> ExitCode {
         Command::Setup(arguments) => done(log("info").and_then(|()| setup::run(&arguments))),
         Command::Password(arguments) => done(password::run(&arguments)),
         Command::Restore(arguments) => done(restore::run(&arguments)),
-        Command::Names => done(names::run().context("bramble names is started by the daemon")),
+        Command::Names => done(dns::run().context("bramble names is started by the daemon")),
         Command::BackupJob => done(backup::job::run().map_err(anyhow::Error::from)),
         Command::Ask(command) => done(cli::run(command, |api_client| {
             Box::pin(password::for_screen(api_client))

@@ -60,7 +60,7 @@ pub fn prepare(
         node::note_restored_volumes(&folder, &restored).map(|()| replicated)
     });
     // It has the cluster's keys in plain.
-    let replicated = restored.inspect_err(|_| drop(files::remove_folder(&folder)))?;
+    let replicated = restored.inspect_err(|_| drop(atomicfile::remove_folder(&folder)))?;
     let name = set_aside::put_restored(state, &folder)?;
     println!(
         "The cluster is restored as it was at {} on {}.",
@@ -88,7 +88,7 @@ fn restore_newest_intact<'a>(
         place.name
     );
     for snapshot in candidates {
-        files::remove_folder(folder)?;
+        atomicfile::remove_folder(folder)?;
         std::fs::DirBuilder::new().mode(0o700).create(folder)?;
         let report = Report::default().on_waiting(|reason| eprintln!("{reason}"));
         let content = backup::open(place, key, report)?.content(&snapshot.id)?;
@@ -115,5 +115,5 @@ fn replicated_volumes(folder: &Path) -> anyhow::Result<Vec<String>> {
             check_copied(&formats?).context("the backup is of a newer release, and nothing was restored")?
         }
     }
-    Ok(files::read_json(&folder.join(REPLICATED_IN_BACKUP))?.unwrap_or_default())
+    Ok(atomicfile::read_json(&folder.join(REPLICATED_IN_BACKUP))?.unwrap_or_default())
 }

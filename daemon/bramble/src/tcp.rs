@@ -3,7 +3,6 @@
 //! Managers sign it themselves, so the API answers also without a quorum. A worker has no key to sign with and answers no one over
 //! TCP.
 
-use api::roles::Client;
 use controlapi::access;
 use model::Timestamp;
 use node::LocalNodeState;
@@ -11,6 +10,7 @@ use node::Node;
 use node::settings::Listen;
 use pki::access as certificates;
 use rustls::ServerConfig;
+use server::roles::Client;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -72,7 +72,7 @@ pub async fn serve(
             role: holder.role,
             certificate: Some(holder.id),
         };
-        Some(api::for_client(router.clone(), client))
+        Some(server::for_client(router.clone(), client))
     });
     httpserver::serve_tls(listener, tls, authenticate, shutdown).await;
 }

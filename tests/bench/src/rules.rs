@@ -7,11 +7,11 @@ use std::{fs::File, net::Ipv4Addr, os::fd::AsRawFd, path::PathBuf, thread, time:
 
 use anyhow::{Context, Result, anyhow};
 use exec::{OverlayEndpoint, SandboxOptions};
-use filter::Change;
 use futures::{StreamExt, TryStreamExt, stream};
 use lab::Stopwatch;
 use model::network_map::{Endpoint, MeshPort, NetworkMap, NetworkService, Overlay};
 use netstate::{BridgeSubnet, desired::DesiredState, rules};
+use nftables::Change;
 use nix::{
     sched::{CloneFlags, unshare},
     sys::resource::{UsageWho, getrusage},
@@ -40,7 +40,7 @@ enum Way {
 /// A table's place and its states, before a change and after it.
 struct Table {
     namespace: Option<PathBuf>,
-    states: [filter::Table; 2],
+    states: [nftables::Table; 2],
 }
 
 /// Time and processor time.
@@ -177,7 +177,7 @@ fn desired(endpoints: u16, replaced: u16) -> Result<DesiredState> {
 /// Measures the cost of changing all of these, there and back in turn, by the one way and by the other.
 async fn compare(tables: &[Table]) -> Result<[Cost; 2]> {
     for table in tables {
-        filter::by_nft(table.namespace.as_deref(), &table.states[0].to_string()).await?;
+        nftables::by_nft(table.namespace.as_deref(), &table.states[0].to_string()).await?;
     }
     let mut costs = [Vec::new(), Vec::new()];
     for round in 0..ROUNDS {
@@ -215,9 +215,9 @@ async fn bring(table: &Table, step: usize, way: Way) -> Result<()> {
         Change::between(&table.states[step], &table.states[1 - step]).context("the tables do not differ")?;
     let namespace = table.namespace.as_deref();
     match way {
-        Way::Netlink if filter::by_netlink(namespace, &change).await? => Ok(()),
+        Way::Netlink if nftables::by_netlink(namespace, &change).await? => Ok(()),
         Way::Netlink => Err(anyhow!("netlink has no words for {change}")),
-        Way::Nft => Ok(filter::by_nft(namespace, &change.to_string()).await?),
+        Way::Nft => Ok(nftables::by_nft(namespace, &change.to_string()).await?),
     }
 }
 

@@ -6,12 +6,12 @@ use bramble_e2e::{TIMEOUT, bramble, docker, until};
 use futures::StreamExt as _;
 use lab::{Board, Lab, must_become, patience};
 use pki::{Clock, Expected, Identity, JoinKey, Side, Trust};
+use rpc::proto::membership_client::MembershipClient;
+use rpc::proto::sessions_client::SessionsClient;
+use rpc::proto::{FromNode, Hello, JoinCall, from_leader, from_node};
 use tokio::runtime::Runtime;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
-use wire::proto::membership_client::MembershipClient;
-use wire::proto::sessions_client::SessionsClient;
-use wire::proto::{FromNode, Hello, JoinCall, from_leader, from_node};
 
 /// The columns of [`TABLE`]. The demoted manager had joined by token, and the removed node as a manager; both show a manager's certificate.
 const CALLERS: [&str; 6] = [
@@ -55,7 +55,7 @@ const TABLE: [(&str, &str, &str); 22] = [
 #[test]
 fn every_call_between_nodes_has_a_row() {
     let (mut service, mut calls) = ("", Vec::new());
-    for line in include_str!("../../../daemon/cluster/wire/proto/bramble.proto").lines() {
+    for line in include_str!("../../../daemon/cluster/rpc/proto/bramble.proto").lines() {
         match line.trim().split([' ', '(']).collect::<Vec<_>>()[..] {
             ["service", name, ..] => service = name,
             ["rpc", name, ..] => calls.push(format!("{service}/{name}")),
@@ -85,18 +85,18 @@ impl Client {
         self.0.block_on(limited).context("a board did not answer")
     }
 
-    fn dial(&self, board: &Board, identity: Option<&Identity>) -> Result<wire::Dialed> {
+    fn dial(&self, board: &Board, identity: Option<&Identity>) -> Result<rpc::Dialed> {
         let clock = Clock::system();
         let config = match identity {
-            None => pki::tls::bootstrap_client_config(None, &clock, &[wire::ALPN])?,
+            None => pki::tls::bootstrap_client_config(None, &clock, &[rpc::ALPN])?,
             Some(identity) => {
                 let node = Identity::load(&board.state_dir(), None)?.context("the board is no node")?;
                 let expected = Expected::Node(node.node_id().to_owned());
-                pki::tls::client_config(identity, expected, &Trust::default(), &[wire::ALPN])?
+                pki::tls::client_config(identity, expected, &Trust::default(), &[rpc::ALPN])?
             }
         };
         let address = (board.address(), 2377).into();
-        let dialing = async move { wire::dial(address, config, &clock, patience(TIMEOUT)).await };
+        let dialing = async move { rpc::dial(address, config, &clock, patience(TIMEOUT)).await };
         Ok(self.wait(self.0.spawn(dialing))???)
     }
 
@@ -136,7 +136,7 @@ impl Client {
     fn ask(&self, channel: &Channel, call: &str) -> Result<char> {
         let path = format!("/bramble.v1.{call}").parse()?;
         // Raft's verb is checked before the role; a vote without a body changes nothing.
-        let message = wire::proto::RaftCall {
+        let message = rpc::proto::RaftCall {
             verb: if call == "Raft/Call" { 2 } else { 0 },
             ..Default::default()
         };
@@ -270,7 +270,7 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
     .map(drop)
 }
 
-fn check_table(client: &Client, boards: [&Board; 2], members: &[Vec<wire::Dialed>]) -> Result<()> {
+fn check_table(client: &Client, boards: [&Board; 2], members: &[Vec<rpc::Dialed>]) -> Result<()> {
     let mut wrong = Vec::new();
     for (call, of_leader, of_worker) in TABLE {
         for (index, expected) in [(1, of_worker), (0, of_leader)] {

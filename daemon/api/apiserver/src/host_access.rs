@@ -2,7 +2,7 @@
 //! keys and be an administrator. So the role `deploy` may not.
 
 use model::{ContainerSpec, Mount, Node, PortProtocol, ServiceSpec};
-use syntax::{LabelOptions, capability_name};
+use spec::{LabelOptions, capability_name};
 
 /// Capabilities that may be added: those that containers have anyway (Docker's), and two that stay within them.
 const HARMLESS: [&str; 16] = [
@@ -86,7 +86,7 @@ fn of_mount(mount: &Mount) -> Option<String> {
     let driver = driver.and_then(|options| options.driver_config.as_ref());
     let options = driver.and_then(|driver| driver.options.as_ref());
     // A volume with these options may be any folder or disk of the board. Others, such as a size, are only about a replicated one's copies.
-    let elsewhere = options.is_some_and(syntax::has_local_options);
+    let elsewhere = options.is_some_and(spec::has_local_options);
     match kind {
         "tmpfs" => None,
         "volume" if !elsewhere => None,

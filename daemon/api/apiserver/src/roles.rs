@@ -4,7 +4,7 @@
 //! follower checks before it passes a request on, and says in a header for whom it asks; the header counts from managers only.
 //!
 //! `deploy` may run any service that stays within its containers; one that reaches the board itself, by its folders, devices or
-//! privileges, takes an administrator (see `host_access`), and so do some volumes (`syntax::ReservedVolume`).
+//! privileges, takes an administrator (see `host_access`), and so do some volumes (`spec::ReservedVolume`).
 
 use crate::{Error, host_access};
 use axum::extract::FromRequestParts;

@@ -3,7 +3,6 @@
 use super::Backend;
 use super::errors::{engine_error, refused};
 use super::services::asked;
-use api::Error;
 use async_trait::async_trait;
 use containers::volumes::ReplicatedVolumeState;
 use containers::{Cluster, ClusterContainer, ContainerChange, matches};
@@ -12,6 +11,7 @@ use model::{
     Network, NetworkId, NetworkSpec, Node, NodeId, ReplicatedVolumeSpec, Service, ServiceId, ServiceSpec,
     Standalone, Task, VolumeDriver, VolumeId, container_id,
 };
+use server::Error;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,7 +49,7 @@ impl Backend {
     async fn known_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>> {
         if self.is_worker() {
             let known: Result<Vec<ClusterContainer>, Error> =
-                self.get_from_leader(&api::standalone_path(wanted)).await;
+                self.get_from_leader(&server::standalone_path(wanted)).await;
             let mut known = known.ok()?;
             for one in &mut known {
                 one.here = one.node.id.as_str() == self.node.identity.borrow().node_id();

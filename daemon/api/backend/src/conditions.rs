@@ -2,11 +2,11 @@
 
 use crate::Backend;
 use crate::peers::Unready;
-use api::Error;
 use appliance::conditions::Source;
 use controlapi::conditions::{self, Unknown};
 use model::{CONDITIONS_ROUTE, Condition, ConditionKind, NodeId};
 use node::{LocalNodeState, Node, neighbours};
+use server::Error;
 use statedir::set_aside::{self, Reason};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -141,7 +141,7 @@ impl Backend {
 
 /// Conditions of the card's systems, kept copies of volumes, and memberships that a person may want back. Blocks.
 fn in_files(node: &Node) -> Vec<Condition> {
-    let kept = replication::kept_copies(&node.config.state_dir).into_iter();
+    let kept = drbd::kept_copies(&node.config.state_dir).into_iter();
     let kept = kept.map(|text| Condition::new(ConditionKind::KeptCopy, text));
     let aside = set_aside::list(&node.board.state).unwrap_or_default().into_iter();
     // Nobody misses an unused cluster.

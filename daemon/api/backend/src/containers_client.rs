@@ -2,13 +2,13 @@
 
 use super::Backend;
 use super::peers::{LEADER, unavailable};
-use api::Error;
-use api::backend::{RegistryAuth, Unanswered};
 use containers::{BoardContainer, ContainerCreateConfig, CreatedContainer};
 use model::{LocalMount, LocalState, Node, ServiceId};
+use rpc::proto::containers_client::ContainersClient;
+use rpc::proto::{ContainerStatusCall, CreateContainerCall, DiscardContainersCall, Mount, Refusal};
+use server::Error;
+use server::backend::{RegistryAuth, Unanswered};
 use tonic::{Code, Status};
-use wire::proto::containers_client::ContainersClient;
-use wire::proto::{ContainerStatusCall, CreateContainerCall, DiscardContainersCall, Mount, Refusal};
 
 /// An error that another board gives in place of an answer.
 fn refusal(refusal: Refusal) -> Error {

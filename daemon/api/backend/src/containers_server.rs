@@ -1,18 +1,18 @@
 //! Answers to other boards about standalone containers (`Containers` in wire/proto).
 
 use super::Backend;
-use api::{Error, Place};
 use containers::{Cluster as _, Containers};
 use http::StatusCode;
 use manager::CurrentManager;
 use model::{Hidden, LocalMount, ServiceId};
-use std::sync::Arc;
-use tonic::{Request, Response, Status};
-use wire::proto::containers_server::Containers as Calls;
-use wire::proto::{
+use rpc::proto::containers_server::Containers as Calls;
+use rpc::proto::{
     ContainerStatusCall, ContainerStatusReply, CreateContainerCall, CreateContainerReply,
     DiscardContainersCall, DiscardContainersReply, Mount, Refusal,
 };
+use server::{Error, Place};
+use std::sync::Arc;
+use tonic::{Request, Response, Status};
 
 /// Answers calls about standalone containers.
 pub struct ContainersService {

@@ -1,7 +1,7 @@
 //! Errors of other crates as those that the Engine API answers with.
 
-use api::Error;
 use controlapi::Refusal;
+use server::Error;
 
 /// An error of the managers, in the words of Swarm.
 pub(super) fn refused(refusal: Refusal) -> Error {

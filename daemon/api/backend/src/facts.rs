@@ -1,12 +1,12 @@
 //! This board and where it stands, for `docker info`.
 
-use api::backend::{Facts, KernelLimits};
 use appliance::system::{self, OS_RELEASE};
 use exec::Engine;
 use model::NodeRole;
 use node::LocalNodeState;
 use node::Node;
 use runtime::Runtime;
+use server::backend::{Facts, KernelLimits};
 
 /// Gathers what `docker info` shows.
 pub async fn gather(node: &Node, runtime: &Runtime, engine: &Engine) -> Facts {

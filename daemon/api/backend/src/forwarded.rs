@@ -1,9 +1,9 @@
 //! Requests to the Engine API that other boards forward to this one.
 
 use super::Backend;
-use api::Error;
-use api::backend::Peers as _;
 use async_trait::async_trait;
+use server::Error;
+use server::backend::Peers as _;
 use std::sync::Arc;
 
 /// Answers requests that other boards forward.
@@ -17,7 +17,7 @@ pub struct ForwardedRequests {
 #[async_trait]
 impl manager::EngineApi for ForwardedRequests {
     async fn answer(&self, request: http::Request<manager::Body>) -> http::Response<manager::Body> {
-        api::answer(&self.router, request).await
+        server::answer(&self.router, request).await
     }
 
     async fn relay(
@@ -37,6 +37,6 @@ impl manager::EngineApi for ForwardedRequests {
             Ok(node) => self.backend.ask_node(&node, request).await,
             Err(error) => Err(error),
         };
-        answer.unwrap_or_else(api::refusal)
+        answer.unwrap_or_else(server::refusal)
     }
 }

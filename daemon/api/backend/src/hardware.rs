@@ -1,9 +1,9 @@
 //! Requests about the board itself: its light, its restart.
 
 use super::Backend;
-use api::Error;
-use api::backend::hardware::Hardware;
 use async_trait::async_trait;
+use server::Error;
+use server::backend::hardware::Hardware;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -9,15 +9,15 @@ use images::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, Shar
 use manager::Manager;
 use model::{NodeState, Platform, Timestamp};
 use node::candidates;
+use rpc::proto::images_client::ImagesClient;
+use rpc::proto::{
+    Board, BoardsCall, Content, FindImageCall, FindImageReply, HasContentCall, HasContentReply,
+    ReadContentCall, TurnCall,
+};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-use wire::proto::images_client::ImagesClient;
-use wire::proto::{
-    Board, BoardsCall, Content, FindImageCall, FindImageReply, HasContentCall, HasContentReply,
-    ReadContentCall, TurnCall,
-};
 
 /// For the leader to say which boards are up.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);

@@ -7,17 +7,17 @@ use exec::Error;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use images::{ContentRef, Route, SharedImage};
-use std::sync::Arc;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
-use wire::Caller;
-use wire::proto::images_server::Images as Calls;
-use wire::proto::{
+use rpc::Caller;
+use rpc::proto::images_server::Images as Calls;
+use rpc::proto::{
     BoardsCall, BoardsReply, Content, ContentPiece, FindImageCall, FindImageReply, HasContentCall,
     HasContentReply, NeededImagesCall, NeededImagesReply, ReadContentCall, ReferencesCall, ReferencesReply,
     TurnCall, TurnReply,
 };
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status};
 
 /// Contents that are asked for in one call: a layer has two forms.
 const MAX_CONTENTS: usize = 64;

@@ -3,10 +3,10 @@
 use super::Backend;
 use super::errors::refused;
 use super::peers::NOT_A_MANAGER;
-use api::{Error, Place};
 use controlapi::Refusal;
 use manager::Manager;
 use node::LocalNodeState;
+use server::{Error, Place};
 
 /// Swarm's words outside of a cluster.
 pub(super) const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this \

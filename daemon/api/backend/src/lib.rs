@@ -1,4 +1,4 @@
-//! The Engine API's [`api::Backend`] on a board: passes requests on to the node's manager, the runtime and other boards.
+//! The Engine API's [`server::Backend`] on a board: passes requests on to the node's manager, the runtime and other boards.
 //!
 //! Work that needs several of these has its steps here: backups, operations, and [`upkeep`]. Its decisions are functions of the crates
 //! below. This crate must not know routes or arguments.
@@ -37,10 +37,6 @@ pub use containers_server::ContainersService;
 pub use forwarded::ForwardedRequests;
 pub use images_server::ImagesService;
 
-use api::backend::{
-    ContextRequest, Distribution, Facts, InitRequest, JoinRequest, NewContext, RegistryAuth, Rotate, Stream,
-};
-use api::{Error, Place};
 use async_trait::async_trait;
 use controlapi::services::{ServiceRequest, SpecSource};
 use controlapi::{access, cluster};
@@ -57,6 +53,10 @@ use node::LocalNodeState;
 use node::Node;
 use node::command::Command;
 use runtime::Runtime;
+use server::backend::{
+    ContextRequest, Distribution, Facts, InitRequest, JoinRequest, NewContext, RegistryAuth, Rotate, Stream,
+};
+use server::{Error, Place};
 use services::asked;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -89,7 +89,7 @@ pub struct Backend {
     /// Steps of operations that this board performs.
     steps: operations::Steps,
     /// Images that users removed lately.
-    removed_images: api::RemovedImages,
+    removed_images: server::RemovedImages,
     /// The time until which the LED blinks for somebody who looks for this board.
     blinking: watch::Sender<Option<Instant>>,
 }
@@ -113,7 +113,7 @@ impl Backend {
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
             steps: operations::Steps::default(),
-            removed_images: api::RemovedImages::open(&config.node.state_dir),
+            removed_images: server::RemovedImages::open(&config.node.state_dir),
             blinking: watch::Sender::default(),
         });
         backups::remove_left_copy(&config.node.state_dir).await;
@@ -136,7 +136,7 @@ impl Backend {
 }
 
 #[async_trait]
-impl api::Backend for Backend {
+impl server::Backend for Backend {
     async fn facts(&self) -> Facts {
         let mut facts = facts::gather(&self.node, &self.runtime, &self.engine).await;
         facts.image_cleanup = self.image_cleanup;
@@ -146,11 +146,11 @@ impl api::Backend for Backend {
         facts
     }
 
-    async fn note_removed_image(&self, image: api::backend::RemovedImage) {
+    async fn note_removed_image(&self, image: server::backend::RemovedImage) {
         self.removed_images.note(image).await;
     }
 
-    async fn service_references(&self) -> Result<syntax::ServiceReferences, Error> {
+    async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         self.references_of_services().await
     }
 
@@ -163,7 +163,7 @@ impl api::Backend for Backend {
         ids.map_err(|error| Error::Unavailable(error.to_string()))
     }
 
-    async fn removed_images(&self) -> Vec<api::backend::RemovedImage> {
+    async fn removed_images(&self) -> Vec<server::backend::RemovedImage> {
         self.removed_images.all()
     }
 
@@ -239,23 +239,23 @@ impl api::Backend for Backend {
         self.manager()?.revoke_access(id).await.map_err(refused)
     }
 
-    fn updates(&self) -> &dyn api::backend::updates::Updates {
+    fn updates(&self) -> &dyn server::backend::updates::Updates {
         self
     }
 
-    fn hardware(&self) -> &dyn api::backend::hardware::Hardware {
+    fn hardware(&self) -> &dyn server::backend::hardware::Hardware {
         self
     }
 
-    fn backups(&self) -> &dyn api::backend::backups::Backups {
+    fn backups(&self) -> &dyn server::backend::backups::Backups {
         self
     }
 
-    fn volumes(&self) -> &dyn api::backend::volumes::Volumes {
+    fn volumes(&self) -> &dyn server::backend::volumes::Volumes {
         self
     }
 
-    fn operations(&self) -> &dyn api::backend::operations::Operations {
+    fn operations(&self) -> &dyn server::backend::operations::Operations {
         self
     }
 

@@ -1,8 +1,8 @@
 //! Answers that are lines of JSON, of work that takes long.
 
-use api::backend::Stream;
 use bytes::Bytes;
 use serde_json::{Value, json};
+use server::backend::Stream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 

@@ -2,8 +2,6 @@
 
 use super::Backend;
 use super::registry::credentials;
-use api::Error;
-use api::backend::{RegistryAuth, Stream};
 use async_trait::async_trait;
 use bytes::Bytes;
 use containers::local::{Action, Commit, LocalRuntime, Session};
@@ -14,6 +12,8 @@ use model::{
     LocalPath, LocalProcesses, LocalSample, LocalUnpack, LogLine, LogOptions, Platform, PushStep, Timestamp,
     WaitCondition,
 };
+use server::Error;
+use server::backend::{RegistryAuth, Stream};
 use std::collections::HashMap;
 use tokio_stream::wrappers::ReceiverStream;
 

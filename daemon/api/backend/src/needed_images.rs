@@ -6,7 +6,7 @@ use exec::Error;
 use manager::Manager;
 use model::NodeId;
 use node::LocalNodeState;
-use wire::proto::{NeededImagesCall, NeededImagesReply};
+use rpc::proto::{NeededImagesCall, NeededImagesReply};
 
 impl Backend {
     /// Names of the images that this board is to have before a service with a replicated volume comes here.

@@ -1,19 +1,19 @@
 //! The way to other boards: requests to the Engine API that they answer.
 
 use super::Backend;
-use api::Error;
-use api::backend::{Peers, RegistryAuth, Stream, Unanswered};
 use async_trait::async_trait;
 use bytes::Bytes;
 use containers::{BoardContainer, ContainerCreateConfig, CreatedContainer};
 use futures::StreamExt as _;
 use model::{Node, ServiceId};
 use node::candidates;
+use rpc::api_proxy::{self, Head};
+use rpc::proto::door_client::DoorClient;
+use rpc::proto::{Piece, ReadyCall};
+use server::Error;
+use server::backend::{Peers, RegistryAuth, Stream, Unanswered};
 use std::time::Duration;
 use tonic::transport::Channel;
-use wire::api_proxy::{self, Head};
-use wire::proto::door_client::DoorClient;
-use wire::proto::{Piece, ReadyCall};
 
 /// A manager of an older release sends a whole answer in one piece.
 const MAX_CHUNK: usize = 256 << 20;
@@ -133,7 +133,7 @@ impl Peers for Backend {
         request: http::Request<Stream<Bytes>>,
     ) -> Result<http::Response<Stream<Bytes>>, Error> {
         // The leader's steps, clients of all releases and relayed workers all pass here.
-        if request.uri().path().ends_with(api::BACKUP_WORK) && !node.is_trusted() {
+        if request.uri().path().ends_with(server::BACKUP_WORK) && !node.is_trusted() {
             return Err(Error::Forbidden(node.backup_refusal()));
         }
         let who = node.description.hostname.as_str();

@@ -2,15 +2,15 @@
 
 use super::Backend;
 use super::errors::refused;
-use api::{Error, Place};
 use containers::Cluster as _;
 use controlapi::node_images::references;
 use manager::Manager;
 use model::{Node, Service};
 use node::LocalNodeState;
+use rpc::proto::ReferencesCall;
+use server::{Error, Place};
+use spec::ServiceReferences;
 use std::time::Duration;
-use syntax::ServiceReferences;
-use wire::proto::ReferencesCall;
 
 /// For an election, and the leader's answer.
 const TIMEOUT: Duration = Duration::from_secs(20);

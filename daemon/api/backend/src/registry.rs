@@ -1,9 +1,9 @@
 //! Questions to registries of images.
 
 use super::Backend;
-use api::Error;
-use api::backend::{Distribution, Fallback, RegistryAuth};
 use images::Credentials;
+use server::Error;
+use server::backend::{Distribution, Fallback, RegistryAuth};
 
 /// The credentials in a request, for the registry.
 pub(super) fn credentials(auth: Option<&RegistryAuth>) -> Result<Option<Credentials>, Error> {

@@ -40,7 +40,7 @@ impl Backend {
         if let Some(seen) = own.as_ref().filter(|seen| leads || is_settled(seen)) {
             return volumes_in(seen);
         }
-        match self.get_from_leader(api::REPLICATED_VOLUMES).await {
+        match self.get_from_leader(server::REPLICATED_VOLUMES).await {
             Ok(all) => all,
             Err(error) => {
                 tracing::debug!(%error, "the leader does not tell of replicated volumes");
@@ -76,7 +76,7 @@ impl Backend {
                 let seen = manager.merged().await;
                 seen.map(|seen| volumes_in(&seen)).map_err(refused)
             }
-            _ => self.get_from_leader(api::REPLICATED_VOLUMES).await,
+            _ => self.get_from_leader(server::REPLICATED_VOLUMES).await,
         };
         match all {
             Ok(all) => Some(all.into_iter().map(|one| one.volume.spec.name).collect()),

@@ -1,10 +1,10 @@
 //! Requests for services, as the managers take them.
 
 use super::registry::credentials;
-use api::Error;
-use api::backend::RegistryAuth;
 use controlapi::services::ServiceRequest;
 use model::ServiceSpec;
+use server::Error;
+use server::backend::RegistryAuth;
 
 /// A service, with credentials only if they say something.
 pub(super) fn asked(spec: ServiceSpec, auth: Option<RegistryAuth>) -> Result<ServiceRequest, Error> {

@@ -2,13 +2,13 @@
 
 use super::Backend;
 use super::errors::refused;
-use api::Error;
-use api::backend::{InitRequest, JoinRequest};
 use controlapi::{cluster, subnets};
 use model::Hidden;
 use node::LocalNodeState;
 use node::asked_addresses::{self, NodeAddresses};
 use node::command::{Answer, Command, Init, Join};
+use server::Error;
+use server::backend::{InitRequest, JoinRequest};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::TcpListener;

@@ -1,10 +1,10 @@
 //! Installing images, as the API asks for it.
 
 use super::Backend;
-use api::Error;
-use api::backend::Stream;
-use api::backend::updates::{Manifest, Source, Step, Updates};
 use async_trait::async_trait;
+use server::Error;
+use server::backend::Stream;
+use server::backend::updates::{Manifest, Source, Step, Updates};
 use slots::Progress;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;

@@ -2,11 +2,11 @@
 
 use super::Backend;
 use super::peers::NOT_A_MANAGER;
-use api::Error;
-use api::backend::volumes::VolumeFilter;
 use async_trait::async_trait;
 use containers::volumes::NewVolume;
 use model::{REPLICATED, Volume};
+use server::Error;
+use server::backend::volumes::VolumeFilter;
 use tokio::sync::Semaphore;
 use volumes::{VolumeError, Volumes};
 
@@ -43,7 +43,7 @@ impl Backend {
 }
 
 #[async_trait]
-impl api::backend::volumes::Volumes for Backend {
+impl server::backend::volumes::Volumes for Backend {
     async fn list(&self) -> Result<Vec<Volume>, Error> {
         self.on_disk(|volumes| Ok(volumes.list())).await
     }

@@ -3,8 +3,6 @@
 
 use super::Backend;
 use super::peers::{LEADER, NOT_A_MANAGER, Unready};
-use api::backend::{Facts, Peers as _};
-use api::{Error, Place};
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -14,6 +12,8 @@ use node::LocalNodeState;
 use node::candidates;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use server::backend::{Facts, Peers as _};
+use server::{Error, Place};
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -105,7 +105,7 @@ impl Backend {
         let internal = |error: &dyn std::fmt::Display| Error::Internal(format!("{path}: {error}"));
         let request = http::Request::builder()
             .uri(path)
-            .header(api::roles::HEADER, AccessRole::Admin.as_str())
+            .header(server::roles::HEADER, AccessRole::Admin.as_str())
             .body(Bytes::new())
             .map_err(|error| internal(&error))?;
         let answer = self.ask_leader(request).await.map_err(|failed| failed.error)?;

@@ -3,13 +3,13 @@
 use crate::Inner;
 use crate::proto::control_client::ControlClient;
 use crate::proto::{DiskUsageRequest, PruneRequest, Time, UsageRecord};
-use api::Error;
 use axum::Json;
 use axum::extract::State;
 use httpserver::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::Timestamp;
 use serde_json::{Value, json};
+use server::Error;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;

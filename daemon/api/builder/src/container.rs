@@ -2,12 +2,12 @@
 
 use crate::placement::Excluded;
 use crate::settings;
-use api::{Engine, Error};
 use axum::http::Method;
 use images::Config;
 use model::{BOARD_SUBNET, Volume};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use server::{Engine, Error};
 use std::net::Ipv4Addr;
 use std::path::Path;
 

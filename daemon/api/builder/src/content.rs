@@ -3,7 +3,6 @@
 use crate::bases::STORE;
 use crate::credentials;
 use crate::grpc::{Connection, Request, Response};
-use api::Backend;
 use containerd_client::services::v1::{
     Info, InfoRequest, InfoResponse, ReadContentRequest, ReadContentResponse, WriteContentRequest,
     WriteContentResponse,
@@ -12,6 +11,7 @@ use futures::{StreamExt as _, stream};
 use images::{BuildContent, Images, base_digest};
 use model::Hidden;
 use model::errdefs::Error;
+use server::Backend;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use tokio::sync::watch;
@@ -152,7 +152,7 @@ impl SessionContent {
     /// copied here first.
     async fn offer(&self, digest: &str) -> Result<(String, u64), Status> {
         let failed = |error: &dyn std::fmt::Display| Status::unavailable(error.to_string());
-        let all = api::images_of(self.backend.clone()).await;
+        let all = server::images_of(self.backend.clone()).await;
         let all = all.map_err(|error| failed(&error))?;
         let image = all.into_iter().find(|image| base_digest(&image.id) == digest);
         let image = image.ok_or_else(|| Status::not_found(format!("content {digest}: not found")))?;

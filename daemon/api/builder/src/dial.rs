@@ -1,8 +1,8 @@
 //! The way to BuildKit in its container: the command `buildctl dial-stdio`, as `docker buildx` uses it. It leads to any board.
 
-use api::{Engine, Error};
 use futures::TryStreamExt as _;
 use serde_json::json;
+use server::{Engine, Error};
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream};

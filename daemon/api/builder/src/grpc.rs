@@ -1,12 +1,12 @@
 //! gRPC as it passes through: connections, and messages that are changed on the way.
 
-use api::Error;
 use bytes::{Buf as _, BufMut as _, Bytes};
 use http::Uri;
 use http::uri::PathAndQuery;
 use hyper::body::Incoming;
 use hyper::server::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use server::Error;
 use std::convert::Infallible;
 use std::io;
 use std::pin::Pin;

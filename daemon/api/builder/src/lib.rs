@@ -32,7 +32,6 @@ mod solve;
 mod start_progress;
 mod upload;
 
-use api::{Backend, Builds, Engine, Error};
 use async_trait::async_trait;
 use axum::Router;
 use axum::extract::{Request, State};
@@ -49,6 +48,7 @@ use hyper_util::rt::TokioIo;
 use images::Images;
 use model::{AccessRole, LocalImage, Task, TaskState};
 use serde_json::Value;
+use server::{Backend, Builds, Engine, Error};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -248,7 +248,7 @@ impl Inner {
 
     /// The cluster's images.
     async fn images(&self) -> Result<Vec<LocalImage>, Status> {
-        let images = api::images_of(self.backend.clone()).await;
+        let images = server::images_of(self.backend.clone()).await;
         images.map_err(|error| Status::unavailable(error.to_string()))
     }
 }

@@ -1,8 +1,8 @@
 //! Keeps BuildKit off workers that are not trusted. It sees each build's files, secrets and logins, and decides what is in the image.
 
 use crate::container;
-use api::{Backend, Error};
 use model::{Node, NodeId};
+use server::{Backend, Error};
 
 /// Where BuildKit must not run.
 #[derive(Debug, Default, PartialEq, Eq)]

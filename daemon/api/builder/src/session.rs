@@ -9,8 +9,8 @@ use crate::Inner;
 use crate::grpc::{self, Connection};
 use crate::proto::BytesMessage;
 use crate::proto::control_client::ControlClient;
-use api::Error;
 use axum::http::HeaderMap;
+use server::Error;
 use std::sync::Arc;
 use tokio::io::{
     AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream, ReadHalf, WriteHalf,

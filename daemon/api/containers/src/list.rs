@@ -4,7 +4,7 @@ use crate::images::familiar;
 use crate::local::choose;
 use crate::{ClusterContainer, Error, inspect};
 use model::{LocalContainer, LocalState, Timestamp};
-use syntax::{Filters, Names};
+use spec::{Filters, Names};
 
 /// Names of the filters of `docker ps`.
 pub const LIST_FILTERS: [&str; 17] = [

@@ -4,9 +4,9 @@ use axum::extract::FromRequestParts;
 use axum::http::Uri;
 use axum::http::request::Parts;
 use model::errdefs::Error;
+use spec::{Filters, timestamp};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use syntax::{Filters, timestamp};
 
 /// The query of a request.
 pub fn query(uri: &Uri) -> Query {

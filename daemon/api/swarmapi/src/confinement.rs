@@ -4,7 +4,7 @@ use crate::Error;
 use crate::roles::Client;
 use crate::state::ApiState;
 use model::{AccessRole, ContainerSpec, Labels, SecretId, ServiceSpec};
-use syntax::{CONFINED, ReservedVolume, is_confined, is_privileged};
+use spec::{CONFINED, ReservedVolume, is_confined, is_privileged};
 
 /// Checks a spec that a client sends, and sets its mark. `old`: the spec that it replaces.
 pub(crate) async fn admit(

@@ -60,7 +60,7 @@ fn shown(mut service: Service) -> Service {
     let specs = Some(&mut service.spec).into_iter();
     for spec in specs.chain(&mut service.previous_spec) {
         // Clients compare labels with those that they sent.
-        spec.labels.remove(syntax::CONFINED);
+        spec.labels.remove(spec::CONFINED);
         if let Some(endpoint) = &mut spec.endpoint_spec {
             endpoint.mode.get_or_insert_default();
             for port in endpoint.ports.iter_mut().flatten() {

@@ -9,8 +9,8 @@ use axum::Json;
 use axum::extract::{Path, State};
 use httpserver::{HttpError, JsonList, Query};
 use model::{Node, NodeId, Service, ServiceId, Task, TaskState};
+use spec::Filters;
 use std::collections::HashMap;
-use syntax::Filters;
 
 /// `GET /tasks`
 pub(crate) async fn list(
@@ -72,7 +72,7 @@ impl<'a> TaskFilter<'a> {
         let is_up_to_date = || {
             service.is_some_and(|service| {
                 let job = service.job_status.as_ref();
-                !syntax::is_dirty(service, task, node.copied())
+                !spec::is_dirty(service, task, node.copied())
                     && job.is_none_or(|job| Some(job.job_iteration) == task.job_iteration)
             })
         };

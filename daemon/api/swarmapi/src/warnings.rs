@@ -1,7 +1,7 @@
 //! Warnings to the user of a new service: settings without effect, and when a job first runs. Pure.
 
 use model::{ServiceSpec, Task, Timestamp};
-use syntax::{DataMount, LabelOptions, Schedule};
+use spec::{DataMount, LabelOptions, Schedule};
 
 /// Properties that a placement can be spread over; others are ignored, as in Swarm.
 const SPREAD_OVER: [&str; 4] = ["node.labels.", "engine.labels.", "node.id", "node.hostname"];
@@ -50,7 +50,7 @@ pub(crate) fn spread_volumes(spec: &ServiceSpec) -> Vec<String> {
         ..Task::default()
     };
     let is_written = |mount: &DataMount| mount.is_writable && !mount.is_folder() && !mount.is_of_slot;
-    syntax::data_mounts(&task)
+    spec::data_mounts(&task)
         .filter(is_written)
         .map(|mount| mount.name)
         .collect()

@@ -3,10 +3,10 @@
 use crate::image::{self, Image};
 use crate::object::{Object, change, to_json};
 use crate::{recreate, removal};
-use api::{Engine, Error, OPERATIONS};
 use axum::http::Method;
 use model::{Availability, NodeSpec, Service, ServiceSpec};
 use serde::Deserialize;
+use server::{Engine, Error, OPERATIONS};
 
 /// A form of the page.
 #[derive(Debug, Default, Deserialize)]

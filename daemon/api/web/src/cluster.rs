@@ -2,7 +2,6 @@
 
 use crate::conditions;
 use crate::refusal::readable;
-use api::{Engine, Error, OPERATIONS};
 use futures::future::join_all;
 use model::{
     AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, Node, NodeId, NodeState, Operation, Service, Task,
@@ -10,6 +9,7 @@ use model::{
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use server::{Engine, Error, OPERATIONS};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};

@@ -1,13 +1,13 @@
 //! Keeps other sites from acting, bounds what is sent, and tells the browser what the page may do.
 
 use crate::refusal::Refusal;
-use api::Error;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use server::Error;
 use std::time::Duration;
 
 /// Largest form, in bytes. Whoever sends it may be nobody yet.

@@ -1,9 +1,9 @@
 //! The image that a name means now. The docker command looks for it too before it makes or changes a service: then all boards run the
 //! same one, and a name that means none is refused at once.
 
-use api::backend::{Distribution, Fallback};
-use api::{Engine, Error};
 use model::{Platform, TaskSpec, Timestamp};
+use server::backend::{Distribution, Fallback};
+use server::{Engine, Error};
 use std::time::Duration;
 
 /// For the Engine API, whose own limits for a mirror and a slow registry are shorter.

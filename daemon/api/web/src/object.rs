@@ -1,11 +1,11 @@
 //! Objects of the cluster, read and changed by the Engine API.
 
-use api::{Engine, Error};
 use axum::http::Method;
 use model::Version;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use server::{Engine, Error};
 
 /// Tries of a change that conflicts with somebody else's.
 const TRIES: usize = 5;

@@ -9,7 +9,7 @@ use std::num::NonZeroU32;
 
 /// The label of the cluster's spec with the record of a chosen password. It is a label so that managers of older releases keep
 /// it; the Engine API shows it to administrators only.
-pub use api::roles::WEB_PASSWORD as LABEL;
+pub use server::roles::WEB_PASSWORD as LABEL;
 
 /// The label of a role's password.
 pub fn label(role: AccessRole) -> String {

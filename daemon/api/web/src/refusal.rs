@@ -1,8 +1,8 @@
 //! Errors as the page's script shows them.
 
-use api::Error;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use server::Error;
 
 /// An error: its text alone.
 pub(crate) struct Refusal(pub Error);

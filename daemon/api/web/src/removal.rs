@@ -1,11 +1,11 @@
 //! Removing what takes several requests: a stack, and a board that is lost.
 
 use crate::object::change;
-use api::{Engine, Error};
 use axum::http::Method;
 use model::{Node, NodeRole, NodeSpec, NodeState, STACK_LABEL};
 use serde::Deserialize;
 use serde_json::json;
+use server::{Engine, Error};
 use std::time::Duration;
 use tokio::time::Instant;
 

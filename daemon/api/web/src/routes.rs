@@ -16,7 +16,6 @@ use crate::stack::{self, Stacks};
 use crate::start::Start;
 use crate::tasks;
 use crate::update::Updates;
-use api::{Engine, Error};
 use axum::body::Body;
 use axum::extract::{ConnectInfo, FromRequest as _, Path, Request, State};
 use axum::http::uri::Authority;
@@ -32,6 +31,7 @@ use httpserver::{Admission, refusal_status};
 use maud::Markup;
 use model::{AccessRole, Hidden, Timestamp};
 use serde::Deserialize;
+use server::{Engine, Error};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -63,7 +63,7 @@ struct Page {
     history: Mutex<History>,
 }
 
-/// The page, which asks `engine_api` ([`api::router`]). Requests must come with the address that they are from ([`ConnectInfo`]).
+/// The page, which asks `engine_api` ([`server::router`]). Requests must come with the address that they are from ([`ConnectInfo`]).
 ///
 /// # Errors
 /// If the system gives no random numbers.

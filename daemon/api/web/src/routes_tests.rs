@@ -244,7 +244,7 @@ fn page_with_roles(state: &std::path::Path) -> Router {
     };
     let labels = model::Labels::from([AccessRole::View, AccessRole::Deploy].map(record));
     let engine_api = Router::new().fallback(move |request: Request| {
-        let may = api::roles::Client::of(&request).may(request.method(), request.uri());
+        let may = server::roles::Client::of(&request).may(request.method(), request.uri());
         let answer = match request.uri().path() {
             "/info" => json!({ "Swarm": { "Cluster": { "Spec": { "Labels": labels } } } }),
             "/bramble/board" => json!({ "Name": "kitchen", "Cluster": "home" }),
@@ -307,5 +307,5 @@ async fn every_route_has_a_row_and_admits_exactly_its_roles() {
             );
         }
     }
-    files::remove_folder(&state).unwrap();
+    atomicfile::remove_folder(&state).unwrap();
 }

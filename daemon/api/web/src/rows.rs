@@ -8,9 +8,9 @@ use model::{
     Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState, Timestamp,
     UpdateState,
 };
+use spec::{LabelOptions, ServicePage};
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
-use syntax::{LabelOptions, ServicePage};
 
 /// Boards that are named in a row.
 const NAMED: usize = 4;

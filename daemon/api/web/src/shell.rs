@@ -3,7 +3,6 @@
 //!
 //! A shell ends with its session, when nobody reads it any more, or types for long.
 
-use api::{Engine, Error};
 use axum::http::Method;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
@@ -12,6 +11,7 @@ use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde_json::json;
+use server::{Engine, Error};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

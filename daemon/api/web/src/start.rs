@@ -1,10 +1,10 @@
 //! Starting a service: a form becomes the specification that `docker service create` would send. Pure.
 
 use crate::image::Image;
-use api::Error;
 use model::{BindOptions, Mount};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use server::Error;
 
 /// The form. All of it is text, as people leave fields empty.
 #[derive(Debug, Default, Deserialize)]
@@ -70,7 +70,7 @@ fn mount(line: &str) -> Result<Mount, Error> {
              path of a board's folder."
         )));
     }
-    let mount = api::volume_option(line)?;
+    let mount = server::volume_option(line)?;
     let options = mount.bind_options.map(|options| BindOptions {
         create_mountpoint: None,
         ..options

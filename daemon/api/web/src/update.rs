@@ -1,13 +1,13 @@
 //! Updates of all boards' systems. The board whose page somebody asked carries them out, by what `bramble update` does. It restarts on the way
 //! itself: the file `rollout.json` has what it needs to go on then.
 
-use api::Error;
+use atomicfile::{read_json, write_json};
 use axum::body::Body;
 use cli::ApiClient;
 use cli::update::{BoardProgress, Follower, Plan, Rollout, Source};
-use files::{read_json, write_json};
 use futures::StreamExt as _;
 use model::AccessRole;
+use server::Error;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -3,11 +3,11 @@
 use super::web_page::WebPage;
 use anyhow::Context as _;
 use appliance::conditions::{BoardConditions, Source};
+use dataplane::{Network, PagesNetworking};
+use drbd::Replicated;
 use exec::{Engine, Networking, Replication as _};
 use model::{Condition, ConditionKind, Labels};
-use network::{Network, PagesNetworking};
 use node::settings::Config;
-use replication::Replicated;
 use runtime::Runtime;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,12 +52,12 @@ pub async fn open(
     Ok((network, engine, runtime))
 }
 
-fn networking(config: &Config, port_80: Option<u16>) -> network::Config {
-    network::Config {
+fn networking(config: &Config, port_80: Option<u16>) -> dataplane::Config {
+    dataplane::Config {
         // It lasts, so that boards that all lost their power find each other again without a manager.
         wireguard_key: config.node.state_dir.join("wireguard.key"),
         port_80,
-        ..network::Config::in_run_dir(&config.node.run_dir)
+        ..dataplane::Config::in_run_dir(&config.node.run_dir)
     }
 }
 

@@ -3,7 +3,6 @@
 use super::web_page::WebPage;
 use crate::tcp;
 use anyhow::Context as _;
-use api::roles::Client;
 use backend::Backend;
 use builder::Builder;
 use manager::CurrentManager;
@@ -11,15 +10,16 @@ use node::Node;
 use node::daemon_tasks::Tasks;
 use node::join_requests::JoinRequests;
 use node::settings::Config;
+use rpc::proto::containers_server::ContainersServer;
+use rpc::proto::images_server::ImagesServer;
+use rpc::{Limits, Listeners};
+use server::roles::Client;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
-use wire::proto::containers_server::ContainersServer;
-use wire::proto::images_server::ImagesServer;
-use wire::{Limits, Listeners};
 
 /// For streams that never end by themselves (sessions, logs) after the node's life.
 const STREAMS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ impl Sockets {
         let images = backend.runtime.images().clone();
         let registries = images.registries().clone();
         let builder = Builder::new(backend.clone(), images, self.buildkit, registries);
-        let router = api::router_with(backend.clone(), Arc::new(builder.clone()));
+        let router = server::router_with(backend.clone(), Arc::new(builder.clone()));
         builder.set_engine_api(&router);
         let idle = builder.clone().stop_when_idle(shutdown.clone());
         tasks.spawn_optional("BuildKit", idle);
@@ -78,7 +78,7 @@ impl Sockets {
         let boards = serve_boards(&node, listeners, router.clone(), backend.clone(), shutdown, ended);
         tasks.spawn("server for other boards", boards);
         // Whoever may open the socket is an administrator.
-        let local = api::for_client(api::router_with(backend, Arc::new(builder)), Client::local());
+        let local = server::for_client(server::router_with(backend, Arc::new(builder)), Client::local());
         tasks.spawn("Engine API", httpserver::serve(self.api, local, shutdown.clone()));
         let tls = Arc::new(tcp::BoardTls::default());
         let certifying = tcp::certify(node.clone(), tls.clone(), shutdown.clone());
@@ -105,7 +105,7 @@ fn serve_boards(
 ) -> impl Future<Output = ()> + Send + use<> {
     let containers = ContainersServer::new(backend::ContainersService {
         current: CurrentManager(node.manager.clone()),
-        containers: api::containers_of(backend.clone()),
+        containers: server::containers_of(backend.clone()),
         backend: backend.clone(),
     });
     let images = ImagesServer::new(backend::ImagesService(backend.clone()));
@@ -115,10 +115,10 @@ fn serve_boards(
         Arc::new(JoinRequests(node.clone())),
         Arc::new(backend::ForwardedRequests { router, backend }),
     )
-    .add_service(containers.max_decoding_message_size(wire::MAX_MESSAGE))
+    .add_service(containers.max_decoding_message_size(rpc::MAX_MESSAGE))
     .add_service(images.max_decoding_message_size(64 << 10));
     let stop = shutdown.clone();
-    let serving = wire::serve(
+    let serving = rpc::serve(
         listeners,
         node.tls.clone(),
         node.trust.clone(),
@@ -154,7 +154,7 @@ fn listen_api(path: &Path) -> anyhow::Result<UnixListener> {
         std::fs::create_dir_all(folder).with_context(|| format!("making {}", folder.display()))?;
     }
     // A socket that a dead daemon left behind.
-    files::remove(path).with_context(|| format!("removing the old {}", path.display()))?;
+    atomicfile::remove(path).with_context(|| format!("removing the old {}", path.display()))?;
     let listener = UnixListener::bind(path).with_context(|| format!("listening at {}", path.display()))?;
     // Whoever may talk to this socket rules the cluster: root and its group, as with Docker.
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o660))?;

@@ -3,7 +3,7 @@
 use crate::tcp::{self, BoardTls};
 use anyhow::Context as _;
 use axum::Router;
-use network::PagePort;
+use dataplane::PagePort;
 use node::Node;
 use node::settings::{Config, Listen};
 use rustls::ServerConfig;

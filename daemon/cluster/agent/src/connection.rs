@@ -83,7 +83,7 @@ pub async fn run(
             Code::FailedPrecondition => return Ended::Cloned(ended.message().to_owned()),
             _ => tracing::info!(why = ended.message(), "no session"),
         }
-        let leader = ended.metadata().get(wire::LEADER_HEADER);
+        let leader = ended.metadata().get(rpc::LEADER_HEADER);
         let leader: Option<SocketAddr> = leader.and_then(|at| at.to_str().ok()?.parse().ok());
         // Where we have just been sent, and found no leader: it may have moved, and others know better.
         hint = leader.filter(|_| leader != followed);

@@ -2,11 +2,11 @@
 
 use exec::Executor;
 use futures::StreamExt as _;
+use rpc::proto::{FromNode, Line, Lines, LinesEnd, SubscribeLogs, from_node};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
-use wire::proto::{FromNode, Line, Lines, LinesEnd, SubscribeLogs, from_node};
 
 /// Requests answered at the same time; one more is rejected with an explanation.
 const MAX_REQUESTS: usize = 64;

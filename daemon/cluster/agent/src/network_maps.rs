@@ -36,7 +36,7 @@ impl NetworkMapFile {
         let write = move || {
             // Strings, numbers and lists always serialize.
             let text = serde_json::to_vec(&*network_map).unwrap_or_default();
-            files::write_unsynced(&file, &text, files::PRIVATE)
+            atomicfile::write_unsynced(&file, &text, atomicfile::PRIVATE)
         };
         let written = tokio::task::spawn_blocking(write).await;
         if let Err(error) = written.unwrap_or_else(|error| Err(std::io::Error::other(error))) {

@@ -2,11 +2,11 @@
 
 use exec::Engine;
 use model::{Condition, NodeDescription, TlsInfo, Unfit};
+use rpc::proto;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::watch;
-use wire::proto;
 
 /// The node's identity, and those of its properties that managers need.
 #[derive(Clone)]
@@ -62,14 +62,14 @@ pub struct RaftNumbers {
 impl NodeInfo {
     pub(crate) fn unfit(&self) -> bytes::Bytes {
         let unfit = Unfit::of(&self.conditions.borrow());
-        unfit.as_ref().map(wire::encode).unwrap_or_default()
+        unfit.as_ref().map(rpc::encode).unwrap_or_default()
     }
 
     pub(crate) fn encoded_conditions(&self) -> bytes::Bytes {
         let conditions = self.conditions.borrow();
         match conditions.is_empty() {
             true => bytes::Bytes::new(),
-            false => wire::encode(&*conditions),
+            false => rpc::encode(&*conditions),
         }
     }
 

@@ -8,11 +8,11 @@
 use crate::network_state::NetworkState;
 use crate::session_state::SessionState;
 use model::NodeId;
+use rpc::Probed;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
-use wire::Probed;
 
 /// Between two probes of a board that answered, or is known not to.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,7 +34,7 @@ pub(crate) async fn unreachable(
         let last = *heartbeats.borrow_and_update();
         let silence = async {
             match last {
-                Some(at) => tokio::time::sleep_until(at + wire::SILENCE).await,
+                Some(at) => tokio::time::sleep_until(at + rpc::SILENCE).await,
                 None => std::future::pending().await,
             }
         };
@@ -49,7 +49,7 @@ pub(crate) async fn unreachable(
         // Let go before the probe: the session, which runs beside this, would wait for ever to write the state.
         let known = leader(&session_state.borrow());
         if let Some(leader) = known
-            && wire::probe(leader.address).await == Probed::Silent
+            && rpc::probe(leader.address).await == Probed::Silent
             && !heartbeats.has_changed().unwrap_or(true)
         {
             return leader;
@@ -84,7 +84,7 @@ pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
         // It may be back at another address.
         let moved = networks.underlay(&leader.node);
         let address = moved.map_or(leader.address, |ip| (ip, leader.address.port()).into());
-        if wire::probe(address).await == Probed::Connected {
+        if rpc::probe(address).await == Probed::Connected {
             break;
         }
     }
@@ -95,10 +95,10 @@ pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rpc::proto::Manager;
     use std::pin::pin;
     use std::sync::Arc;
     use tokio::net::TcpListener;
-    use wire::proto::Manager;
 
     #[tokio::test]
     async fn the_session_state_can_be_written_during_a_probe() {
@@ -111,7 +111,7 @@ mod tests {
             managers: vec![leader],
             ..SessionState::default()
         }));
-        let silent_since = Instant::now().checked_sub(wire::SILENCE).unwrap();
+        let silent_since = Instant::now().checked_sub(rpc::SILENCE).unwrap();
         let (_sender, heartbeats) = watch::channel(Some(silent_since));
         let mut probing = pin!(unreachable(heartbeats, &session_state));
         // The probe has connected, and has no answer yet.

@@ -14,6 +14,9 @@ use crate::worker::Worker;
 use exec::File;
 use model::network_map::{NetworkMap, NetworkMapChange};
 use model::{FileKey, Hidden, JoinKeyUpdate, NodeDescription, Task, TaskId, TaskState, Timestamp};
+use rpc::parts::PartialMessage;
+use rpc::proto::sessions_client::SessionsClient;
+use rpc::proto::{self, FromLeader, FromNode, from_leader, from_node};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,9 +25,6 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::transport::Channel;
-use wire::parts::PartialMessage;
-use wire::proto::sessions_client::SessionsClient;
-use wire::proto::{self, FromLeader, FromNode, from_leader, from_node};
 
 /// Between two descriptions of the board: a stick that is pulled out is noticed within this time.
 const DESCRIBE_INTERVAL: Duration = Duration::from_secs(5);
@@ -48,8 +48,8 @@ pub(crate) async fn session(
         return Status::internal("no stream");
     }
     let mut client = SessionsClient::new(channel)
-        .max_decoding_message_size(wire::MAX_MESSAGE)
-        .max_encoding_message_size(wire::MAX_MESSAGE);
+        .max_decoding_message_size(rpc::MAX_MESSAGE)
+        .max_encoding_message_size(rpc::MAX_MESSAGE);
     let _leader = volumes::LeaderGuard::new(worker.state.engine.replication.clone(), client.clone());
     let offers = Box::pin(unlisted::offer(worker, client.clone()));
     let incoming = match client.open(ReceiverStream::new(outgoing)).await {
@@ -57,7 +57,7 @@ pub(crate) async fn session(
         Err(status) => return status,
     };
     let (leader_heartbeat, leader_heartbeats) = watch::channel(None);
-    let (heartbeat_period, period) = watch::channel(wire::HEARTBEAT);
+    let (heartbeat_period, period) = watch::channel(rpc::HEARTBEAT);
     let heartbeats = heartbeats::send(me, out.clone(), period);
     let session = Session {
         worker,
@@ -90,7 +90,7 @@ pub(crate) async fn session(
 fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto::Hello {
     let raft_numbers = *me.raft_numbers.borrow();
     proto::Hello {
-        description: wire::encode(description),
+        description: rpc::encode(description),
         epoch: String::new(),
         have: 0,
         board: me.board.clone(),
@@ -113,7 +113,7 @@ fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto
 fn known(worker: &Worker) -> bytes::Bytes {
     let tasks = worker.tasks().into_iter();
     let known: BTreeMap<TaskId, TaskState> = tasks.map(|task| (task.id, task.desired_state)).collect();
-    wire::encode(&known)
+    rpc::encode(&known)
 }
 
 /// Explains to a person that this node can't read what the leader has sent.
@@ -220,7 +220,7 @@ impl Session<'_> {
             from_leader::Message::Welcome(welcome) => {
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
                 // The mesh wants to know soon who is gone, however patient the leader is.
-                self.heartbeat_period.send_replace(period.min(wire::HEARTBEAT));
+                self.heartbeat_period.send_replace(period.min(rpc::HEARTBEAT));
                 tracing::info!("session with the leader");
                 self.session_state
                     .send_modify(|state| (state.connected, state.trouble) = (true, None));

@@ -1,7 +1,7 @@
 //! The state of the session with the leader.
 
+use rpc::proto;
 use std::collections::BTreeSet;
-use wire::proto;
 
 /// The state of the session, and the managers' messages to the node beside its tasks.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -4,8 +4,8 @@
 use crate::mounts::mount;
 use crate::{Refusal, secrets_configs};
 use model::{ContainerSpec, HealthConfig, Privileges, ResourceRequirements, Task, Ulimit};
+use spec::template::{self, TemplateBoard};
 use std::collections::BTreeSet;
-use syntax::template::{self, TemplateBoard};
 
 /// Checks a container's spec, its templates too.
 ///

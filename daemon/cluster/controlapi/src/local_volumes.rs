@@ -93,7 +93,7 @@ fn change(
     now: Timestamp,
     edit: impl FnOnce(&mut LocalVolume) -> Result<(), Refusal>,
 ) -> Result<Transaction, Refusal> {
-    let name = &syntax::folder(name).unwrap_or_else(|| name.to_owned());
+    let name = &spec::folder(name).unwrap_or_else(|| name.to_owned());
     let old = view
         .local_volume(name)
         .or_else(|| reports.unstored.local_volume(name));

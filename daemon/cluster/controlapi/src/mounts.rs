@@ -114,7 +114,7 @@ fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Refusal> {
                 "a replicated volume needs a name of its own, the same for all tasks",
             ));
         }
-        let spec = syntax::replicated_volume(source, Labels::new(), driver.options.unwrap_or_default());
+        let spec = spec::replicated_volume(source, Labels::new(), driver.options.unwrap_or_default());
         return spec.map(drop).map_err(Refusal::container_spec);
     }
     if let Some(name) = driver.name.filter(|name| !matches!(name.as_str(), "" | "local")) {

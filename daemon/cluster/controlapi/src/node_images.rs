@@ -1,10 +1,10 @@
 //! Images that a node keeps for services, and those that it pulls for services that may come to it with a replicated volume.
 
 use model::{Node, NodeId, Task, TaskState};
+use spec::ServiceReferences;
 use state::View;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use syntax::ServiceReferences;
 
 /// The images and volumes that the cluster's services refer to.
 pub fn references(view: &View) -> ServiceReferences {

@@ -10,8 +10,8 @@ use model::{
     Timestamp, UpdateState, UpdateStatus, Version,
 };
 use rand::Rng;
+use spec::{LabelOptions, touches_tasks};
 use state::{Transaction, View};
-use syntax::{LabelOptions, touches_tasks};
 
 /// The source of an update's spec.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

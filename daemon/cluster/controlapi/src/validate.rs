@@ -7,8 +7,8 @@ use model::{
     ContainerSpec, EndpointMode, EndpointSpec, Placement, PortConfig, ResourceRequirements, RestartPolicy,
     ServiceSpec, TaskSpec, UpdateConfig,
 };
+use spec::{Constraint, LabelOptions};
 use std::collections::BTreeSet;
-use syntax::{Constraint, LabelOptions};
 
 /// All ports of TCP and UDP. Answers list each port, so ranges must not stand for any number of them.
 const MAX_PORTS: usize = 2 << 16;

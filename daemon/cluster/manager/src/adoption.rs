@@ -4,9 +4,9 @@ use crate::Manager;
 use controlapi::adoption::{JoiningBoard, adopt};
 use controlapi::{Refusal, nodes, single_node, standalone};
 use model::{NodeId, TaskState};
+use rpc::proto;
 use state::View;
 use tonic::{Status, Streaming};
-use wire::proto;
 
 /// A board can bring so many bytes.
 const MAX_BYTES: usize = 64 << 20;

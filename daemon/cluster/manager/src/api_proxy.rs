@@ -5,12 +5,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
+use rpc::api_proxy::{self, Head};
+use rpc::proto::door_server::Door;
+use rpc::proto::{Piece, ReadyCall, ReadyReply};
 use std::pin::Pin;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming};
-use wire::api_proxy::{self, Head};
-use wire::proto::door_server::Door;
-use wire::proto::{Piece, ReadyCall, ReadyReply};
 
 /// A body as it comes.
 pub type Body = BoxStream<'static, Result<Bytes, String>>;
@@ -36,7 +36,7 @@ impl crate::CurrentManager {
     /// # Errors
     /// Permission denied to all others.
     pub fn admit<T>(&self, request: &Request<T>) -> Result<(), Status> {
-        let peer = wire::Caller::member(request)?;
+        let peer = rpc::Caller::member(request)?;
         if peer.role == pki::Role::Manager {
             return Ok(());
         }
@@ -65,7 +65,7 @@ impl Door for Service {
 
     async fn pass(&self, request: Request<Streaming<Piece>>) -> Result<Response<Self::PassStream>, Status> {
         self.current.admit(&request)?;
-        let caller = wire::Caller::of(&request)?;
+        let caller = rpc::Caller::of(&request)?;
         let mut pieces = request.into_inner();
         let malformed = |error: api_proxy::Malformed| Status::invalid_argument(error.to_string());
         let mut head = Head::from_piece(pieces.message().await?).map_err(malformed)?;

@@ -2,11 +2,11 @@
 //! the store's, and where mDNS does not reach.
 
 use model::NodeId;
+use rpc::Caller;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use tonic::Status;
-use wire::Caller;
 
 /// More nodes than that are not remembered; a cluster has fewer managers and boards.
 const MAX_NODES: usize = 1024;

@@ -14,7 +14,7 @@
 //!
 //! The copy's board sets the identity aside and joins as a node of its own.
 
-use wire::proto;
+use rpc::proto;
 
 /// The machines that a card is and was in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! The manager of this node while it is one.
 
 use crate::Manager;
+use rpc::LEADER_HEADER;
 use tokio::sync::watch;
 use tonic::Status;
-use wire::LEADER_HEADER;
 
 /// The manager here, if this node is one now. The listener is up before there is one.
 #[derive(Clone)]

@@ -9,10 +9,10 @@
 use crate::ManagerContext;
 use futures::StreamExt as _;
 use model::NodeId;
+use rpc::Probed;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior};
-use wire::Probed;
 
 /// Time between two looks for silent nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,13 +31,13 @@ pub(crate) async fn watch(manager: &ManagerContext) {
         rounds.tick().await;
         let view = manager.store.view();
         answered.retain(|_, at| at.elapsed() < PROBE_INTERVAL);
-        let silent = manager.reported.silent(&view, wire::SILENCE).into_iter();
+        let silent = manager.reported.silent(&view, rpc::SILENCE).into_iter();
         // This board is there, whatever becomes of its own session.
         let silent = silent.filter(|id| *id != manager.me && !answered.contains_key(id));
         let address = |id: NodeId| Some((view.node(&id)?.membership.address?, id));
         let addresses: Vec<_> = silent.filter_map(address).collect();
         let mut answers = futures::stream::iter(addresses)
-            .map(|(address, id)| async move { (id, wire::probe(address).await) })
+            .map(|(address, id)| async move { (id, rpc::probe(address).await) })
             .buffer_unordered(AT_ONCE);
         while let Some((id, probed)) = answers.next().await {
             manager.reported.probed(&id, probed);

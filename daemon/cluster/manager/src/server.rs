@@ -4,12 +4,12 @@ use crate::{Callers, CurrentManager, EngineApi, Promises, api_proxy, dispatcher,
 use bytes::Bytes;
 use model::NodeId;
 use pki::Role;
+use rpc::Caller;
+use rpc::proto::raft_server::{Raft, RaftServer};
+use rpc::proto::{RaftCall, RaftReply};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
-use wire::Caller;
-use wire::proto::raft_server::{Raft, RaftServer};
-use wire::proto::{RaftCall, RaftReply};
 
 /// Strangers that are answered at the same time; more wait.
 const STRANGERS: usize = 32;
@@ -74,9 +74,9 @@ pub fn services(
     promises: Arc<dyn Promises>,
     engine_api: Arc<dyn EngineApi>,
 ) -> tonic::service::Routes {
-    use wire::proto::door_server::DoorServer;
-    use wire::proto::membership_server::MembershipServer;
-    use wire::proto::sessions_server::SessionsServer;
+    use rpc::proto::door_server::DoorServer;
+    use rpc::proto::membership_server::MembershipServer;
+    use rpc::proto::sessions_server::SessionsServer;
     let strangers = Arc::new(Semaphore::new(STRANGERS));
     let membership = membership::Service {
         current: current.clone(),
@@ -93,11 +93,11 @@ pub fn services(
         callers: callers.clone(),
     };
     tonic::service::Routes::default()
-        .add_service(RaftServer::new(raft).max_decoding_message_size(wire::MAX_MESSAGE))
+        .add_service(RaftServer::new(raft).max_decoding_message_size(rpc::MAX_MESSAGE))
         .add_service(
             SessionsServer::new(dispatcher::Service(current, callers))
-                .max_decoding_message_size(wire::MAX_MESSAGE),
+                .max_decoding_message_size(rpc::MAX_MESSAGE),
         )
         .add_service(MembershipServer::new(membership).max_decoding_message_size(64 << 10))
-        .add_service(DoorServer::new(api_proxy).max_decoding_message_size(wire::MAX_MESSAGE))
+        .add_service(DoorServer::new(api_proxy).max_decoding_message_size(rpc::MAX_MESSAGE))
 }

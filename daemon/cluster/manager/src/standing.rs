@@ -1,8 +1,8 @@
 //! What certificates can't tell of their nodes: which nodes were removed, and which are managers now.
 
+use rpc::proto::Standing;
 use state::View;
 use std::cmp::Reverse;
-use wire::proto::Standing;
 
 /// Removed nodes that workers are told of, and save.
 pub const MAX_REMOVED: usize = 1000;

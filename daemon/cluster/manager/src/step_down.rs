@@ -79,7 +79,7 @@ pub(crate) async fn watch(manager: &ManagerContext) {
 
 /// True if no other node gave a sign of life here since the last look, though other managers answer.
 fn is_unreached(manager: &ManagerContext) -> bool {
-    let is_reached = manager.reported.is_reached(CHECK_INTERVAL + wire::SILENCE);
+    let is_reached = manager.reported.is_reached(CHECK_INTERVAL + rpc::SILENCE);
     !is_reached && !manager.store.successors().is_empty()
 }
 

@@ -3,13 +3,13 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use model::NodeId;
+use rpc::Pool;
+use rpc::proto::RaftCall;
+use rpc::proto::raft_client::RaftClient;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Peer, Transport, TransportError, Verb};
-use wire::Pool;
-use wire::proto::RaftCall;
-use wire::proto::raft_client::RaftClient;
 
 /// Addresses that a node may have, the likeliest first. Whoever answers there still has to prove itself.
 pub type Addresses = Arc<dyn Fn(&NodeId) -> Vec<SocketAddr> + Send + Sync>;
@@ -54,8 +54,8 @@ impl RaftTransport {
             .await
             .map_err(|error| unreachable(&error))?;
         let mut client = RaftClient::new(channel)
-            .max_decoding_message_size(wire::MAX_MESSAGE)
-            .max_encoding_message_size(wire::MAX_MESSAGE);
+            .max_decoding_message_size(rpc::MAX_MESSAGE)
+            .max_encoding_message_size(rpc::MAX_MESSAGE);
         let call = RaftCall {
             verb: verb.number(),
             body,

@@ -3,9 +3,9 @@
 //! A router may give it another one at any moment, a cable may be pulled and Wi-Fi take over. The kernel tells of that at once.
 
 use crate::config::{Advertise, Config};
+use dataplane::Changes;
 use manager::Callers;
 use model::Subnet;
-use network::Changes;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 use pki::Identity;

@@ -111,8 +111,8 @@ fn managers(node: &Node) -> Vec<(String, SocketAddr)> {
 }
 
 /// The ids and addresses in a message of the leader, in its order.
-pub(crate) fn addresses_of(managers: &[wire::proto::Manager]) -> Vec<(String, SocketAddr)> {
-    let parse = |manager: &wire::proto::Manager| Some((manager.node.clone(), manager.address.parse().ok()?));
+pub(crate) fn addresses_of(managers: &[rpc::proto::Manager]) -> Vec<(String, SocketAddr)> {
+    let parse = |manager: &rpc::proto::Manager| Some((manager.node.clone(), manager.address.parse().ok()?));
     managers.iter().filter_map(parse).collect()
 }
 

@@ -2,12 +2,12 @@
 
 use manager::Callers;
 use pki::{Clock, Expected, Identity, Trust};
+use rpc::{Dialer, Pool};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use wire::{Dialer, Pool};
 
 /// For a connection to another member.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,7 +38,7 @@ impl Connections {
         let config = move |node: &str| {
             let expected = Expected::Node(node.to_owned());
             let identity = identity.borrow().clone();
-            pki::tls::client_config(&identity, expected, &trust, &[wire::ALPN])
+            pki::tls::client_config(&identity, expected, &trust, &[rpc::ALPN])
                 .map_err(|error| error.to_string())
         };
         let pool = || Pool::new(dialer.clone(), config.clone());

@@ -15,14 +15,14 @@ use crate::node::{Node, changed, subscribe};
 use crate::status::LocalNodeState;
 use manager::copied_card::{CardHistory, CopiedCard, STARTS, copied_card, mine_is_the_copy};
 use pki::Expected;
+use rpc::proto::CompareCall;
+use rpc::proto::membership_client::MembershipClient;
 use statedir::SavedMembership;
 use statedir::membership::Membership;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
-use wire::proto::CompareCall;
-use wire::proto::membership_client::MembershipClient;
 
 /// For an answer of another machine.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -143,13 +143,13 @@ enum Answer {
 async fn ask(node: &Node, me: &str, at: SocketAddr) -> Answer {
     let expected = Expected::Node(me.to_owned());
     let identity = node.identity.borrow().clone();
-    let Ok(config) = pki::tls::client_config(&identity, expected, &node.trust, &[wire::ALPN]) else {
+    let Ok(config) = pki::tls::client_config(&identity, expected, &node.trust, &[rpc::ALPN]) else {
         return Answer::Other;
     };
-    let dialed = match wire::dial(at, config, &node.clock, ANSWER_TIMEOUT).await {
+    let dialed = match rpc::dial(at, config, &node.clock, ANSWER_TIMEOUT).await {
         Ok(dialed) => dialed,
         // TLS came to nothing: another node has that address.
-        Err(wire::DialError::Io(_, error)) if error.kind() == std::io::ErrorKind::InvalidData => {
+        Err(rpc::DialError::Io(_, error)) if error.kind() == std::io::ErrorKind::InvalidData => {
             return Answer::Other;
         }
         Err(_) => return Answer::Nobody,

@@ -33,7 +33,7 @@ impl Credentials {
         trust: Trust,
         connections: Connections,
     ) -> anyhow::Result<Self> {
-        let tls = pki::tls::server_config(&identity.borrow(), &trust, &[wire::ALPN])?;
+        let tls = pki::tls::server_config(&identity.borrow(), &trust, &[rpc::ALPN])?;
         let tls_info = tls_info(&identity.borrow());
         Ok(Self {
             state,
@@ -106,7 +106,7 @@ impl Credentials {
     /// # Errors
     /// If the identity can't be used.
     pub async fn show(&self, identity: Identity) -> anyhow::Result<()> {
-        let tls = pki::tls::server_config(&identity, &self.trust, &[wire::ALPN])?;
+        let tls = pki::tls::server_config(&identity, &self.trust, &[rpc::ALPN])?;
         self.tls_info.send_replace(tls_info(&identity));
         self.identity.send_replace(Arc::new(identity));
         self.tls.send_replace(tls);

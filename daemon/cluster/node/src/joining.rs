@@ -8,14 +8,14 @@ use agent::Uplink as _;
 use anyhow::{Context as _, anyhow, bail};
 use model::Availability;
 use pki::{Clock, Digest, Identity, JoinKey, Peer, Side, Token};
+use rpc::LEADER_HEADER;
+use rpc::proto::membership_client::MembershipClient;
+use rpc::proto::{JoinCall, Manager, PromiseCall, RenewCall, StepOutCall};
 use statedir::BoardIdentity;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
-use wire::LEADER_HEADER;
-use wire::proto::membership_client::MembershipClient;
-use wire::proto::{JoinCall, Manager, PromiseCall, RenewCall, StepOutCall};
 
 /// For a connection and a handshake.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -208,10 +208,10 @@ fn read_refusal(status: Status) -> JoinFailure {
     }
 }
 
-async fn dial(joiner: &Joiner, pin: Option<Digest>, at: SocketAddr) -> anyhow::Result<wire::Dialed> {
+async fn dial(joiner: &Joiner, pin: Option<Digest>, at: SocketAddr) -> anyhow::Result<rpc::Dialed> {
     let config =
-        pki::tls::bootstrap_client_config(pin, &joiner.clock, &[wire::ALPN]).context("TLS settings")?;
-    Ok(wire::dial(at, config, &joiner.clock, DIAL_TIMEOUT).await?)
+        pki::tls::bootstrap_client_config(pin, &joiner.clock, &[rpc::ALPN]).context("TLS settings")?;
+    Ok(rpc::dial(at, config, &joiner.clock, DIAL_TIMEOUT).await?)
 }
 
 /// Asks one board at its addresses, until it answers. That it has another join key is only believed if no other address answers: some may be

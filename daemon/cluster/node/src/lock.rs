@@ -194,7 +194,7 @@ pub(crate) fn off(state: &Path, credentials: &Credentials) -> anyhow::Result<()>
     }
     // Also if there is only the file of the lock: a full card may have kept the node's key or its copy sealed at the last try.
     credentials.save()?;
-    files::remove(&saved).context("removing the lock")?;
+    atomicfile::remove(&saved).context("removing the lock")?;
     tracing::info!("this board's keys are no longer sealed with the unlock key");
     Ok(())
 }

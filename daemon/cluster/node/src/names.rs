@@ -16,7 +16,7 @@ pub async fn resolve(remote: &str) -> Result<Vec<SocketAddr>, String> {
         Remote::Address(address) => return Ok(vec![address]),
         Remote::Name(host, port) => (host, port),
     };
-    let mut found = lookup::addresses(host)
+    let mut found = resolver::addresses(host)
         .await
         .map_err(|error| format!("{host}: {error}"))?;
     // IPv4 first: overlay networks go by the address from which a node calls.

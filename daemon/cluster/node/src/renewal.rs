@@ -9,10 +9,10 @@ use crate::uplink::Uplink;
 use anyhow::Context as _;
 use model::{LastMessage, Timestamp};
 use pki::{Clock, Identity, Role};
+use rpc::proto;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
-use wire::proto;
 
 /// Between two tries to renew a certificate.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);

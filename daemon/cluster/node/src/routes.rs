@@ -2,8 +2,8 @@
 
 use crate::node::{Node, subscribe};
 use appliance::conditions::Source;
+use dataplane::Network;
 use model::{BOARD_SUBNET, Condition, ConditionKind, LastMessage};
-use network::Network;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;

@@ -108,8 +108,8 @@ pub(crate) async fn follow(
 mod tests {
     use super::*;
     use model::{Cluster, NodeRole};
+    use rpc::proto;
     use state::Transaction;
-    use wire::proto;
 
     fn saved() -> SavedMembership {
         SavedMembership {

@@ -55,7 +55,7 @@ impl agent::Uplink for Uplink {
             () = self.led_anew() => return Err(LED_ANEW.to_owned()),
         };
         if found.is_err() {
-            if let Err(error) = network::forget_neighbours().await {
+            if let Err(error) = dataplane::forget_neighbours().await {
                 tracing::debug!(%error, "clearing the kernel's table of neighbours failed");
             }
             self.unreached.send_replace(candidates::of_all_managers(node));
@@ -190,7 +190,7 @@ impl Uplink {
 
     async fn dial(&self, addresses: &[SocketAddr], expected: Expected) -> anyhow::Result<Channel> {
         let identity = self.node.identity.borrow().clone();
-        let config = pki::tls::client_config(&identity, expected, &self.node.trust, &[wire::ALPN])?;
+        let config = pki::tls::client_config(&identity, expected, &self.node.trust, &[rpc::ALPN])?;
         Ok(self
             .node
             .connections

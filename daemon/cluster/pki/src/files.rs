@@ -10,7 +10,7 @@ use std::path::Path;
 /// # Errors
 /// [`Error::File`] with the path.
 pub(crate) fn write(path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-    ::files::write(path, content, mode).map_err(|source| Error::File {
+    atomicfile::write(path, content, mode).map_err(|source| Error::File {
         path: path.to_owned(),
         source,
     })

@@ -195,7 +195,7 @@ impl Identity {
     /// [`Error::File`].
     pub fn forget(state_dir: &Path) -> Result<(), Error> {
         let folder = state_dir.join(FOLDER);
-        ::files::remove_folder(&folder).map_err(|source| Error::File { path: folder, source })
+        atomicfile::remove_folder(&folder).map_err(|source| Error::File { path: folder, source })
     }
 
     /// The certificate in PEM.

@@ -4,9 +4,9 @@ use crate::orchestrator::handover;
 use crate::scheduler::generic_resources::GenericResources;
 use draft::Draft;
 use model::{Availability, Node, NodeId, NodeState, Service, Task, TaskId, TaskState};
+use spec::fits;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use syntax::fits;
 
 /// True if one of the task's networks is encrypted.
 pub(crate) fn is_encrypted(task: &Task) -> bool {

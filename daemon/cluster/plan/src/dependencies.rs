@@ -5,8 +5,8 @@ use crate::new_task::iteration;
 use crate::slots::{Slot, slots};
 use draft::Draft;
 use model::{Service, ServiceSpec, TaskState, Timestamp};
+use spec::LabelOptions;
 use std::collections::BTreeSet;
-use syntax::LabelOptions;
 
 /// A dependency of a service that is not met yet.
 pub(crate) struct Unmet {

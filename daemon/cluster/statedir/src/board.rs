@@ -99,7 +99,7 @@ impl BoardIdentity {
         };
         if known.as_ref() != Some(&note) {
             let text = serde_json::to_vec_pretty(&note)?;
-            match files::write(&path, &text, files::PRIVATE) {
+            match atomicfile::write(&path, &text, atomicfile::PRIVATE) {
                 // A card that can't be written for a while keeps no board from its work that has a key.
                 Err(error) if known.as_ref().is_some_and(|known| known.key == note.key) => {
                     tracing::warn!(%error, "writing board.json failed");

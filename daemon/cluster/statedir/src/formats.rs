@@ -141,13 +141,14 @@ pub fn check_copied(content: &[u8]) -> anyhow::Result<()> {
 }
 
 fn read(state: &Path) -> anyhow::Result<Option<Formats>> {
-    Ok(files::read_json(&state.join(FILE))?)
+    Ok(atomicfile::read_json(&state.join(FILE))?)
 }
 
 fn write(state: &Path, formats: &Formats) -> anyhow::Result<()> {
     let text = serde_json::to_vec_pretty(formats)?;
     let path = state.join(FILE);
-    files::write(&path, &text, files::PRIVATE).with_context(|| format!("writing {}", path.display()))
+    atomicfile::write(&path, &text, atomicfile::PRIVATE)
+        .with_context(|| format!("writing {}", path.display()))
 }
 
 /// The formats to be noted, given those that were found.

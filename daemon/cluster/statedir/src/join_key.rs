@@ -104,10 +104,10 @@ impl KeptJoinKey {
     /// # Errors
     /// If the disk can't be written.
     pub fn save(&self, state: &Path) -> anyhow::Result<()> {
-        files::write(
+        atomicfile::write(
             &state.join(FILE),
             &serde_json::to_vec_pretty(self)?,
-            files::PRIVATE,
+            atomicfile::PRIVATE,
         )
         .context("keeping the join key")
     }

@@ -81,7 +81,7 @@ impl SavedMembership {
 }
 
 fn read(state: &Path) -> anyhow::Result<Option<SavedMembership>> {
-    Ok(files::read_json(&state.join(FILE))?)
+    Ok(atomicfile::read_json(&state.join(FILE))?)
 }
 
 /// Writes it into a folder that is not the board's own.

@@ -30,7 +30,7 @@ pub fn take(state: &Path, steps: &[Step]) -> anyhow::Result<()> {
                 if let Some(folder) = path.parent() {
                     fs::create_dir_all(folder).with_context(|| format!("making {}", folder.display()))?;
                 }
-                files::write(&path, content, files::PRIVATE)
+                atomicfile::write(&path, content, atomicfile::PRIVATE)
                     .with_context(|| format!("writing {}", path.display()))?;
             }
             Step::Move(from, to) => {

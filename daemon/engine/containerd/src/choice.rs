@@ -167,7 +167,7 @@ pub(crate) async fn has_containers(client: &Client) -> Option<bool> {
 /// A record that can't be read is as good as none.
 async fn load(config: &Config) -> Option<Choice> {
     let path = config.record.clone();
-    let read = tokio::task::spawn_blocking(move || files::read_json::<Record>(&path)).await;
+    let read = tokio::task::spawn_blocking(move || atomicfile::read_json::<Record>(&path)).await;
     match read.unwrap_or_else(|error| Err(error.into())) {
         Ok(record) => record.map(|record| record.containerd),
         Err(error) => {
@@ -183,7 +183,7 @@ pub(crate) async fn save(config: &Config, choice: Choice) {
         return;
     }
     let path = config.record.clone();
-    let write = move || files::write_json(&path, &Record { containerd: choice });
+    let write = move || atomicfile::write_json(&path, &Record { containerd: choice });
     let written = tokio::task::spawn_blocking(write).await;
     if let Err(error) = written.unwrap_or_else(|error| Err(error.into())) {
         tracing::warn!(%error, "noting which containerd this board uses failed, retrying at the next start");

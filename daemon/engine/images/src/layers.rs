@@ -5,8 +5,8 @@ use containerd::{CARD_IS_FULL, Client, SNAPSHOTTER, ignore_exists, snapshot, sta
 use containerd_client::services::v1::snapshots::{CommitSnapshotRequest, PrepareSnapshotRequest};
 use containerd_client::services::v1::{ApplyRequest, DiffRequest};
 use containerd_client::types::{Descriptor, Mount};
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use oci_spec::image::MediaType;
 use registry::digest::digest_of;
 use std::collections::HashMap;

@@ -65,8 +65,8 @@ pub(crate) use registry::Reference;
 
 use bytes::Bytes;
 use containerd::Client;
-use disk::threads::ThreadPool;
 use events::EventLog;
+use fsutil::threads::ThreadPool;
 use futures::stream::BoxStream;
 use list::LayerSizes;
 use model::{Event, Labels, Platform, Timestamp};

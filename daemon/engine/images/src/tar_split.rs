@@ -6,12 +6,12 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use disk::compressed::decompressed;
-use disk::root::{Root, split};
-use disk::tar_limit::limit_headers;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use fsutil::compressed::decompressed;
+use fsutil::root::{Root, split};
+use fsutil::tar_limit::limit_headers;
 use nix::fcntl::OFlag;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;

@@ -48,9 +48,7 @@ impl LogLimits {
             let invalid = || format!("invalid value for log option {name}: {value}");
             match name.as_str() {
                 "max-size" => {
-                    limits.file_size = syntax::bytes(value)
-                        .filter(|size| *size > 0)
-                        .ok_or_else(invalid)?;
+                    limits.file_size = spec::bytes(value).filter(|size| *size > 0).ok_or_else(invalid)?;
                 }
                 "max-file" => {
                     let files = value.parse().ok();

@@ -4,7 +4,7 @@
 use super::{HasEnded, Open};
 use crate::limits::MAX_FILES;
 use crate::records::{LinePositions, Piece, Records, numbered};
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use model::{LogLine, LogOptions, TaskId};
 use std::fs::File;
 use std::io;

@@ -2,9 +2,9 @@
 
 use exec::Error;
 use nix::sys::stat::{major, minor};
+use spec::{Device, LabelOptions};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
-use syntax::{Device, LabelOptions};
 
 /// Most devices that a board lists, and most in one folder that a task asks for.
 const MAX_DEVICES: usize = 512;
@@ -43,7 +43,7 @@ pub fn list_devices() -> Vec<String> {
 fn look(folder: &Path, depth: usize, found: &mut Vec<String>) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let path = entry.path();
-        if path.to_str().is_none_or(syntax::is_on_every_board) || found.len() > MAX_DEVICES {
+        if path.to_str().is_none_or(spec::is_on_every_board) || found.len() > MAX_DEVICES {
             continue;
         }
         // Follows links: /dev/serial/by-id names sticks for good.

@@ -36,10 +36,10 @@ use exec::{Error, Sandbox};
 use images::ImageConfig;
 use model::{ContainerSpec, MASKED_PATHS, READONLY_PATHS, Task};
 use oci_spec::runtime::{Linux, LinuxDevice, Root, Spec};
+use spec::LabelOptions;
+use spec::template::TemplateBoard;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use syntax::LabelOptions;
-use syntax::template::TemplateBoard;
 use volumes::Use;
 
 /// All that a container's spec is made of.

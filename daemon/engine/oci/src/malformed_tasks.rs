@@ -15,8 +15,8 @@ proptest! {
         let Ok(mut task) = serde_json::from_value::<Task>(body) else { return Ok(()) };
         let _ = check(&task);
         let board = TemplateBoard { hostname: "board-1".into(), os: "linux".into(), architecture: "aarch64".into() };
-        let data = syntax::template::fields(&task, &board);
-        let filled = task.spec.container_spec.as_ref().map(|container| syntax::template::expand(container, &data));
+        let data = spec::template::fields(&task, &board);
+        let filled = task.spec.container_spec.as_ref().map(|container| spec::template::expand(container, &data));
         if let Some(Ok(filled)) = filled {
             task.spec.container_spec = Some(filled);
         }
@@ -42,7 +42,7 @@ proptest! {
             board: &board,
             files: Path::new("/run/files"),
             secrets: &[],
-            label_options: &syntax::LabelOptions::checked(&task.origin.service_labels),
+            label_options: &spec::LabelOptions::checked(&task.origin.service_labels),
             devices: &[],
             init: None,
             uses: &own,

@@ -63,9 +63,9 @@ fn spec_of(container: ContainerSpec, resources: Option<ResourceRequirements>) ->
         os: "linux".into(),
         architecture: "aarch64".into(),
     };
-    let data = syntax::template::fields(&task, &board);
+    let data = spec::template::fields(&task, &board);
     if let Some(container) = &mut task.spec.container_spec {
-        *container = syntax::template::expand(container, &data).map_err(Error::Fatal)?;
+        *container = spec::template::expand(container, &data).map_err(Error::Fatal)?;
     }
     let container = task.spec.container_spec.clone().unwrap_or_default();
     let uses = uses("0123456789abcdef", &image(), &container)?;
@@ -78,7 +78,7 @@ fn spec_of(container: ContainerSpec, resources: Option<ResourceRequirements>) ->
         board: &board,
         files: Path::new("/run/files"),
         secrets: &[],
-        label_options: &syntax::LabelOptions::checked(&task.origin.service_labels),
+        label_options: &spec::LabelOptions::checked(&task.origin.service_labels),
         devices: &[serial_device()],
         init: None,
         namespaces: JoinedNamespaces::default(),

@@ -1,7 +1,7 @@
 //! Users and groups by name, from the files of the container's own root.
 
-use disk::root::{Root, follow, split};
 use exec::Error;
+use fsutil::root::{Root, follow, split};
 use model::LocalLayers;
 use nix::fcntl::OFlag;
 use std::fs::OpenOptions;

@@ -1,8 +1,8 @@
 //! The volumes that a container mounts, and parts of them.
 
 use super::Places;
-use disk::subpath::Subpath;
 use exec::Error;
+use fsutil::subpath::Subpath;
 use images::ImageConfig;
 use model::{ContainerSpec, Mount};
 use std::collections::HashMap;

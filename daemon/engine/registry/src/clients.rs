@@ -3,10 +3,10 @@
 
 use crate::Config;
 use crate::trust::Trust;
-use disk::threads::run_blocking;
 use exec::Error;
-use lookup::Lookup;
+use fsutil::threads::run_blocking;
 use reqwest::{Client, redirect};
+use resolver::Lookup;
 use rustls::ClientConfig;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;

@@ -116,7 +116,7 @@ impl Config {
             true => LOOKUP_TIMEOUT,
             false => PROXIED_LOOKUP_TIMEOUT,
         };
-        let found = timeout(limit, lookup::addresses(host).boxed()).await;
+        let found = timeout(limit, resolver::addresses(host).boxed()).await;
         matches!(found, Ok(Ok(addresses)) if self.covers(&addresses))
     }
 

@@ -167,10 +167,10 @@ impl Registry {
         let host = server.host_str().unwrap_or_default().trim_matches(['[', ']']);
         let addresses = match host.parse::<IpAddr>() {
             Ok(address) => vec![address],
-            Err(_) => lookup::addresses(host).await.unwrap_or_default(),
+            Err(_) => resolver::addresses(host).await.unwrap_or_default(),
         };
         let probes = FuturesUnordered::new();
-        for address in lookup::first_few(addresses) {
+        for address in resolver::first_few(addresses) {
             for port in ports.into_iter().flatten() {
                 probes.push(answers(address, port));
             }

@@ -15,7 +15,7 @@ use volumes::TASK_FILE;
 /// # Errors
 /// If the card can't be read.
 pub(crate) fn read<T: serde::de::DeserializeOwned>(path: &Path) -> std::io::Result<Option<T>> {
-    match files::read_json(path) {
+    match atomicfile::read_json(path) {
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
             tracing::warn!(%error, "a damaged file of a container is ignored");
             Ok(None)
@@ -27,10 +27,10 @@ pub(crate) fn read<T: serde::de::DeserializeOwned>(path: &Path) -> std::io::Resu
 /// Writes a container's task to its folder.
 pub(crate) fn save_task(folder: &Path, task: &Task) -> std::io::Result<()> {
     // Not synced: the agent has it too, and writes it again after a power cut.
-    files::write_unsynced(
+    atomicfile::write_unsynced(
         &folder.join(TASK_FILE),
         &serde_json::to_vec(task)?,
-        files::PRIVATE,
+        atomicfile::PRIVATE,
     )
 }
 

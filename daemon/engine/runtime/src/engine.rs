@@ -10,16 +10,16 @@ use crate::paused::PausedNote;
 use crate::secrets::SecretCache;
 use crate::starts::Starts;
 use containerd::Client;
-use disk::threads::ThreadPool;
 use events::EventLog;
 use exec::Networking;
+use fsutil::threads::ThreadPool;
 use images::Images;
 use logs::Logs;
 use oci::Places;
 use oci::SysInfo;
+use spec::template::TemplateBoard;
 use std::path::PathBuf;
 use std::sync::Arc;
-use syntax::template::TemplateBoard;
 use volumes::Volumes;
 
 /// containerd and all that is kept of containers beside it.

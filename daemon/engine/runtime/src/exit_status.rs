@@ -1,8 +1,8 @@
 //! The exit status of a container, kept in its folder: containerd forgets it with the process.
 
 use crate::container_files;
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -51,13 +51,13 @@ impl ExitStatus {
 
     /// Removes it: the container is started anew.
     pub fn forget(folder: &Path) -> std::io::Result<()> {
-        files::remove(&folder.join(NAME))
+        atomicfile::remove(&folder.join(NAME))
     }
 
     /// Writes it to a container's folder.
     pub fn save(&self, folder: &Path) -> std::io::Result<()> {
         std::fs::create_dir_all(folder)?;
-        files::write_json(&folder.join(NAME), self)
+        atomicfile::write_json(&folder.join(NAME), self)
     }
 }
 

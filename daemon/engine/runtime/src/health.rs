@@ -2,8 +2,8 @@
 
 use crate::container_files;
 use crate::probe::Answer;
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use model::HealthConfig;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};

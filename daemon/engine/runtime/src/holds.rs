@@ -25,7 +25,7 @@ pub(crate) fn is_noted(folder: &Path) -> bool {
 
 /// Removes the note: the next end of the container's process is its own.
 pub(crate) fn forget_note(folder: &Path) -> std::io::Result<()> {
-    files::remove(&folder.join(NOTE))
+    atomicfile::remove(&folder.join(NOTE))
 }
 
 /// The stage of a hold.

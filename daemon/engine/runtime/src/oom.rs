@@ -8,7 +8,7 @@ use crate::container_files;
 use crate::engine::Engine;
 use crate::exit_status::ExitStatus;
 use containerd::Client;
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use futures::StreamExt as _;
 use std::io::ErrorKind;
 use std::path::Path;

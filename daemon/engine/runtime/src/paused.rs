@@ -24,12 +24,12 @@ impl PausedNote {
 
     /// The ids; none if they can't be read.
     pub fn read(&self) -> BTreeSet<String> {
-        files::read_json(&self.0).ok().flatten().unwrap_or_default()
+        atomicfile::read_json(&self.0).ok().flatten().unwrap_or_default()
     }
 
     /// True if a container is paused for a backup, and also if that can't be read: it must not stay paused for ever.
     pub fn has(&self, id: &str) -> bool {
-        let all = files::read_json::<BTreeSet<String>>(&self.0);
+        let all = atomicfile::read_json::<BTreeSet<String>>(&self.0);
         all.map_or(true, |all| all.unwrap_or_default().contains(id))
     }
 
@@ -56,8 +56,8 @@ impl PausedNote {
         let before = all.len();
         change(&mut all);
         match all.is_empty() {
-            true => files::remove(&self.0)?,
-            false => files::write_unsynced(&self.0, &serde_json::to_vec(&all)?, files::PRIVATE)?,
+            true => atomicfile::remove(&self.0)?,
+            false => atomicfile::write_unsynced(&self.0, &serde_json::to_vec(&all)?, atomicfile::PRIVATE)?,
         }
         Ok(all.len() != before)
     }

@@ -5,10 +5,10 @@ use exec::{Error, File};
 use model::{ContainerSpec, FileKey, FileTarget, Task};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use oci::SecretMount;
+use spec::template::{self, TemplateBoard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use syntax::template::{self, TemplateBoard};
 use tokio::sync::watch;
 
 /// Room on a task's tmpfs beyond what its files take.

@@ -15,7 +15,7 @@ pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<(), Error> {
     let text = serde_json::to_vec_pretty(value).map_err(|error| failed(error.into()))?;
     let folder = path.parent().unwrap_or(Path::new("/"));
     std::fs::create_dir_all(folder).map_err(failed)?;
-    files::write(path, &text, files::PRIVATE).map_err(failed)
+    atomicfile::write(path, &text, atomicfile::PRIVATE).map_err(failed)
 }
 
 /// Reads it: none if there is none, or if what is there makes no sense (which is logged).

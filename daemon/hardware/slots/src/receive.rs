@@ -92,7 +92,7 @@ impl Incoming {
 /// Removes a bundle that is not needed (any more).
 pub(crate) fn forget(paths: &Paths) {
     let path = paths.bundle();
-    if let Err(error) = files::remove(&path) {
+    if let Err(error) = atomicfile::remove(&path) {
         tracing::warn!(path = %path.display(), %error, "removing an old bundle failed");
     }
 }

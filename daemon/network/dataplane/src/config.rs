@@ -23,7 +23,7 @@ pub struct Config {
     pub resolv_conf: PathBuf,
     /// The port of a server of the daemon that answers at port 80 while no task and no program of the board does.
     pub port_80: Option<u16>,
-    /// The arguments by which this program becomes [the process that answers names](names::run).
+    /// The arguments by which this program becomes [the process that answers names](dns::run).
     pub names: Vec<String>,
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use filter::KernelError;
+use nftables::KernelError;
 
 /// The reason why the network could not be made as asked for.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -23,7 +23,7 @@ pub enum Error {
     Kernel(#[from] KernelError),
     /// The packet filter was refused; nothing of it is in force.
     #[error(transparent)]
-    Filter(#[from] filter::Error),
+    Filter(#[from] nftables::Error),
     /// Several steps failed, and the others were done all the same.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Several(Vec<Error>),

@@ -81,7 +81,7 @@ impl Keys {
         let mut private = [0; 32];
         rand::rng().fill_bytes(&mut private);
         let path = self.path.clone();
-        let write = move || files::write(&path, &private, files::PRIVATE);
+        let write = move || atomicfile::write(&path, &private, atomicfile::PRIVATE);
         let written = tokio::task::spawn_blocking(write).await;
         let written = written.unwrap_or_else(|error| Err(IoError::other(error)));
         written.map_err(Error::kernel("writing", self.path.display()))?;

@@ -7,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use dns::of_resolv_conf;
 use model::Subnet;
-use names::of_resolv_conf;
 use netstate::{overlay::network_of, wireguard::DEVICE};
 
 /// Of the namespace that the calling thread is in.

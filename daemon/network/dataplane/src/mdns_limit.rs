@@ -3,7 +3,7 @@
 //! mdns-sd reads its socket until that is empty, and caches all records. Under a flood at line rate it would fill the memory before `discovery`
 //! could flush it.
 
-use filter::{Family, TableId};
+use nftables::{Family, TableId};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -24,24 +24,24 @@ pub async fn limit_mdns(shutdown: CancellationToken) {
     if let Some(error) = shutdown.run_until_cancelled(keep()).await {
         return tracing::warn!(%error, "limiting the rate of mDNS packets failed");
     }
-    if let Err(error) = filter::remove(None, &[TABLE]).await {
+    if let Err(error) = nftables::remove(None, &[TABLE]).await {
         tracing::warn!(%error, "removing the rate limit of mDNS packets failed");
     }
 }
 
-async fn keep() -> filter::Error {
+async fn keep() -> nftables::Error {
     loop {
-        if let Err(error) = filter::by_nft(None, &script()).await {
+        if let Err(error) = nftables::by_nft(None, &script()).await {
             return error;
         }
-        while filter::has_table(TABLE).await.unwrap_or(true) {
+        while nftables::has_table(TABLE).await.unwrap_or(true) {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 
-/// Replaces the table. It is no [`filter::Table`], as the kernel fills its sets.
+/// Replaces the table. It is no [`nftables::Table`], as the kernel fills its sets.
 fn script() -> String {
     let options = "flags dynamic,timeout; timeout 10s; size 1024;";
     format!(

@@ -8,10 +8,10 @@ use std::{
 };
 
 use exec::{HostPort, OverlayEndpoint as LocalEndpoint, SandboxOptions};
-use filter::{Balance, Change, Family, Rule, Set, Table, TableId, Type, Value};
 use model::PortProtocol;
 use model::network_map::{Endpoint, MeshPort, NetworkMap, NetworkService, Overlay, Peer};
 use netstate::{BridgeSubnet, desired::DesiredState, rules};
+use nftables::{Balance, Change, Family, Rule, Set, Table, TableId, Type, Value};
 use proptest::{
     collection::{btree_map, btree_set},
     prelude::*,
@@ -184,11 +184,11 @@ fn without_handles(objects: &Objects) -> Objects {
 /// Changes one table into the other here by netlink and there by `nft`, and compares what is in force. False if only `nft` can.
 async fn compare(here: Option<&Path>, there: Option<&Path>, before: &Table, after: &Table) -> bool {
     for namespace in [here, there] {
-        filter::by_nft(namespace, &before.to_string()).await.unwrap();
+        nftables::by_nft(namespace, &before.to_string()).await.unwrap();
     }
     let old = listed(here);
     let change = Change::between(before, after).unwrap();
-    let by_netlink = filter::by_netlink(here, &change).await.unwrap();
+    let by_netlink = nftables::by_netlink(here, &change).await.unwrap();
     assert_eq!(
         by_netlink,
         change.filled_chains.iter().all(|(_, chain)| chain.hook.is_none()),
@@ -197,10 +197,10 @@ async fn compare(here: Option<&Path>, there: Option<&Path>, before: &Table, afte
     if !by_netlink {
         return false;
     }
-    filter::by_nft(there, &change.to_string()).await.unwrap();
+    nftables::by_nft(there, &change.to_string()).await.unwrap();
     let new = listed(here);
     assert_eq!(without_handles(&new), without_handles(&listed(there)), "{change}");
-    filter::by_nft(there, &after.to_string()).await.unwrap();
+    nftables::by_nft(there, &after.to_string()).await.unwrap();
     assert_eq!(without_handles(&new), without_handles(&listed(there)), "{change}");
     // A rule that was made anew would have another handle, and begin its turns at the first again.
     for (name, objects) in old.iter().filter(|(name, _)| name.starts_with("rule")) {
@@ -321,7 +321,7 @@ fn dropping(destinations: u8) -> Table {
 fn no_call_is_missed_while_its_destinations_change() {
     place::run(async |_| {
         let mut before = dropping(1);
-        filter::apply(None, None, &before).await.unwrap();
+        nftables::apply(None, None, &before).await.unwrap();
         let changing = Arc::new(());
         let goes_on = Arc::downgrade(&changing);
         let calls = inside(None, move || {
@@ -332,7 +332,7 @@ fn no_call_is_missed_while_its_destinations_change() {
         let changes = async move {
             for destinations in [2, 3, 1].into_iter().cycle().take(300) {
                 let after = dropping(destinations);
-                filter::apply(None, Some(&before), &after).await.unwrap();
+                nftables::apply(None, Some(&before), &after).await.unwrap();
                 before = after;
             }
             drop(changing);
@@ -356,17 +356,17 @@ fn a_kernel_without_a_module_has_the_table_without_its_optional_rules() {
             table
         };
         let optional = table([Rule::Optional(missing.into()), "udp dport 2 accept".into()]);
-        filter::apply(None, None, &optional).await.unwrap();
+        nftables::apply(None, None, &optional).await.unwrap();
         let listed = sh("nft list table inet t");
         assert!(listed.contains("udp dport 2 accept"), "{listed}");
         assert!(!listed.contains("nowhere"), "{listed}");
         let needed = table([missing.into(), Rule::Optional("udp dport 3 accept".into())]);
-        filter::apply(None, Some(&optional), &needed).await.unwrap_err();
+        nftables::apply(None, Some(&optional), &needed).await.unwrap_err();
         assert_eq!(sh("nft list table inet t"), listed, "all of it stays as it was");
         // It would be accepted by now, but is not tried again: nft would have to load each table twice.
         let mut later = optional.clone();
         later.chain("nowhere", ["accept".into()]);
-        filter::apply(None, None, &later).await.unwrap();
+        nftables::apply(None, None, &later).await.unwrap();
         let listed = sh("nft list table inet t");
         assert!(!listed.contains("jump nowhere"), "{listed}");
     });
@@ -405,23 +405,23 @@ fn a_change_that_does_not_fit_is_refused_as_a_whole_and_the_table_replaced() {
         let mut last = thousand();
         last.tasks.pop_last();
         let [after, _] = tables(&last);
-        filter::by_nft(None, &before.to_string()).await.unwrap();
+        nftables::by_nft(None, &before.to_string()).await.unwrap();
         let old = listed(None);
         // Somebody took it out before.
         let mut misfit = Change::between(&before, &between).unwrap();
         let next = Change::between(&between, &after).unwrap();
         misfit.removed_elements.clone_from(&next.removed_elements);
-        filter::by_netlink(None, &misfit).await.unwrap_err();
+        nftables::by_netlink(None, &misfit).await.unwrap_err();
         assert_eq!(listed(None), old);
         // Told that the table between is in force, which it is not.
         for namespace in [None, Some(peer.as_path())] {
-            filter::by_nft(namespace, &before.to_string()).await.unwrap();
-            filter::apply(namespace, Some(&between), &after).await.unwrap();
+            nftables::by_nft(namespace, &before.to_string()).await.unwrap();
+            nftables::apply(namespace, Some(&between), &after).await.unwrap();
         }
         let [board, neighbour] =
             [None, Some(peer.as_path())].map(|namespace| without_handles(&listed(namespace)));
         assert_eq!(board, neighbour);
-        filter::by_nft(None, &after.to_string()).await.unwrap();
+        nftables::by_nft(None, &after.to_string()).await.unwrap();
         assert_eq!(without_handles(&listed(None)), neighbour);
     });
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use bramble_network::Network;
+use bramble_dataplane::Network;
 use exec::{OverlayEndpoint, SandboxOptions};
 use futures::future::join_all;
 use model::network_map::{Endpoint, NetworkMap, NetworkService, Overlay, Peer};

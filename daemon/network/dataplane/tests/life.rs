@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use bramble_network::{Error, Network};
+use bramble_dataplane::{Error, Network};
 use futures::future::join_all;
 use model::TaskId;
 

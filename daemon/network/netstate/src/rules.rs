@@ -8,7 +8,7 @@ mod policy_routes;
 mod ranges;
 mod task;
 
-use filter::Table;
+use nftables::Table;
 
 pub use board::{BOARD_TABLE, board_table};
 pub use policy_routes::{MAIN_TABLE, PolicyRoutes, Route, Selector};

@@ -43,7 +43,7 @@ pub(crate) fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Pr
     chownat(CWD, place, owner, group, AtFlags::SYMLINK_NOFOLLOW)?;
     if let Some(mode) = meta.mode.filter(|_| !is_link) {
         // After the owner: a change of that takes bits away.
-        disk::root::set_mode(place, linux_mode(mode))?;
+        fsutil::root::set_mode(place, linux_mode(mode))?;
     }
     for attribute in &meta.extended_attributes {
         let value = attribute.value.as_deref().unwrap_or_default();
@@ -104,7 +104,7 @@ mod tests {
     use serde_json::json;
 
     fn target(file: &Path) -> Target {
-        let root = disk::root::Root::at(file.parent().unwrap()).unwrap();
+        let root = fsutil::root::Root::at(file.parent().unwrap()).unwrap();
         Target::of(&root, Path::new(file.file_name().unwrap())).unwrap()
     }
 

@@ -2,9 +2,9 @@
 
 use crate::tries::{Failure, Tries};
 use bytes::Bytes;
-use lookup::Lookup;
 use reqwest::header::{AUTHORIZATION, CONTENT_LENGTH, LOCATION, RANGE};
 use reqwest::{Body, Client, Request, RequestBuilder, Response, StatusCode};
+use resolver::Lookup;
 use rustic_core::BytesList;
 use std::io::{Error, ErrorKind, Result};
 use std::path::Path;

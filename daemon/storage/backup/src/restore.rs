@@ -14,7 +14,7 @@ use crate::repository::Opened;
 use crate::snapshots::DAMAGED;
 use crate::storage::Storage;
 use crate::target::Target;
-use disk::root::Root;
+use fsutil::root::Root;
 use rustic_core::repofile::{Metadata, Node, NodeType, SnapshotFile};
 use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _};
 use serde::{Deserialize, Serialize};

@@ -223,7 +223,7 @@ async fn on_lan(host: &str) -> std::result::Result<Option<IpAddr>, Failure> {
     if !host.ends_with(".local") {
         return Ok(None);
     }
-    let found = lookup::addresses(host).await;
+    let found = resolver::addresses(host).await;
     let found = found.map_err(|reason| Failure(Error::other(reason), true))?;
     let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
     Ok(first.copied())

@@ -1,7 +1,7 @@
 //! Entries of a folder that a copy or a restore writes as root. Their paths come from another board or a repository, as do the links
 //! among them, so no link is ever followed.
 
-use disk::root::{Folder, Root, invalid};
+use fsutil::root::{Folder, Root, invalid};
 use std::io::Result;
 use std::path::{Component, Path, PathBuf};
 

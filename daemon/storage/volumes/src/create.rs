@@ -59,7 +59,7 @@ impl Volumes {
         let made = || -> std::io::Result<()> {
             discard(&unfinished)?;
             std::fs::create_dir_all(unfinished.join("_data"))?;
-            files::write_json(&unfinished.join(metadata::FILE), &metadata)?;
+            atomicfile::write_json(&unfinished.join(metadata::FILE), &metadata)?;
             std::fs::rename(&unfinished, self.folder(&name))?;
             std::fs::File::open(&self.shared.volumes)?.sync_all()
         };

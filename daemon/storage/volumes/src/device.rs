@@ -1,7 +1,7 @@
 //! Volumes that are somewhere else: the local driver's options `type`, `o` and `device`, as for mount(8).
 
-use disk::mounts::Mounts;
 use exec::Error;
+use fsutil::mounts::Mounts;
 use model::Labels;
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
@@ -105,7 +105,7 @@ impl Device {
                         "error resolving passed in network volume address: {error}"
                     ))
                 };
-                let found = lookup::addresses(name).await.map_err(|error| failed(&error))?;
+                let found = resolver::addresses(name).await.map_err(|error| failed(&error))?;
                 let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
                 let address = first.ok_or_else(|| failed(&name))?;
                 *word = format!("addr={address}");

@@ -1,6 +1,6 @@
 //! A new volume gets what the image has in its place, with owners, permissions and times.
 
-use disk::root::{Root, set_mode};
+use fsutil::root::{Root, set_mode};
 use nix::fcntl::AtFlags;
 use nix::sys::stat::{Mode, SFlag, UtimensatFlags, mknod, utimensat};
 use nix::sys::time::TimeSpec;
@@ -54,7 +54,7 @@ fn make_folder(path: &Path) -> Result<()> {
 
 fn copy_one(from: &Path, to: &Path, facts: &Metadata) -> Result<()> {
     // What a copy that was cut off left.
-    files::remove(to)?;
+    atomicfile::remove(to)?;
     let kind = facts.file_type();
     let special = if kind.is_fifo() {
         SFlag::S_IFIFO

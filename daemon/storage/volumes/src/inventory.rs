@@ -18,9 +18,9 @@ pub(crate) fn disk_id(state: &Path) -> String {
             &format!("{:?} {}", std::time::SystemTime::now(), state.display()),
         );
         let id: String = id.chars().take(16).collect();
-        files::write_json(&path, &id).map(|()| id)
+        atomicfile::write_json(&path, &id).map(|()| id)
     };
-    let id = files::read_json(&path).and_then(|known| known.map_or_else(new, Ok));
+    let id = atomicfile::read_json(&path).and_then(|known| known.map_or_else(new, Ok));
     id.unwrap_or_default()
 }
 

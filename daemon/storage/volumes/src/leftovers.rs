@@ -76,7 +76,7 @@ impl Volumes {
             is_brief: lifetime.is_some_and(|lifetime| lifetime.unsigned_abs() < BRIEF),
         };
         let folder = self.folder(&used.name);
-        if let Err(error) = files::write_json(&folder.join(FILE), &leftover) {
+        if let Err(error) = atomicfile::write_json(&folder.join(FILE), &leftover) {
             tracing::warn!(volume = used.name, %error, "marking the volume of a removed task failed");
             // Without the mark only a prune removes it, and a crash loop would keep a full card full.
             return !leftover.is_brief;
@@ -85,7 +85,7 @@ impl Volumes {
             .labels
             .get_or_insert_default()
             .extend(task.labels.clone());
-        if let Err(error) = files::write_json(&folder.join(metadata::FILE), &metadata) {
+        if let Err(error) = atomicfile::write_json(&folder.join(metadata::FILE), &metadata) {
             tracing::warn!(volume = used.name, %error, "labelling the volume of a removed task failed");
         }
         true
@@ -95,7 +95,7 @@ impl Volumes {
     pub(crate) fn adopt(&self, name: &str) -> std::io::Result<()> {
         let mark = self.folder(name).join(FILE);
         if mark.exists() {
-            files::remove(&mark)
+            atomicfile::remove(&mark)
         } else {
             Ok(())
         }
@@ -106,7 +106,7 @@ impl Volumes {
         let anonymous = self.without_status().into_iter();
         let anonymous = anonymous.filter(|volume| volume.is_anonymous());
         let marked = anonymous.filter_map(|volume| {
-            let leftover = files::read_json(&self.folder(&volume.name).join(FILE)).ok()??;
+            let leftover = atomicfile::read_json(&self.folder(&volume.name).join(FILE)).ok()??;
             Some(Leftover {
                 name: volume.name,
                 ..leftover
@@ -140,7 +140,7 @@ pub fn surplus(sorted: &[Leftover]) -> Vec<&Leftover> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use disk::rootfs::RootFs;
+    use fsutil::rootfs::RootFs;
 
     async fn mount(volumes: &Volumes, container: &str, name: &str, anonymous: bool) {
         let used = Use {

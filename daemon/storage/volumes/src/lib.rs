@@ -47,9 +47,9 @@ pub use create::NewVolume;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use};
 
-use disk::threads::ThreadPool;
 use events::EventLog;
 use exec::{Error, VolumeMounts};
+use fsutil::threads::ThreadPool;
 use held::HeldNames;
 use model::{Event, Labels, Timestamp, Volume, VolumeStatus, VolumeUsage};
 use std::collections::{BTreeMap, BTreeSet};

@@ -29,7 +29,7 @@ impl Volumes {
                 "volume {name}: {error}; if it was made without options, write {{}} to that file"
             ))
         };
-        let read = files::read_json(&self.folder(name).join(FILE)).map_err(failed)?;
+        let read = atomicfile::read_json(&self.folder(name).join(FILE)).map_err(failed)?;
         Ok(read.unwrap_or_else(|| self.default_metadata(name)))
     }
 

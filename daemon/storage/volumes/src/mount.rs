@@ -3,10 +3,10 @@
 use super::metadata;
 use super::uses::{USES, Use, known_uses, uses};
 use super::{VolumeError, Volumes, device, fill, is_empty};
-use disk::rootfs::RootFs;
-use disk::subpath::{self, Mounted, Subpath};
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::rootfs::RootFs;
+use fsutil::subpath::{self, Mounted, Subpath};
+use fsutil::threads::run_blocking;
 use model::Volume;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -53,7 +53,7 @@ impl Volumes {
             let _lock = this.lock();
             let failed = |error: std::io::Error| VolumeError::Failed(format!("volumes: {error}"));
             std::fs::create_dir_all(&folder).map_err(failed)?;
-            files::write_json(&folder.join(USES), &uses).map_err(failed)?;
+            atomicfile::write_json(&folder.join(USES), &uses).map_err(failed)?;
             let made = uses.iter().map(|used| {
                 if used.is_replicated || this.is_replicated(&used.name) {
                     return Ok(None);
@@ -231,12 +231,12 @@ impl Volumes {
         let view = image.open()?;
         let path = self.folder(&used.name).join(metadata::FILE);
         metadata.filling = true;
-        files::write_json(&path, &metadata)?;
+        atomicfile::write_json(&path, &metadata)?;
         fill::copy(&view, &used.target, &data)?;
         // It counts as filled from the next line on: the files must last.
         nix::unistd::syncfs(std::fs::File::open(&data)?)?;
         metadata.filling = false;
-        files::write_json(&path, &metadata)
+        atomicfile::write_json(&path, &metadata)
     }
 
     /// Unmounts those volumes of a container that are on servers, unless another container that has not ended uses them.

@@ -13,10 +13,10 @@
 
 use super::remove::{UNFINISHED, discard, failed};
 use super::{Journal, VolumeError, Volumes, anonymous_id};
-use disk::aside;
-use disk::mounts::is_in_container;
-use disk::threads::run_blocking;
 use exec::VolumeMounts;
+use fsutil::aside;
+use fsutil::mounts::is_in_container;
+use fsutil::threads::run_blocking;
 use model::OperationId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, ErrorKind, Result};
@@ -199,11 +199,11 @@ fn folders(moved: &Path) -> impl Iterator<Item = PathBuf> {
 /// Notes where the files of a volume go, before it is put aside.
 fn mark(folder: &Path, to: Destination) -> Result<()> {
     // A person may have taken the files back after an earlier move, with its note: they would count as elsewhere already.
-    files::remove(&folder.join(NOTE))?;
+    atomicfile::remove(&folder.join(NOTE))?;
     let mark = folder.join(REPLICATED);
     match to {
         Destination::Replicated => drop(std::fs::File::create(mark)?),
-        Destination::Board => files::remove(&mark)?,
+        Destination::Board => atomicfile::remove(&mark)?,
     }
     sync(folder)
 }
@@ -235,8 +235,8 @@ fn put_back(folder: &Path, place: &Path, is_replicated: bool) -> Result<bool> {
         return Ok(false);
     }
     std::fs::rename(folder, place)?;
-    files::remove(&place.join(NOTE))?;
-    files::remove(&place.join(REPLICATED))?;
+    atomicfile::remove(&place.join(NOTE))?;
+    atomicfile::remove(&place.join(REPLICATED))?;
     place.parent().map_or(Ok(()), sync)?;
     Ok(true)
 }

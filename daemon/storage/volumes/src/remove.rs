@@ -93,7 +93,7 @@ pub(crate) fn failed<T>(name: &str, outcome: std::io::Result<T>) -> Result<T, Vo
 pub(crate) fn discard(folder: &Path) -> std::io::Result<()> {
     device::unmount(&folder.join("_data"))?;
     device::check_free(folder)?;
-    files::remove_folder(folder)
+    atomicfile::remove_folder(folder)
 }
 
 /// Removes what a power cut left half made or half removed, and the empty folders where replicated volumes were mounted: they would pass for local

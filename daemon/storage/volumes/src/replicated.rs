@@ -85,7 +85,7 @@ impl Volumes {
 mod tests {
     use super::*;
     use crate::NewVolume;
-    use disk::rootfs::RootFs;
+    use fsutil::rootfs::RootFs;
     use tokio::sync::watch;
 
     #[tokio::test]

@@ -5,8 +5,8 @@ use super::held::is_anonymous;
 use super::metadata::{self, Metadata};
 use super::remove::{UNFINISHED, discard, failed};
 use super::{VolumeError, Volumes, anonymous_id};
-use disk::mounts::is_in_container;
 use exec::{UNFINISHED_RESTORE, VolumeMount};
+use fsutil::mounts::is_in_container;
 use model::{ANONYMOUS, Timestamp};
 use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use std::io::{Error as IoError, ErrorKind, Result as IoResult};
@@ -114,7 +114,7 @@ impl Volumes {
             return Ok(());
         }
         remove_foreign_entries(folder).map_err(|error| broken(name, &error))?;
-        let saved: Option<Metadata> = files::read_json(&folder.join(metadata::FILE)).ok().flatten();
+        let saved: Option<Metadata> = atomicfile::read_json(&folder.join(metadata::FILE)).ok().flatten();
         let mut labels = saved.and_then(|saved| saved.labels).unwrap_or_default();
         if !is_anonymous(name) {
             // A person has named it since: docker volume prune would remove it, and managers would not know where it is.
@@ -127,7 +127,7 @@ impl Volumes {
             options: None,
             filling: false,
         };
-        files::write_json(&folder.join(metadata::FILE), &metadata).map_err(|error| broken(name, &error))
+        atomicfile::write_json(&folder.join(metadata::FILE), &metadata).map_err(|error| broken(name, &error))
     }
 
     pub(super) fn check_replaceable(&self, name: &str, replace: bool) -> Result<(), VolumeError> {
@@ -167,8 +167,8 @@ fn remove_foreign_entries(folder: &Path) -> IoResult<()> {
         let is_metadata = name == metadata::FILE && facts.is_file() && facts.len() <= MAX_METADATA;
         match facts.is_dir() {
             _ if name == "_data" || is_metadata => {}
-            true => files::remove_folder(&entry.path())?,
-            false => files::remove(&entry.path())?,
+            true => atomicfile::remove_folder(&entry.path())?,
+            false => atomicfile::remove(&entry.path())?,
         }
     }
     Ok(())
@@ -226,7 +226,7 @@ mod tests {
             labels: Some(Labels::from([("use".to_owned(), "test".to_owned())])),
             ..Metadata::default()
         };
-        files::write_json(&folder.join(metadata::FILE), &metadata).unwrap();
+        atomicfile::write_json(&folder.join(metadata::FILE), &metadata).unwrap();
         folder
     }
 
@@ -270,7 +270,7 @@ mod tests {
         for name in [anonymous.as_str(), "db"] {
             let folder = volumes.begin_restore(name, true).unwrap();
             std::fs::create_dir(folder.join("_data")).unwrap();
-            files::write_json(&folder.join(metadata::FILE), &saved).unwrap();
+            atomicfile::write_json(&folder.join(metadata::FILE), &saved).unwrap();
             volumes.finish_restore(&folder, name, true).unwrap();
         }
         assert_eq!(volumes.names(), ["db"]);

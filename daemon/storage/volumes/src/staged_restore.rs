@@ -4,7 +4,7 @@
 
 use super::remove::discard;
 use super::{Journal, Side, VolumeError, Volumes};
-use disk::mounts::is_in_container;
+use fsutil::mounts::is_in_container;
 use model::OperationId;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};

@@ -1,9 +1,9 @@
 use super::metadata::FILE;
 use super::uses::USES;
 use super::*;
-use disk::root::Root;
-use disk::rootfs::RootFs;
-use disk::subpath::{Subpath, mount_all};
+use fsutil::root::Root;
+use fsutil::rootfs::RootFs;
+use fsutil::subpath::{Subpath, mount_all};
 
 fn names(volumes: &Volumes) -> Vec<String> {
     volumes.list().into_iter().map(|volume| volume.name).collect()
@@ -242,7 +242,7 @@ async fn who_waits_for_a_server_holds_up_no_other_volume() {
     volumes.create(nas).unwrap();
     let folder = dir.path().join("containers/c1");
     std::fs::create_dir_all(&folder).unwrap();
-    files::write_json(&folder.join(USES), &[used("nas", false)]).unwrap();
+    atomicfile::write_json(&folder.join(USES), &[used("nas", false)]).unwrap();
 
     // As when a mount of it hangs.
     let _server = volumes.mount_lock("nas").lock_owned().await;
@@ -287,7 +287,7 @@ async fn volumes_that_are_not_known_are_not_taken_for_the_boards_own() {
     assert!(volumes.mount_remote("c1").await.is_err());
 
     volumes.create(named("db")).unwrap();
-    files::write_json(&folder.join(USES), &[used("db", false)]).unwrap();
+    atomicfile::write_json(&folder.join(USES), &[used("db", false)]).unwrap();
     assert!(!volumes.mount_remote("c1").await.unwrap());
     std::fs::write(dir.path().join("volumes/db/volume.json"), "{").unwrap();
     assert!(volumes.mount_remote("c1").await.is_err());

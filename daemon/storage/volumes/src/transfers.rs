@@ -53,7 +53,7 @@ pub enum Side {
 /// Reads the journals of a state folder.
 pub(crate) fn read(state: &Path) -> BTreeMap<OperationId, Journal> {
     let folder = state.join(FOLDER);
-    let journal = |name: String| match files::read_json(&folder.join(&name)) {
+    let journal = |name: String| match atomicfile::read_json(&folder.join(&name)) {
         Ok(journal) => Some((name.into(), journal?)),
         Err(error) => {
             // Its volumes are put back or stay, and the store says which copy counts.
@@ -87,7 +87,7 @@ impl Volumes {
     pub(super) fn write_journal(&self, id: &OperationId, journal: &Journal) -> Result<(), VolumeError> {
         let (path, folder) = (self.journal_path(id)?, self.shared.volumes.with_file_name(FOLDER));
         std::fs::create_dir_all(&folder).map_err(failed)?;
-        files::write_json(&path, journal).map_err(failed)?;
+        atomicfile::write_json(&path, journal).map_err(failed)?;
         // The folder may be new.
         let state = folder.parent().map(std::fs::File::open);
         state.map_or(Ok(()), |state| state?.sync_all()).map_err(failed)
@@ -219,7 +219,7 @@ impl Volumes {
         }
         let lock = self.lock();
         let path = self.journal_path(id)?;
-        files::remove(&path).map_err(failed)?;
+        atomicfile::remove(&path).map_err(failed)?;
         // A journal that a power cut brought back would hold the volumes again, with containers that have written since.
         let folder = path.parent().map(std::fs::File::open);
         folder

@@ -67,7 +67,7 @@ impl Volumes {
         };
         let mut tasks = Vec::new();
         for id in self.users(name).map_err(|error| unknown(&error))? {
-            let task = files::read_json::<Task>(&self.shared.containers.join(id).join(TASK_FILE));
+            let task = atomicfile::read_json::<Task>(&self.shared.containers.join(id).join(TASK_FILE));
             tasks.extend(task.map_err(|error| unknown(&error))?);
         }
         Ok((options, tasks))
@@ -140,7 +140,7 @@ impl Volumes {
             }
         }
         // It uses none from now on. Not removed: a file that is missing may have named any.
-        match files::write_unsynced(&folder.join(USES), b"[]", files::PRIVATE) {
+        match atomicfile::write_unsynced(&folder.join(USES), b"[]", atomicfile::PRIVATE) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(VolumeError::Failed(error.to_string()));
             }
@@ -173,7 +173,7 @@ impl Use {
 /// If that can't be known, because the file is damaged, missing or on a card that can't be read.
 pub(crate) fn uses(folder: &Path) -> Result<Vec<Use>> {
     let path = folder.join(USES);
-    match files::read_json(&path)? {
+    match atomicfile::read_json(&path)? {
         Some(uses) => Ok(uses),
         None if mounts_volumes(folder)? => {
             let text = format!("{} is missing", path.display());
@@ -193,7 +193,7 @@ pub(crate) fn known_uses(folder: &Path) -> Vec<Use> {
 
 /// True if the task of a container says that it mounts volumes.
 fn mounts_volumes(folder: &Path) -> Result<bool> {
-    let task: Option<Task> = files::read_json(&folder.join(TASK_FILE))?;
+    let task: Option<Task> = atomicfile::read_json(&folder.join(TASK_FILE))?;
     let spec = task.and_then(|task| task.spec.container_spec);
     let mut mounts = spec.iter().flat_map(|spec| spec.mounts.iter().flatten());
     Ok(mounts.any(|mount| mount.kind.as_deref() == Some("volume")))

@@ -87,7 +87,7 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     /// Images that users removed lately.
     async fn removed_images(&self) -> Vec<RemovedImage>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
-    async fn service_references(&self) -> Result<syntax::ServiceReferences, Error>;
+    async fn service_references(&self) -> Result<spec::ServiceReferences, Error>;
     /// The ids of this board's images that these names mean. Lists of images lack the digests of those that users made.
     async fn image_ids(&self, names: Vec<String>) -> Result<Vec<String>, Error>;
     /// Checks credentials at their registry.

@@ -6,7 +6,7 @@ use crate::Backend;
 use crate::lines::Lines;
 use backup::job::Work;
 use backup::{Saved, Saving};
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use model::is_being_filled;
 use node::Node;
 use serde_json::json;
@@ -77,7 +77,7 @@ impl SavingCluster {
             empty(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
             node::write_cluster_copy(&node, &folder)
                 .map_err(|error| format!("copying the cluster: {error:#}"))?;
-            let written = files::write_json(&folder.join(REPLICATED), &replicated);
+            let written = atomicfile::write_json(&folder.join(REPLICATED), &replicated);
             written.map_err(|error| format!("copying the cluster: {error}"))
         });
         let copied = copied.await.map_err(|error| error.to_string())?;
@@ -87,7 +87,7 @@ impl SavingCluster {
         };
         let folder = self.folder;
         // It has the cluster's keys in plain.
-        let removed = run_blocking(move || files::remove_folder(&folder)).await;
+        let removed = run_blocking(move || atomicfile::remove_folder(&folder)).await;
         removed
             .map_err(|error| error.to_string())?
             .map_err(|error| error.to_string())?;
@@ -106,6 +106,6 @@ pub async fn remove_left_copy(state: &Path) {
 }
 
 fn empty(folder: &Path) -> std::io::Result<()> {
-    files::remove_folder(folder)?;
+    atomicfile::remove_folder(folder)?;
     std::fs::DirBuilder::new().mode(0o700).create(folder)
 }

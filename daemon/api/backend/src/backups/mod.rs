@@ -20,9 +20,6 @@ pub use pause::resume_left_paused;
 
 use super::Backend;
 use super::lines::lines;
-use api::Error;
-use api::backend::Stream;
-use api::backend::backups::{BackupAction, BackupRequest, Backups};
 use async_trait::async_trait;
 use backup::Depth;
 use backup::folder::Folder;
@@ -32,6 +29,9 @@ use bytes::Bytes;
 use containers::Cluster as _;
 use model::{Node, Secret, backup_secret};
 use serde_json::{Value, json};
+use server::Error;
+use server::backend::Stream;
+use server::backend::backups::{BackupAction, BackupRequest, Backups};
 use tokio::sync::Semaphore;
 
 /// The path of volumes in snapshots.

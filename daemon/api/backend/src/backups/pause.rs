@@ -1,11 +1,11 @@
 //! Containers that are paused while a volume is saved.
 
 use crate::Backend;
-use api::Error;
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use futures::future::join_all;
 use model::{LocalContainer, LocalMount, LocalState, container_labels};
 use runtime::Runtime;
+use server::Error;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! Jobs of backups, each in a process of its own.
 
-use api::Error;
-use api::backend::Stream;
 use backup::job::Job;
 use bytes::{Bytes, BytesMut};
+use server::Error;
+use server::backend::Stream;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Stdio;
 use std::time::Duration;

@@ -4,13 +4,13 @@ use super::save::run;
 use super::{Repository, VOLUMES};
 use crate::Backend;
 use crate::lines::Lines;
-use api::Error;
-use api::backend::backups::BackupRequest;
 use backup::Restored;
 use backup::job::{Job, Work};
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use model::OperationId;
 use serde_json::json;
+use server::Error;
+use server::backend::backups::BackupRequest;
 use std::path::PathBuf;
 use volumes::Volumes;
 

@@ -4,8 +4,6 @@
 
 use super::VOLUMES;
 use crate::Backend;
-use api::Error;
-use api::backend::backups::{BackupRequest, Backups as _};
 use backup::{Checked, Forgotten, Restored};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use containers::Cluster as _;
@@ -15,6 +13,8 @@ use model::{
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
+use server::Error;
+use server::backend::backups::{BackupRequest, Backups as _};
 use tokio_util::codec::{FramedRead, LinesCodec};
 use tokio_util::io::StreamReader;
 
@@ -104,7 +104,7 @@ impl Backend {
         )));
         let answer = match node.filter(|node| !self.is_me(node)) {
             Some(node) => {
-                self.post_to_board(node, api::BACKUP_WORK, request.to_string().into())
+                self.post_to_board(node, server::BACKUP_WORK, request.to_string().into())
                     .await
             }
             None => {

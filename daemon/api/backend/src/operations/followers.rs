@@ -2,10 +2,10 @@
 
 use super::steps::StepContext;
 use crate::Backend;
-use api::Error;
 use futures::future::join_all;
 use model::{LocalContainer, LocalState, OperationId, Progress, ServiceId, StepOutput, Transfer};
 use runtime::Held;
+use server::Error;
 use std::collections::BTreeMap;
 use volumes::{Journal, Side};
 

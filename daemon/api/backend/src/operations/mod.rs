@@ -15,13 +15,13 @@ pub(crate) use steps::Steps;
 
 use super::Backend;
 use super::errors::refused;
-use api::Error;
-use api::backend::operations::Operations;
-use api::backend::{Peers as _, Stream};
 use async_trait::async_trait;
 use bytes::Bytes;
 use httpserver::body::whole;
 use model::{LocalVolume, Node, NodeId, Operation, OperationId, OperationSpec, StepEvent, StepRequest};
+use server::Error;
+use server::backend::operations::Operations;
+use server::backend::{Peers as _, Stream};
 
 /// Longest error of another board, in bytes.
 const MAX_ERROR: usize = 64 << 10;
@@ -57,7 +57,10 @@ impl Backend {
     /// All local volumes and folders, as this manager's store has them, or as the leader tells a worker. None if nobody says.
     pub(crate) async fn known_local_volumes(&self) -> Vec<LocalVolume> {
         let Ok(manager) = self.manager() else {
-            return self.get_from_leader(api::LOCAL_VOLUMES).await.unwrap_or_default();
+            return self
+                .get_from_leader(server::LOCAL_VOLUMES)
+                .await
+                .unwrap_or_default();
         };
         let all = manager.seen().local_volumes().into_iter();
         all.map(std::sync::Arc::unwrap_or_clone).collect()
@@ -71,7 +74,7 @@ impl Backend {
         body: Bytes,
     ) -> Result<Stream<Bytes>, Error> {
         let request = http::Request::post(path)
-            .header(api::roles::HEADER, model::AccessRole::Admin.as_str())
+            .header(server::roles::HEADER, model::AccessRole::Admin.as_str())
             .body(once(body))
             .map_err(|error| Error::Internal(error.to_string()))?;
         let answer = self.ask_node(node, request).await?;

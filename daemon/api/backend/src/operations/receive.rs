@@ -4,8 +4,6 @@ use super::once;
 use super::send::{THREAD_TIMEOUT, THREADS};
 use super::steps::StepContext;
 use crate::Backend;
-use api::Error;
-use api::backend::Stream;
 use backup::Report;
 use backup::copy::{Known, Received, receive};
 use board::Space;
@@ -13,6 +11,8 @@ use bytes::Bytes;
 use containers::Cluster as _;
 use futures::StreamExt as _;
 use model::{Progress, StepOutput, Transfer};
+use server::Error;
+use server::backend::Stream;
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -155,7 +155,7 @@ impl Backend {
         match from.ok_or_else(|| Error::NotFound(format!("node {} not found", transfer.from)))? {
             from if self.is_me(&from) => self.send_changes(name, once(has)).await,
             from => {
-                self.post_to_board(&from, &format!("{}/{name}", api::CHANGES), has)
+                self.post_to_board(&from, &format!("{}/{name}", server::CHANGES), has)
                     .await
             }
         }

@@ -2,14 +2,14 @@
 
 use crate::Backend;
 use crate::errors::refused;
-use api::Error;
-use api::backend::Stream;
-use api::backend::operations::Operations as _;
 use containers::Cluster as _;
 use controlapi::Refusal;
 use futures::{StreamExt as _, TryStreamExt as _};
 use manager::Manager;
 use model::{Action, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
+use server::Error;
+use server::backend::Stream;
+use server::backend::operations::Operations as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -141,7 +141,7 @@ fn unknown_board() -> Error {
 
 async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<Stream<StepEvent>, Error> {
     let body = serde_json::to_vec(request).map_err(|error| Error::Internal(error.to_string()))?;
-    let answer = backend.post_to_board(node, api::STEPS, body.into()).await?;
+    let answer = backend.post_to_board(node, server::STEPS, body.into()).await?;
     let answer = StreamReader::new(answer.map_err(std::io::Error::other));
     let lines = FramedRead::new(answer, LinesCodec::new_with_max_length(MAX_EVENT));
     Ok(Box::pin(lines.map(|line| {

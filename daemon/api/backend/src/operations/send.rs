@@ -1,13 +1,13 @@
 //! The files of volumes that leave this board.
 
 use crate::Backend;
-use api::Error;
-use api::backend::Stream;
 use backup::copy::{Known, send};
 use bytes::Bytes;
-use disk::threads::ThreadPool;
+use fsutil::threads::ThreadPool;
 use httpserver::body::whole;
 use model::StepOutput;
+use server::Error;
+use server::backend::Stream;
 use std::io::{BufWriter, Error as IoError, Write};
 use std::sync::LazyLock;
 use std::time::Duration;

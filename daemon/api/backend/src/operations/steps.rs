@@ -5,11 +5,11 @@
 
 use super::receive::Staged;
 use crate::Backend;
-use api::Error;
-use api::backend::Stream;
 use futures::StreamExt as _;
 use model::{Action, Operation, OperationId, OperationState, Progress, StepEvent, StepOutput, StepRequest};
 use runtime::Held;
+use server::Error;
+use server::backend::Stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Mutex as AsyncMutex, watch};
@@ -219,7 +219,7 @@ impl Backend {
         match self.manager() {
             Ok(manager) if manager.leads() => Some(manager.merged().await.ok()?.operations()),
             _ if *self.node.state.borrow() == node::LocalNodeState::Inactive => Some(Vec::new()),
-            _ => self.get_from_leader(api::OPERATIONS).await.ok(),
+            _ => self.get_from_leader(server::OPERATIONS).await.ok(),
         }
     }
 

@@ -4,10 +4,10 @@
 //! has an answer, also from a new leader.
 
 use crate::Backend;
-use api::events::differences::{self, Objects};
 use events::EventLog;
 use manager::Manager;
 use pki::Clock;
+use server::events::differences::{self, Objects};
 use std::sync::Arc;
 use std::time::Duration;
 

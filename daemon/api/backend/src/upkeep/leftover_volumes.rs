@@ -1,12 +1,12 @@
 //! Removes anonymous volumes of removed tasks: the surplus of crash loops at once, the others when the data partition is nearly full.
 
 use crate::Backend;
-use api::Error;
 use board::Space;
+use server::Error;
+use spec::ServiceReferences;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use syntax::ServiceReferences;
 use tokio_util::sync::CancellationToken;
 use volumes::Volumes;
 use volumes::leftovers::{Leftover, surplus};

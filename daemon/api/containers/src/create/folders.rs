@@ -3,7 +3,7 @@
 use super::new_container::NewContainer;
 use crate::{Containers, Error};
 use model::{LocalCopy, LocalVolume, Node, NodeState, VolumeUser};
-use syntax::Constraint;
+use spec::Constraint;
 
 impl Containers {
     /// The id of the board that has a container's folders: that of its predecessor, else `asked`. None if it mounts no folder.
@@ -81,10 +81,10 @@ fn earlier_board<'a>(
         .iter()
         .flatten()
         .filter_map(|mount| mount.source.as_deref());
-    sources.filter_map(syntax::folder).find_map(|path| {
+    sources.filter_map(spec::folder).find_map(|path| {
         let folder = known.iter().find(|folder| folder.name == path)?;
         let LocalCopy { node, .. } = folder.copy_of(&user)?;
         let node = members.iter().find(|member| member.id == *node)?;
-        syntax::fits(template, &new.spec.labels, node).then_some((folder.name.as_str(), node))
+        spec::fits(template, &new.spec.labels, node).then_some((folder.name.as_str(), node))
     })
 }

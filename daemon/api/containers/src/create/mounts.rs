@@ -99,7 +99,7 @@ fn in_memory(target: String, text: &str) -> Result<Mount, Error> {
         let invalid = || Error::Invalid(format!("invalid tmpfs option {option:?}"));
         match option.split_once('=') {
             Some(("size", size)) if !size.ends_with('%') => {
-                let size = syntax::bytes(size).and_then(|size| i64::try_from(size).ok());
+                let size = spec::bytes(size).and_then(|size| i64::try_from(size).ok());
                 options.size_bytes = Some(size.ok_or_else(invalid)?);
             }
             Some(("mode", mode)) => {

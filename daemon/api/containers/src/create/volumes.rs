@@ -4,7 +4,7 @@ use super::new_container::NewContainer;
 use crate::volumes::home;
 use crate::{Containers, Error};
 use model::Node;
-use syntax::Constraint;
+use spec::Constraint;
 
 /// The board that has a container's volumes.
 pub(super) struct VolumesBoard {

@@ -5,7 +5,7 @@ use model::{
     ContainerSpec, CreateRequest, DeviceMapping, HostConfig, Labels, LocalContainer, LogConfig, Standalone,
     Words, container_labels,
 };
-use syntax::LabelOptions;
+use spec::LabelOptions;
 
 const SECOND: i64 = 1_000_000_000;
 

@@ -12,7 +12,7 @@ fn driver(new: &NewVolume, usual: VolumeDriver) -> Result<VolumeDriver, Error> {
     if new.driver.is_empty() {
         // One without a name belongs to the board that makes one up.
         return Ok(
-            match new.name.is_empty() || new.options.as_ref().is_some_and(syntax::has_local_options) {
+            match new.name.is_empty() || new.options.as_ref().is_some_and(spec::has_local_options) {
                 true => VolumeDriver::Local,
                 false => usual,
             },
@@ -31,8 +31,8 @@ fn specification(old: Option<&ReplicatedVolumeSpec>, new: &NewVolume) -> Result<
     let options = new.options.clone().unwrap_or_default();
     let labels = new.labels.clone().filter(|labels| !labels.is_empty());
     let read = match old {
-        Some(old) => syntax::changed_volume(old, labels, &options),
-        None => syntax::replicated_volume(&new.name, labels.unwrap_or_default(), options),
+        Some(old) => spec::changed_volume(old, labels, &options),
+        None => spec::replicated_volume(&new.name, labels.unwrap_or_default(), options),
     };
     read.map_err(|error| Error::Invalid(format!("create {}: {error}", new.name)))
 }

@@ -132,7 +132,7 @@ mod tests {
                 .collect(),
             ..ReplicatedVolume::default()
         };
-        volume.spec = syntax::replicated_volume("db", Labels::new(), Labels::new()).unwrap();
+        volume.spec = spec::replicated_volume("db", Labels::new(), Labels::new()).unwrap();
         ReplicatedVolumeState {
             volume,
             users,

@@ -11,7 +11,7 @@ use containers::local::Commit;
 use httpserver::{HttpError, Query, body};
 use model::{CreateRequest, LocalContainer, Node};
 use serde_json::{Value, json};
-use syntax::ImageChanges;
+use spec::ImageChanges;
 
 /// Fields that an image's config has: the rest of a container's config is its own.
 const OF_IMAGES: [&str; 10] = [

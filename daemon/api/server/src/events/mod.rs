@@ -18,7 +18,7 @@ use model::{Event, Timestamp};
 use others::RemoteEvents;
 use serde::Deserialize;
 use serde_json::json;
-use syntax::Filters;
+use spec::Filters;
 
 /// Kinds that Docker's engine tells of, as filters name them.
 const KINDS: [&str; 10] = [

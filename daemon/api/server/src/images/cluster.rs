@@ -11,9 +11,9 @@ use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Timestamp
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use spec::ServiceReferences;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use syntax::ServiceReferences;
 
 /// For another board to list its images.
 const LIST_TIMEOUT: Duration = Duration::from_secs(3);

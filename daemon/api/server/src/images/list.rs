@@ -12,7 +12,7 @@ use httpserver::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::{LocalContainer, LocalImage, Timestamp};
 use serde_json::{Value, json};
-use syntax::Filters;
+use spec::Filters;
 
 const KNOWN: [&str; 7] = [
     "before",

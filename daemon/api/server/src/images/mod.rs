@@ -32,8 +32,8 @@ use axum::{Json, Router};
 use containers::BoardImage;
 use httpserver::{HttpError, Query};
 use model::LocalImage;
+use spec::ImageChanges;
 use std::sync::Arc;
-use syntax::ImageChanges;
 
 /// All routes. An image's name may hold slashes, so what comes after it is split off here.
 pub(crate) fn routes() -> Router<ApiState> {

@@ -20,7 +20,7 @@ impl RemovedImages {
     /// Those that are noted in the state folder. A file that can't be read is as good as none.
     pub fn open(state_dir: &Path) -> Self {
         let path = state_dir.join("removed-images.json");
-        let all = files::read_json(&path).unwrap_or_else(|error| {
+        let all = atomicfile::read_json(&path).unwrap_or_else(|error| {
             tracing::warn!(%error, "it is not known which images were removed");
             None
         });
@@ -50,7 +50,7 @@ impl RemovedImages {
             all.clone()
         };
         let path = self.path.clone();
-        let written = tokio::task::spawn_blocking(move || files::write_json(&path, &all)).await;
+        let written = tokio::task::spawn_blocking(move || atomicfile::write_json(&path, &all)).await;
         if let Ok(Err(error)) = written {
             tracing::warn!(%error, "a removed image was not noted");
         }

@@ -13,8 +13,8 @@ use httpserver::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::{LocalContainer, LocalImage, LocalState};
 use serde_json::{Value, json};
+use spec::ServiceReferences;
 use std::collections::BTreeSet;
-use syntax::ServiceReferences;
 use tokio::time::Instant;
 
 /// The steps to remove an image.

@@ -250,8 +250,8 @@ impl Backend for MockBackend {
     async fn note_removed_image(&self, image: RemovedImage) {
         self.removed.lock().unwrap().push(image);
     }
-    async fn service_references(&self) -> Result<syntax::ServiceReferences, Error> {
-        Ok(syntax::ServiceReferences::default())
+    async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
+        Ok(spec::ServiceReferences::default())
     }
     async fn image_ids(&self, _: Vec<String>) -> Result<Vec<String>, Error> {
         Ok(Vec::new())

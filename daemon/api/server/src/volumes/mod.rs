@@ -24,7 +24,7 @@ use httpserver::{HttpError, body, query};
 use model::{Labels, Volume, VolumeId};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use syntax::{Filters, ServiceReferences};
+use spec::{Filters, ServiceReferences};
 
 /// Set on a request that another board has forwarded.
 type MaybeForwarded = Option<Extension<Forwarded>>;

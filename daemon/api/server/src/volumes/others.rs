@@ -7,8 +7,8 @@ use model::{Node, Volume};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
+use spec::ServiceReferences;
 use std::time::Duration;
-use syntax::ServiceReferences;
 
 /// For another board to look at all files of its volumes.
 const TIMEOUT: Duration = Duration::from_secs(60);

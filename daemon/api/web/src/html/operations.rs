@@ -80,7 +80,7 @@ pub(super) fn panel(all: &[Operation], role: AccessRole, id: &str, now: Timestam
     }
     let operation = all.iter().find(|operation| operation.id.as_str() == id)?;
     let (level, text) = state(operation);
-    let may_cancel = role >= api::roles::least(&Method::PUT, &crate::actions::cancel_path(id));
+    let may_cancel = role >= server::roles::least(&Method::PUT, &crate::actions::cancel_path(id));
     Some(html! {
         (head(&operation.title, level, &text))
         (notes(Level::Bad, operation.status.error.as_slice()))

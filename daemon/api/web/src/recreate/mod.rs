@@ -10,13 +10,13 @@
 mod request;
 
 use crate::image::Image;
-use api::{Engine, Error};
 use axum::http::Method;
 use bytes::Bytes;
 use model::{BoardReport, CONTAINER_MODE, CreateRequest, EndpointSettings, HostConfig, Restart, RestartName};
 use request::{Container, request};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use server::{Engine, Error};
 use std::time::Duration;
 use tokio::time::Instant;
 

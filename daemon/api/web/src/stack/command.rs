@@ -4,8 +4,8 @@
 //! files are not (`confined.sh`). It reaches the Engine API by a socket that exists for this run only, with the role of whoever asked.
 
 use super::folders;
-use api::Error;
 use axum::Router;
+use server::Error;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io::ErrorKind;

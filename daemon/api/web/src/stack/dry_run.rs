@@ -3,7 +3,6 @@
 use super::folders;
 use super::plan::{Step, refusal};
 use crate::refusal::readable;
-use api::{Engine, Error};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -15,6 +14,7 @@ use httpserver::read_list;
 use model::{Service, ServiceSpec};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use server::{Engine, Error};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 

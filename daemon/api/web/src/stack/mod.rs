@@ -15,12 +15,12 @@ mod variables;
 pub(crate) use plan::Plan;
 pub(crate) use ready::{Ready, all, find};
 
-use api::roles::Client;
-use api::{Engine, Error};
 use axum::{Router, middleware};
 use command::{Stack, deploy};
 use dry_run::DryRun;
 use model::{AccessRole, Timestamp};
+use server::roles::Client;
+use server::{Engine, Error};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -108,7 +108,7 @@ impl Stacks {
             role,
             certificate: None,
         };
-        let (engine_api, folder) = (api::for_client(engine_api, client), self.folder.clone());
+        let (engine_api, folder) = (server::for_client(engine_api, client), self.folder.clone());
         // It goes on when the browser hangs up: half a stack helps nobody.
         let running = tokio::spawn(async move {
             let (name, file) = chosen(&form)?;

@@ -3,10 +3,10 @@
 
 use crate::node_info::NodeInfo;
 use model::{NodeDescription, Timestamp};
+use rpc::proto::{self, FromNode, from_node};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tonic::Status;
-use wire::proto::{self, FromNode, from_node};
 
 /// A heartbeat, with the board's description if that is new.
 pub(super) fn heartbeat(me: &NodeInfo, description: Option<&NodeDescription>) -> from_node::Message {
@@ -15,7 +15,7 @@ pub(super) fn heartbeat(me: &NodeInfo, description: Option<&NodeDescription>) ->
         have: 0,
         raft_id: raft_numbers.open.unwrap_or_default(),
         lost: raft_numbers.lost.unwrap_or_default(),
-        description: description.map(wire::encode).unwrap_or_default(),
+        description: description.map(rpc::encode).unwrap_or_default(),
         unfit: me.unfit(),
         conditions: me.encoded_conditions(),
         // As the clock says, however hard that is to believe.

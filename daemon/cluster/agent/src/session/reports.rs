@@ -3,9 +3,9 @@
 use super::Session;
 use super::heartbeats::heartbeat;
 use model::network_map::NetworkMap;
+use rpc::proto::{self, FromNode, from_node};
 use std::sync::Arc;
 use std::time::Duration;
-use wire::proto::{self, FromNode, from_node};
 
 /// Statuses are gathered for so long: a burst is one message.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
@@ -57,7 +57,7 @@ impl Session<'_> {
         if *self.inventory.get_or_insert_default() == inventory {
             return Ok(());
         }
-        let encoded = wire::encode(&inventory);
+        let encoded = rpc::encode(&inventory);
         self.inventory = Some(inventory);
         self.send(from_node::Message::Inventory(encoded)).await
     }
@@ -87,7 +87,7 @@ impl Session<'_> {
         let statuses: Vec<_> = news
             .map(|(id, status)| proto::Status {
                 task: id.to_string(),
-                status: wire::encode(status),
+                status: rpc::encode(status),
             })
             .collect();
         self.reported = now;

@@ -2,14 +2,14 @@
 
 use crate::worker::Worker;
 use model::{Task, TaskId};
+use rpc::proto::AdoptCall;
+use rpc::proto::sessions_client::SessionsClient;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::slice;
 use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-use wire::proto::AdoptCall;
-use wire::proto::sessions_client::SessionsClient;
 
 /// Before they are offered again: what was in their way may be gone.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
@@ -39,7 +39,7 @@ pub(super) async fn offer(worker: &Worker, mut client: SessionsClient<Channel>) 
 
 async fn adopt(client: &mut SessionsClient<Channel>, tasks: &[Task]) -> Result<(), Status> {
     let call = |task: &Task| AdoptCall {
-        task: wire::encode(task),
+        task: rpc::encode(task),
         ..AdoptCall::default()
     };
     let calls: Vec<AdoptCall> = tasks.iter().map(call).collect();

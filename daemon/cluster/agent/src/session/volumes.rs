@@ -4,12 +4,12 @@ use super::{Session, unreadable};
 use async_trait::async_trait;
 use exec::{Error, VolumeLeader, VolumeReports};
 use model::{GoneVolume, VolumeAssignment, VolumeId};
+use rpc::proto::sessions_client::SessionsClient;
+use rpc::proto::{self, from_node};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-use wire::proto::sessions_client::SessionsClient;
-use wire::proto::{self, from_node};
 
 /// The leader of a session.
 struct Leader {
@@ -86,7 +86,7 @@ impl Session<'_> {
             return Ok(());
         }
         self.send(from_node::Message::VolumeReports(proto::VolumeReports {
-            reports: reports.reports.iter().map(wire::encode).collect(),
+            reports: reports.reports.iter().map(rpc::encode).collect(),
             room: reports.room,
         }))
         .await

@@ -10,6 +10,11 @@ use bytes::Bytes;
 use futures::stream::{Stream, StreamExt as _};
 use model::network_map::NetworkMap;
 use model::{Condition, Task, TaskState, TaskStatus, TlsInfo};
+use rpc::proto::sessions_server::{Sessions, SessionsServer};
+use rpc::proto::{
+    AdoptCall, AdoptReply, Assign, CardHistory, FromLeader, FromNode, NetworkUpdate, OutdatePeerCall,
+    OutdatePeerReply, VolumeNames, from_leader, from_node,
+};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +25,6 @@ use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Channel, Endpoint, Server};
 use tonic::{Request, Response, Status, Streaming};
 use verdict::InTime as _;
-use wire::proto::sessions_server::{Sessions, SessionsServer};
-use wire::proto::{
-    AdoptCall, AdoptReply, Assign, CardHistory, FromLeader, FromNode, NetworkUpdate, OutdatePeerCall,
-    OutdatePeerReply, VolumeNames, from_leader, from_node,
-};
 
 /// Sends some messages, adopts nothing, and passes on what the node says and offers.
 struct Leader {
@@ -161,7 +161,7 @@ async fn a_task_that_can_not_be_read_holds_up_no_other() {
     let leader = Leader {
         messages: vec![all_tasks(vec![
             Bytes::from(newer),
-            wire::encode(&task("t", TaskState::Running)),
+            rpc::encode(&task("t", TaskState::Running)),
         ])],
         said,
         offered: mpsc::channel(1).0,
@@ -233,9 +233,9 @@ async fn networks_that_can_not_be_read_end_no_session() {
     let (said, mut heard) = mpsc::channel(64);
     let leader = Leader {
         messages: vec![
-            networks(7, wire::encode(&readable)),
+            networks(7, rpc::encode(&readable)),
             networks(8, Bytes::from(r#"{"ports":[{"protocol":"pigeon"}]}"#)),
-            all_tasks(vec![wire::encode(&task("t", TaskState::Running))]),
+            all_tasks(vec![rpc::encode(&task("t", TaskState::Running))]),
         ],
         said,
         offered: mpsc::channel(1).0,

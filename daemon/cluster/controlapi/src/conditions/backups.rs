@@ -5,8 +5,8 @@ use model::{
     Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp, backup_secret,
     first_names, is_being_filled,
 };
+use spec::Schedule;
 use std::sync::Arc;
-use syntax::Schedule;
 
 /// The time by which a scheduled backup may begin late, in seconds.
 const START_GRACE: i64 = 600;

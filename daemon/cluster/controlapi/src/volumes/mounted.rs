@@ -27,7 +27,7 @@ pub(crate) fn name_driver(view: &View, spec: &mut ServiceSpec) {
         let options = driver.options.as_ref().filter(|options| !options.is_empty());
         if !is_named
             && (is_usual || is_there)
-            && options.is_some_and(|options| !syntax::has_local_options(options))
+            && options.is_some_and(|options| !spec::has_local_options(options))
         {
             driver.name = Some(REPLICATED.to_owned());
         }
@@ -143,7 +143,7 @@ fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<Replic
         return Ok(None);
     }
     let labels: Labels = options.labels.unwrap_or_default();
-    syntax::replicated_volume(name, labels, driver.options.unwrap_or_default())
+    spec::replicated_volume(name, labels, driver.options.unwrap_or_default())
         .map(Some)
         .map_err(Refusal::container_spec)
 }
@@ -166,6 +166,6 @@ fn grown(view: &View, mount: &Mount) -> Option<(VolumeId, ReplicatedVolumeSpec)>
     let volume = view
         .volumes()
         .find(|volume| Some(&volume.spec.name) == mount.source.as_ref())?;
-    let spec = syntax::grown_volume(&volume.spec, driver.options.as_ref()?)?;
+    let spec = spec::grown_volume(&volume.spec, driver.options.as_ref()?)?;
     Some((volume.id.clone(), spec))
 }

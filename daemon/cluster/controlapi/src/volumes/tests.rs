@@ -15,7 +15,7 @@ const GIB: u64 = 1 << 30;
 fn spec(name: &str, options: &str) -> ReplicatedVolumeSpec {
     let pairs = options.split_whitespace().filter_map(|one| one.split_once('='));
     let options = pairs.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    syntax::replicated_volume(name, Labels::new(), options.collect()).unwrap()
+    spec::replicated_volume(name, Labels::new(), options.collect()).unwrap()
 }
 
 /// A manager and a worker, `board-1` and `board-2`, with room for 4 and 2 GiB.

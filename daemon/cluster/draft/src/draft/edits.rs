@@ -5,10 +5,10 @@ use crate::writers::Planner;
 use model::{
     Network, NetworkId, NodeId, NodeRole, ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState,
 };
+use spec::LabelOptions;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use syntax::LabelOptions;
 
 /// Most new tasks in one plan, so that none grows without end; the next plan goes on.
 pub const MAX_NEW_TASKS: usize = 1000;

@@ -21,10 +21,10 @@ use model::{
     ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState, Timestamp, VolumeId,
 };
 use rand::Rng;
+use spec::LabelOptions;
 use state::{Table, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use syntax::LabelOptions;
 
 /// The plan while it is being made.
 pub struct Draft<'a> {

@@ -1,8 +1,8 @@
 //! A difference as messages that a node can take, however many and large its tasks are.
 
 use super::assignments::AssignmentChanges;
+use rpc::proto::Assign;
 use std::iter::from_fn;
-use wire::proto::Assign;
 
 /// Tasks are gathered up to this size, in bytes. A larger one goes by itself.
 const MAX_BATCH: usize = 1 << 20;
@@ -11,7 +11,7 @@ const MAX_BATCH: usize = 1 << 20;
 /// node has beyond them are named as gone.
 pub(super) fn assignments(changes: &AssignmentChanges, number: u64) -> impl Iterator<Item = Assign> {
     let tasks = changes.tasks.iter();
-    let mut left = tasks.map(|task| wire::encode(&**task)).peekable();
+    let mut left = tasks.map(|task| rpc::encode(&**task)).peekable();
     let (mut at, mut over) = (number, false);
     from_fn(move || {
         if over {

@@ -2,8 +2,8 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use model::{Driver, FileKey};
+use rpc::proto;
 use state::View;
-use wire::proto;
 
 /// The version of a file: that of a secret or config never changes, and 0 is "not there".
 pub(super) fn version(view: &View, key: &FileKey) -> u64 {

@@ -7,10 +7,10 @@ use super::volumes;
 use crate::ManagerContext;
 use crate::reported_state::{RaftReport, grace};
 use model::{NodeDescription, NodeId, TaskId, TaskStatus, Unfit};
+use rpc::proto::{self, FromNode, from_node};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tonic::{Status, Streaming};
-use wire::proto::{self, FromNode, from_node};
 
 /// The state that a node reports of itself with each heartbeat.
 pub(super) type Heartbeat = (RaftReport, Option<Unfit>);

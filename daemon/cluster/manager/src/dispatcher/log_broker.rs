@@ -2,13 +2,13 @@
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use model::{LogLine, NodeId};
+use rpc::proto::{Lines, LinesEnd, UnsubscribeLogs, from_leader};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
-use wire::proto::{Lines, LinesEnd, UnsubscribeLogs, from_leader};
 
 /// Batches that may wait for a reader, of each subscription.
 pub(super) const QUEUE: usize = 64;

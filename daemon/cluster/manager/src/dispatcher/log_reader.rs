@@ -10,11 +10,11 @@ use crate::Manager;
 use crate::dispatcher::sessions::Sessions;
 use futures::stream::{self, BoxStream, SelectAll, StreamExt as _};
 use model::{LogLine, LogOptions, LogSelector, NodeId, ServiceId, TaskId, TaskState, Timestamp};
+use rpc::proto::{SubscribeLogs, from_leader};
 use state::View;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
-use wire::proto::{SubscribeLogs, from_leader};
 
 impl Manager {
     /// Lines of tasks, as they come. The stream ends when all nodes have sent theirs; the reasons why some are missing come last, in one text.

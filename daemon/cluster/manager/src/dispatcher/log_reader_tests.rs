@@ -1,11 +1,11 @@
 use super::*;
 use crate::dispatcher::sessions::SessionHandle;
 use model::{Node, Task};
+use rpc::proto::{FromLeader, Line, Lines, LinesEnd};
 use state::Transaction;
 use std::time::Duration;
 use tonic::Status;
 use verdict::InTime as _;
-use wire::proto::{FromLeader, Line, Lines, LinesEnd};
 
 /// Generous: no test asserts times, but none may hang for ever.
 const SOON: Duration = Duration::from_secs(60);

@@ -30,15 +30,15 @@ pub mod sessions;
 mod volumes;
 
 use crate::{Manager, Refusal, adoption};
+use rpc::Caller;
+use rpc::proto::sessions_server::Sessions;
+use rpc::proto::{
+    AdoptCall, AdoptReply, FromLeader, FromNode, Manager as ManagerAddress, OutdatePeerCall, OutdatePeerReply,
+};
 use std::pin::Pin;
 use std::sync::Arc;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming};
-use wire::Caller;
-use wire::proto::sessions_server::Sessions;
-use wire::proto::{
-    AdoptCall, AdoptReply, FromLeader, FromNode, Manager as ManagerAddress, OutdatePeerCall, OutdatePeerReply,
-};
 
 /// Serves sessions for whoever is the manager here now.
 pub(crate) struct Service(pub crate::CurrentManager, pub Arc<crate::Callers>);

@@ -8,11 +8,11 @@ use model::{
     TaskStatus,
 };
 use plan::Reports;
+use spec::template::{TemplateBoard, fields, render};
 use state::View;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
-use syntax::template::{TemplateBoard, fields, render};
 
 /// In bytes; the kernel takes no longer one.
 const MAX_HOSTNAME: usize = 64;

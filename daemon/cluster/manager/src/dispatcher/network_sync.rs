@@ -5,11 +5,11 @@ use super::network_map;
 use crate::ManagerContext;
 use model::NodeId;
 use model::network_map::{NetworkMap, NetworkMapChange};
+use rpc::proto::{self, FromLeader, from_leader};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tonic::Status;
-use wire::proto::{self, FromLeader, from_leader};
 
 /// Changes are gathered for so long: thirty tasks that come up together are one network map.
 const BATCH_DELAY: Duration = Duration::from_millis(10);
@@ -70,10 +70,10 @@ fn message(network_map: &NetworkMap, before: Option<&NetworkMap>) -> proto::Netw
     match before {
         Some(before) => {
             let change = NetworkMapChange::between(before, network_map);
-            update.change = wire::encode(&change);
+            update.change = rpc::encode(&change);
             update.before = before.number;
         }
-        None => update.network_map = wire::encode(network_map),
+        None => update.network_map = rpc::encode(network_map),
     }
     update
 }

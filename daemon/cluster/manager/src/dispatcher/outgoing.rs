@@ -8,12 +8,12 @@ use super::{assignment_messages, file_contents, network_sync, volumes};
 use crate::reported_state::heartbeat_period;
 use crate::{Manager, ManagerContext};
 use model::{Hidden, Node, NodeId, TaskId, TaskState, VolumeAssignment};
+use rpc::proto::{self, FromLeader, from_leader};
 use state::View;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior};
 use tonic::Status;
-use wire::proto::{self, FromLeader, from_leader};
 
 /// For the confirmation, before a node gets what it needs without orders.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
@@ -112,7 +112,7 @@ async fn send(out: &Out, message: from_leader::Message) -> Result<(), Status> {
 
 /// Sends the leader's heartbeats, which also say how far the node's clock is ahead of the others.
 pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, out: &Out) -> Status {
-    let mut ticks = tokio::time::interval(wire::HEARTBEAT);
+    let mut ticks = tokio::time::interval(rpc::HEARTBEAT);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;

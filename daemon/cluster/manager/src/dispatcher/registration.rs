@@ -3,6 +3,7 @@
 use crate::ManagerContext;
 use crate::copied_card::{CardHistory, CopiedCard, copied_card};
 use model::{Node, NodeDescription, NodeId, TaskId, TaskState, Timestamp, Unfit};
+use rpc::proto;
 use state::{Transaction, View};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,7 +11,6 @@ use std::time::Duration;
 use store::{RaftStatus, Store};
 use tokio::sync::watch;
 use tonic::{Code, Status};
-use wire::proto;
 
 /// So much of what a node says of its ailments is shown, in characters.
 const MAX_TEXT: usize = 500;

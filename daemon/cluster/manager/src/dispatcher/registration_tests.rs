@@ -14,6 +14,7 @@ use crate::tests::in_process::LocalTransport;
 use crate::tests::two_managers;
 use crate::tests::unanswered_plan::add_managers;
 use model::{Cluster, Node, NodeDescription, NodeId, TaskId, TaskState, Timestamp};
+use rpc::proto::{FromLeader, Hello, from_leader};
 use state::{Transaction, View};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,7 +22,6 @@ use store::Store;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tonic::{Code, Status};
-use wire::proto::{FromLeader, Hello, from_leader};
 
 /// Two managers, the first of which leads, and a worker. A node was removed.
 async fn founded(stores: &LocalTransport, dir: &Path) -> [Store; 2] {

@@ -11,6 +11,7 @@ use crate::reported_state::RaftReport;
 use crate::{Manager, ManagerContext};
 use futures::stream::{Stream, StreamExt as _, iter};
 use model::{NodeDescription, NodeId, TaskId, TaskState, Timestamp};
+use rpc::proto::{FromLeader, FromNode, from_node};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -18,7 +19,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
-use wire::proto::{FromLeader, FromNode, from_node};
 
 /// Opens a session of a node, whose certificate is from that time: reads Hello, checks it, and leaves a task behind that serves it.
 pub(super) async fn open(
@@ -78,7 +78,7 @@ fn sendable(
     parts: bool,
 ) -> Box<dyn Iterator<Item = Result<FromLeader, Status>> + Send> {
     match message {
-        Ok(message) if parts => Box::new(wire::parts::split(message).map(Ok)),
+        Ok(message) if parts => Box::new(rpc::parts::split(message).map(Ok)),
         message => Box::new(std::iter::once(message)),
     }
 }

@@ -2,13 +2,13 @@
 
 use crate::copied_card::CardHistory;
 use model::NodeId;
+use rpc::proto::{FromLeader, from_leader};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tonic::Status;
-use wire::proto::{FromLeader, from_leader};
 
 /// Messages that may wait for a slow node.
 pub(super) const QUEUE: usize = 64;
@@ -16,9 +16,9 @@ pub(super) const QUEUE: usize = 64;
 pub(super) type Out = mpsc::Sender<Result<FromLeader, Status>>;
 
 /// The time for which messages may have been on their way when another machine came: they don't show that the first still lives.
-const MESSAGE_DELAY: std::time::Duration = wire::HEARTBEAT.checked_div(2).unwrap();
-/// A node that was silent for so long is gone: it says every [`wire::HEARTBEAT`] that it is there.
-const SILENCE_TIMEOUT: std::time::Duration = wire::HEARTBEAT.checked_mul(3).unwrap();
+const MESSAGE_DELAY: std::time::Duration = rpc::HEARTBEAT.checked_div(2).unwrap();
+/// A node that was silent for so long is gone: it says every [`rpc::HEARTBEAT`] that it is there.
+const SILENCE_TIMEOUT: std::time::Duration = rpc::HEARTBEAT.checked_mul(3).unwrap();
 
 /// The sessions of nodes. Bounded by the number of members: only those are let in.
 #[derive(Default)]
@@ -167,7 +167,7 @@ mod tests {
         handle.note_contact();
         let beats = async {
             loop {
-                tokio::time::sleep(wire::HEARTBEAT).await;
+                tokio::time::sleep(rpc::HEARTBEAT).await;
                 handle.note_contact();
             }
         };

@@ -6,9 +6,9 @@ use model::{
     volume_port,
 };
 use plan::NodeVolumes;
+use rpc::proto;
 use state::View;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use wire::proto;
 
 /// So many characters of a node's id tell it apart from others. DRBD takes secrets of 64 characters.
 const ID: usize = 12;
@@ -96,10 +96,10 @@ pub(super) fn message(assigned: &[VolumeAssignment], gone: &[GoneVolume], confir
     // Boards of older releases remove files of all that are named in the first list.
     let (forked, gone): (Vec<_>, Vec<_>) = gone.iter().partition(|volume| !volume.forks.is_empty());
     proto::Volumes {
-        volumes: assigned.iter().map(wire::encode).collect(),
+        volumes: assigned.iter().map(rpc::encode).collect(),
         confirmed,
         gone: gone.iter().map(|volume| volume.id.to_string()).collect(),
-        gone_after_fork: forked.into_iter().map(wire::encode).collect(),
+        gone_after_fork: forked.into_iter().map(rpc::encode).collect(),
     }
 }
 

@@ -8,10 +8,10 @@ use crate::{Manager, Refusal, dispatcher};
 use controlapi::{authority, nodes};
 use model::{Availability, Meta, Node, NodeId, NodeRole, NodeState, Timestamp};
 use pki::Token;
+use rpc::Caller;
+use rpc::proto::{JoinCall, JoinReply};
 use state::{Transaction, View};
 use tonic::Status;
-use wire::Caller;
-use wire::proto::{JoinCall, JoinReply};
 
 /// The context that a proof of the join key is bound to beside the channel.
 pub fn context(cluster: &str, board: &str) -> Vec<u8> {

@@ -3,11 +3,11 @@
 use super::context;
 use model::Hidden;
 use pki::{JoinKey, Side};
+use rpc::proto::JoinCall;
 use state::View;
 use std::collections::VecDeque;
 use tokio::sync::Mutex;
 use tonic::Status;
-use wire::proto::JoinCall;
 
 /// Replaced keys that a wrong proof is compared with, the newest ones.
 const MAX_EXPLAINED: usize = 4;

@@ -12,15 +12,15 @@ pub use join::context;
 use join::join;
 use join_keys::StretchedJoinKeys;
 use pki::{JoinKey, Side};
-use std::sync::Arc;
-use tokio::sync::{Semaphore, SemaphorePermit};
-use tonic::{Code, Request, Response, Status};
-use wire::Caller;
-use wire::proto::membership_server::Membership;
-use wire::proto::{
+use rpc::Caller;
+use rpc::proto::membership_server::Membership;
+use rpc::proto::{
     CompareCall, CompareReply, JoinCall, JoinReply, PromiseCall, PromiseReply, RenewCall, RenewReply,
     StepOutCall, StepOutReply,
 };
+use std::sync::Arc;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tonic::{Code, Request, Response, Status};
 
 /// This machine, and the node as which it takes part in the cluster.
 pub struct LocalNode {

@@ -50,7 +50,7 @@ mod tests {
         let changes = reported.changes();
         let many = vec![Condition::new(ConditionKind::Settings, "x".repeat(2 * MAX_TEXT)); 100];
         for next in [&b""[..], b"{ not json"] {
-            reported.take_conditions(&node, &wire::encode(&many));
+            reported.take_conditions(&node, &rpc::encode(&many));
             let kept = &reported.conditions()[&node];
             assert_eq!(kept.len(), MAX_CONDITIONS);
             assert_eq!(kept[0].message.chars().count(), MAX_TEXT + 2);

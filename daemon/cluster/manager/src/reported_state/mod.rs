@@ -13,6 +13,7 @@ use jiff::SignedDuration;
 use model::{Condition, NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit};
 use pki::Clock;
 use plan::{NodeReport, Reports};
+use rpc::Probed;
 use state::View;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -21,7 +22,6 @@ use std::time::Duration;
 use store::MemberInfo;
 use tokio::sync::watch;
 use tokio::time::Instant;
-use wire::Probed;
 
 /// Between two heartbeats of a node, unless the cluster's settings say otherwise.
 pub const HEARTBEAT_PERIOD: Duration = Duration::from_secs(5);

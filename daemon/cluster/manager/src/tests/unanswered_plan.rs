@@ -62,7 +62,7 @@ pub async fn beat(manager: &Manager) -> Infallible {
             let reported = &manager.inner.reported;
             reported.note_heartbeat(&node.into(), raft_report, None);
         }
-        tokio::time::sleep(wire::SILENCE / 4).await;
+        tokio::time::sleep(rpc::SILENCE / 4).await;
     }
 }
 

@@ -3,12 +3,12 @@
 use super::{DIAL_TIMEOUT, Joined, Joiner, leader};
 use anyhow::anyhow;
 use pki::{Expected, Token, Trust};
+use rpc::proto::AdoptCall;
+use rpc::proto::sessions_client::SessionsClient;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::{Code, Status};
-use wire::proto::AdoptCall;
-use wire::proto::sessions_client::SessionsClient;
 
 /// For all that a board brings to be taken in: a thousand containers take a slow card a while.
 const ADOPTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -18,7 +18,7 @@ const ADOPTION_TIMEOUT: Duration = Duration::from_secs(60);
 /// # Errors
 /// If no manager answers.
 pub async fn adopts(joiner: &Joiner, token: &Token, addresses: &[SocketAddr]) -> anyhow::Result<bool> {
-    let config = pki::tls::bootstrap_client_config(Some(token.digest()), &joiner.clock, &[wire::ALPN])?;
+    let config = pki::tls::bootstrap_client_config(Some(token.digest()), &joiner.clock, &[rpc::ALPN])?;
     match offer(joiner, config, &[], addresses).await {
         Ok(()) => Ok(true),
         Err(status) => match status.code() {
@@ -41,7 +41,7 @@ pub async fn hand_over(
     brought: &[AdoptCall],
     addresses: &[SocketAddr],
 ) -> anyhow::Result<()> {
-    let config = pki::tls::client_config(&joined.identity, Expected::AnyManager, trust, &[wire::ALPN])?;
+    let config = pki::tls::client_config(&joined.identity, Expected::AnyManager, trust, &[rpc::ALPN])?;
     let offered = offer(joiner, config, brought, addresses).await;
     offered.map_err(|status| anyhow!("{}", status.message()))
 }
@@ -57,7 +57,7 @@ async fn offer(
     for address in addresses {
         let mut at = *address;
         for _ in 0..3 {
-            let dialed = match wire::dial(at, config.clone(), &joiner.clock, DIAL_TIMEOUT).await {
+            let dialed = match rpc::dial(at, config.clone(), &joiner.clock, DIAL_TIMEOUT).await {
                 Ok(dialed) => dialed,
                 Err(error) => {
                     last = Status::unavailable(error.to_string());

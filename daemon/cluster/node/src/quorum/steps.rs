@@ -1,7 +1,7 @@
 //! Steps towards the role that the managers want of this node: a pure decision.
 
 use pki::Role;
-use wire::proto;
+use rpc::proto;
 
 /// A step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,8 +5,8 @@ use crate::constraint_enforcer::can_hold;
 use crate::volumes::is_placed;
 use draft::Draft;
 use model::{Contents, LocalCopy, LocalVolume, NodeId, Service, Task, VolumeUser};
+use spec::DataMount;
 use std::sync::Arc;
-use syntax::DataMount;
 
 /// A copy that matters for a task's placement.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl Anchor {
 impl Binding {
     pub(crate) fn of(draft: &Draft<'_>, task: &Task) -> Self {
         let mut binding = Self::default();
-        for mount in syntax::data_mounts(task) {
+        for mount in spec::data_mounts(task) {
             if let (Some(volume), Some(service)) =
                 (draft.local_volume(&mount.name), draft.service(&task.service_id))
             {

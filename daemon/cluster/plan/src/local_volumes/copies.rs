@@ -7,9 +7,9 @@ use model::{
     Contents, InventoryEntry, LocalCopy, LocalVolume, MAX_DESCRIBED_VOLUMES, Node, NodeId, NodeState, Task,
     VolumeInventory,
 };
+use spec::DataMount;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use syntax::DataMount;
 
 /// The time for which an inventory may be older than the files that an operation has put on its board.
 const ARRIVAL_GRACE: SignedDuration = SignedDuration::from_mins(1);

@@ -21,9 +21,9 @@ pub use waiting::{DataWait, data_waits};
 
 use draft::{Draft, HostState};
 use model::{Contents, LocalVolume, NodeId, Task, TaskState};
+use spec::DataMount;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use syntax::DataMount;
 
 /// Folders that are remembered though no task uses them. The oldest beyond that are forgotten.
 const MAX_IDLE_FOLDERS: usize = 500;
@@ -70,7 +70,7 @@ pub(crate) fn claim(draft: &mut Draft<'_>, task: &Task) {
 
 /// The task's local volumes and folders.
 pub(crate) fn mounts(draft: &Draft<'_>, task: &Task) -> Vec<DataMount> {
-    let local = syntax::data_mounts(task).filter(|mount| draft.volume_named(&mount.name).is_none());
+    let local = spec::data_mounts(task).filter(|mount| draft.volume_named(&mount.name).is_none());
     local.collect()
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn mounts_superseded_copy(draft: &Draft<'_>, task: &Task) -> bool {
         let copy = task.node_id.as_ref().and_then(|node| volume.copy_on(node));
         copy.is_some_and(|copy| copy.is_superseded) && !is_moving && !volume.is_folder()
     };
-    syntax::data_mounts(task).any(|mount| draft.local_volume(&mount.name).is_some_and(is_superseded))
+    spec::data_mounts(task).any(|mount| draft.local_volume(&mount.name).is_some_and(is_superseded))
 }
 
 fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {

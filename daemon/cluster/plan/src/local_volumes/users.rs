@@ -2,7 +2,7 @@
 
 use draft::Draft;
 use model::{LocalCopy, LocalVolume, Service, Task, VolumeUser};
-use syntax::DataMount;
+use spec::DataMount;
 
 /// Users of one copy beyond which those that are no service any more are forgotten.
 const MAX_USERS: usize = 256;

@@ -7,8 +7,8 @@ use draft::time::{after, wait};
 use jiff::SignedDuration;
 use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
 use model::{Backup, Operation, OperationSpec};
+use spec::Schedule;
 use std::time::Duration;
-use syntax::Schedule;
 
 /// Before a backup that failed is retried: a server that was off, or a disk that was taken away, may be back.
 const BACKOFF: [SignedDuration; 2] = [SignedDuration::from_hours(1), SignedDuration::from_hours(3)];

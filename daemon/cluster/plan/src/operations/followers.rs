@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// True if the task mounts one of these volumes.
 pub(super) fn mounts_any(task: &Task, volumes: &[String]) -> bool {
-    syntax::data_mounts(task).any(|mount| volumes.contains(&mount.name))
+    spec::data_mounts(task).any(|mount| volumes.contains(&mount.name))
         || volumes.iter().any(|name| task.spec.mounts_volume(name))
 }
 
@@ -80,7 +80,7 @@ pub(super) fn images(tasks: &[Task]) -> Vec<String> {
 
 /// Refuses a move if a task also mounts a folder, unless the user says that the new board has the same.
 pub(super) fn check_folders(task: &Task, to: &str, same_folders: bool) -> Result<(), String> {
-    match syntax::data_mounts(task).find(|mount| mount.is_folder() && !same_folders) {
+    match spec::data_mounts(task).find(|mount| mount.is_folder() && !same_folders) {
         None => Ok(()),
         Some(folder) => Err(format!(
             "{} uses the folder {} of its board: copy it to the same place on {to}, and add --same-folders",
@@ -93,7 +93,7 @@ pub(super) fn check_folders(task: &Task, to: &str, same_folders: bool) -> Result
 /// Notes that these tasks find their folders on another board from now on.
 pub(super) fn assign_folders(draft: &mut Draft<'_>, tasks: &[Task], to: &NodeId) {
     for task in tasks {
-        for mount in syntax::data_mounts(task).filter(syntax::DataMount::is_folder) {
+        for mount in spec::data_mounts(task).filter(spec::DataMount::is_folder) {
             let service = draft.service(&task.service_id);
             let Some(user) = service.and_then(|service| local_volumes::user(service, task, &mount)) else {
                 continue;

@@ -120,7 +120,7 @@ pub(super) fn left_behind<'a>(
     spec: &'a Move,
 ) -> impl Iterator<Item = String> + 'a {
     let service = draft.service(&task.service_id);
-    let is_cache = move |mount: &syntax::DataMount| {
+    let is_cache = move |mount: &spec::DataMount| {
         service.is_some_and(|service| {
             service.standalone.is_none() && local_volumes::sharing(draft, service, mount) == Sharing::Unbound
         })

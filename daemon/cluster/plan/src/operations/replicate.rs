@@ -37,7 +37,7 @@ fn volume_spec(
 ) -> Result<ReplicatedVolumeSpec, String> {
     let usual = || format!("{}g", bytes.saturating_add(bytes / 2).div_ceil(GIB).max(1));
     let options = [("size".to_owned(), spec.size.clone().unwrap_or_else(usual))];
-    syntax::replicated_volume(name, labels, options.into())
+    spec::replicated_volume(name, labels, options.into())
 }
 
 pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, String> {

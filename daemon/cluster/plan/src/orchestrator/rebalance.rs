@@ -18,9 +18,9 @@ use draft::time::{after, wait};
 use draft::{Draft, HostState, takes_tasks};
 use jiff::SignedDuration;
 use model::{NodeId, Service, Task, TaskState, UpdateOrder, UpdateState};
+use spec::LabelOptions;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use syntax::LabelOptions;
 
 /// Between two tasks of a service that move, and after anything else that was new in it.
 const MOVE_INTERVAL: SignedDuration = SignedDuration::from_secs(30);

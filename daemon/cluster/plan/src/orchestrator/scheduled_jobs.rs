@@ -12,7 +12,7 @@ use draft::Draft;
 use draft::time::{SKEW, after};
 use jiff::SignedDuration;
 use model::{JobStatus, ScheduleStatus, Service, Timestamp, Version};
-use syntax::Schedule;
+use spec::Schedule;
 
 /// A run that begins within this time of its own is on time.
 const ON_TIME: SignedDuration = SignedDuration::from_mins(1);

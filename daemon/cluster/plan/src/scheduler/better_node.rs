@@ -6,8 +6,8 @@ use super::rank::Ranking;
 use super::requirements::Requirements;
 use draft::Draft;
 use model::{NodeId, Task};
+use spec::LabelOptions;
 use std::collections::BTreeSet;
-use syntax::LabelOptions;
 
 /// Looks for better boards.
 pub(crate) struct Rebalancer {

@@ -28,9 +28,9 @@ use model::{NodeId, ServiceId, Task, TaskState, TaskStatus, Version};
 use node_info::NodeSet;
 use rank::Ranking;
 use requirements::Requirements;
+use spec::LabelOptions;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use syntax::LabelOptions;
 
 /// Tasks that were made from the same spec; those with a board of their own apart, and first.
 type Groups = BTreeMap<(bool, ServiceId, Version), Vec<Arc<Task>>>;

@@ -3,8 +3,8 @@
 use super::node_info::{NodeInfo, NodeSet};
 use super::requirements::Requirements;
 use model::{Node, NodeId, ServiceId, Task, Version};
+use spec::{LabelOptions, Strategy};
 use std::collections::BTreeMap;
-use syntax::{LabelOptions, Strategy};
 
 /// The ranking of nodes for tasks like one.
 ///

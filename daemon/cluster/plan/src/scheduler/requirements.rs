@@ -5,7 +5,7 @@ use crate::constraint_enforcer;
 use crate::local_volumes::Binding;
 use draft::Draft;
 use model::{DiscreteResource, Platform, PortConfig, PortSpan, Task};
-use syntax::{Constraint, LabelOptions};
+use spec::{Constraint, LabelOptions};
 
 /// The requirements of tasks of one spec.
 pub(crate) struct Requirements {
@@ -53,7 +53,7 @@ impl Requirements {
         let generic_resources = reserved
             .and_then(|reserved| reserved.generic_resources.as_deref())
             .unwrap_or_default();
-        let constraints = syntax::constraints(placement);
+        let constraints = spec::constraints(placement);
         let (soft, hard) = constraints
             .clone()
             .unwrap_or_default()

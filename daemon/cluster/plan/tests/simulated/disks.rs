@@ -28,9 +28,9 @@ pub struct Disks {
     performed: BTreeMap<(Option<NodeId>, OperationId), u32>,
 }
 
-fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<syntax::DataMount> {
+fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<spec::DataMount> {
     let is_local = |name: &str| simulated.view.volumes().all(|volume| volume.spec.name != name);
-    let mounts = syntax::data_mounts(task);
+    let mounts = spec::data_mounts(task);
     mounts
         .filter(|mount| !mount.is_folder() && is_local(&mount.name))
         .collect()
@@ -39,7 +39,7 @@ fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<syntax::DataMo
 /// True if a task has to wait for a volume that an operation holds.
 pub fn is_held(simulated: &SimulatedCluster, task: &Task) -> bool {
     let node = task.node_id.clone().unwrap_or_default();
-    syntax::data_mounts(task).any(|mount| simulated.disks.held.contains_key(&(node.clone(), mount.name)))
+    spec::data_mounts(task).any(|mount| simulated.disks.held.contains_key(&(node.clone(), mount.name)))
 }
 
 /// Lets tasks write, boards perform steps, and all report. True while an operation is under way.

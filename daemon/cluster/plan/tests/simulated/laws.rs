@@ -3,9 +3,9 @@
 use super::SimulatedCluster;
 use jiff::SignedDuration;
 use model::*;
+use spec::LabelOptions;
 use state::View;
 use std::collections::BTreeMap;
-use syntax::LabelOptions;
 
 /// Stops the test where a law is broken.
 pub fn hold(simulated: &SimulatedCluster) {

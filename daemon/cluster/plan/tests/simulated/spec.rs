@@ -3,8 +3,8 @@
 use super::SimulatedCluster;
 use controlapi::services;
 use model::*;
+use spec::LabelOptions;
 use state::Transaction;
-use syntax::LabelOptions;
 
 /// Nanoseconds of `10s`.
 fn nanos(text: &str) -> Option<i64> {

@@ -4,11 +4,11 @@ mod neighbours;
 
 use crate::{Config, Images};
 use containerd::testing::Containerd;
-use disk::threads::ThreadPool;
 use events::EventLog;
 use exec::Error;
 use flate2::Compression;
 use flate2::read::GzEncoder;
+use fsutil::threads::ThreadPool;
 use futures::StreamExt as _;
 use futures::future::{join_all, try_join_all};
 use model::{Platform, Timestamp};

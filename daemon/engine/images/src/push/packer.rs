@@ -2,10 +2,10 @@
 
 use crate::tar_split;
 use bytes::Bytes;
-use disk::root::Root;
 use exec::Error;
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use fsutil::root::Root;
 use registry::digest::text_of;
 use ring::digest::{Context, SHA256};
 use std::io::{ErrorKind, Write as _};

@@ -2,8 +2,8 @@
 
 use crate::transfers::Arrival;
 use bytes::Bytes;
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use std::fs::File;

@@ -19,7 +19,7 @@ fn hosts_of(network: Option<&Sandbox>, joined: &Joined, own: &[&str]) -> String 
         board: &TemplateBoard::default(),
         files: Path::new("/run/files"),
         secrets: &[],
-        label_options: &syntax::LabelOptions::default(),
+        label_options: &spec::LabelOptions::default(),
         devices: &[],
         init: None,
         uses: &[],

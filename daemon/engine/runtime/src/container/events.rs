@@ -1,8 +1,8 @@
 //! Events of a container, and of its networks and volumes as its process comes and goes. They are Docker's.
 
 use super::Container;
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use model::{BRIDGE, Event, Labels, Task, Timestamp};
 use volumes::Use;
 

@@ -3,8 +3,8 @@
 use super::Container;
 use crate::container_files;
 use containerd_client::types::v1::Status as State;
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use oci::{Joined, Other};
 use std::path::Path;
 use std::time::Duration;

@@ -9,16 +9,16 @@ use crate::secrets;
 use containerd::{SNAPSHOTTER, ignore_exists, status_error};
 use containerd_client::services::v1::container::Runtime as RuntimeName;
 use containerd_client::services::v1::{Container as Record, CreateContainerRequest, UpdateContainerRequest};
-use disk::rootfs::RootFs;
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::rootfs::RootFs;
+use fsutil::threads::run_blocking;
 use images::ImageConfig;
 use model::{ContainerSpec, LocalLayers, Task};
 use oci::{Joined, Parts, User};
 use prost_types::{Any, FieldMask};
+use spec::template;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use syntax::template;
 use volumes::Use;
 
 /// Small static init programs, as distributions install them.

@@ -17,14 +17,14 @@ pub(crate) use controller::result;
 pub(crate) use events::{container_event, networks};
 
 use crate::engine::Engine;
-use disk::subpath::Subpath;
 use exec::Error;
+use fsutil::subpath::Subpath;
 use logs::LogLimits;
 use model::{LocalContainer, Task, Timestamp, container_id};
+use spec::LabelOptions;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use syntax::LabelOptions;
 
 /// The label that says which image a container is of, and makes containerd keep its config.
 pub(crate) const IMAGE_LABEL: &str = "containerd.io/gc.ref.content.bramble";

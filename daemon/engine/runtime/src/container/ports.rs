@@ -2,8 +2,8 @@
 
 use super::Container;
 use crate::container_files;
-use disk::threads::run_blocking;
 use exec::{Error, HostPort, LanEndpoint, Link, OverlayEndpoint, SandboxOptions};
+use fsutil::threads::run_blocking;
 use model::{NetworkAttachment, PortConfig, PublishMode};
 use oci::Joined;
 use std::net::Ipv4Addr;

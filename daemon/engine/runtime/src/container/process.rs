@@ -10,8 +10,8 @@ use containerd_client::services::v1::{
     DeleteTaskRequest, GetRequest, KillRequest, ResumeTaskRequest, UpdateTaskRequest, WaitRequest,
 };
 use containerd_client::types::v1::{Process, Status as State};
-use disk::threads::run_blocking;
 use exec::Error;
+use fsutil::threads::run_blocking;
 use prost_types::Any;
 use std::path::Path;
 use tonic::{Code, Status};

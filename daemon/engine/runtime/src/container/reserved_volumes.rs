@@ -1,9 +1,9 @@
 //! Volumes that tasks of the role `deploy` don't get (`syntax/src/confinement.rs`).
 
 use super::Container;
-use disk::threads::run_blocking;
 use exec::Error;
-use syntax::{ReservedVolume, is_confined, is_privileged};
+use fsutil::threads::run_blocking;
+use spec::{ReservedVolume, is_confined, is_privileged};
 use volumes::Use;
 
 impl Container {

@@ -1,8 +1,8 @@
 //! `docker diff`: what a container changed of its image.
 
 use super::Local;
-use disk::root::Root;
-use disk::rootfs::RootFs;
+use fsutil::root::Root;
+use fsutil::rootfs::RootFs;
 use model::errdefs;
 use model::{LocalChange, LocalContainer, LocalLayers};
 use std::collections::HashSet;

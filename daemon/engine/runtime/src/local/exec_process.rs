@@ -2,7 +2,7 @@
 
 use super::Local;
 use crate::exec_store::Exec;
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use model::{ContainerSpec, LocalLayers, errdefs};
 use oci::User;
 use oci_spec::runtime::Process;

@@ -4,7 +4,7 @@ use super::Local;
 use crate::container::Container;
 use crate::holds::{self, Hold};
 use crate::locks::Restarting;
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use model::{LocalContainer, WaitCondition, errdefs};
 
 /// A container without its process. Managers still see its task as running, and its restart policy does not apply. If this is dropped

@@ -12,7 +12,7 @@ use containerd::{SNAPSHOTTER, ignore_not_found, snapshot, status_error};
 use containerd_client::services::v1::snapshots::UsageRequest;
 use containerd_client::services::v1::{Container as Record, GetRequest};
 use containerd_client::types::v1::{Process, Status};
-use disk::threads::run_blocking;
+use fsutil::threads::run_blocking;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use model::errdefs;
 use model::{CreateRequest, LocalContainer, LocalHealth, LocalLayers, LocalState, Task};

@@ -45,7 +45,7 @@ impl RestartState {
 
     /// Writes it to a container's folder.
     pub fn save(&self, folder: &Path) -> std::io::Result<()> {
-        files::write_json(&folder.join(NAME), self)
+        atomicfile::write_json(&folder.join(NAME), self)
     }
 
     /// The state for a start by a user.

@@ -61,7 +61,7 @@ impl Setup<'_> {
                 "this card was made on another board: it gets ssh keys and a machine id of its own"
             );
             if let Some(keys) = self.path(HOST_KEY).parent() {
-                files::remove_folder(keys).with_context(|| format!("removing {}", keys.display()))?;
+                atomicfile::remove_folder(keys).with_context(|| format!("removing {}", keys.display()))?;
             }
             // From the next start on: this one's is in use.
             let id = format!("{:032x}\n", rand::random::<u128>());

@@ -64,7 +64,7 @@ pub(super) fn write(path: &Path, content: &[u8], mode: u32) -> anyhow::Result<()
         // Secrets on /data lie below /data/setup, which is closed.
         folder(parent, 0o755)?;
     }
-    files::write(path, content, mode).with_context(|| format!("writing {}", path.display()))
+    atomicfile::write(path, content, mode).with_context(|| format!("writing {}", path.display()))
 }
 
 pub(super) fn folder(path: &Path, mode: u32) -> anyhow::Result<()> {
@@ -76,5 +76,5 @@ pub(super) fn folder(path: &Path, mode: u32) -> anyhow::Result<()> {
 }
 
 pub(super) fn absent(path: &Path) -> anyhow::Result<()> {
-    files::remove(path).with_context(|| format!("removing {}", path.display()))
+    atomicfile::remove(path).with_context(|| format!("removing {}", path.display()))
 }

@@ -7,7 +7,6 @@ use std::{
 };
 
 use exec::Sandbox;
-use filter::Table;
 use model::TaskId;
 use netstate::{
     desired::{Attachment, DesiredState, UdpPorts},
@@ -15,6 +14,7 @@ use netstate::{
     recover::SavedState,
     rules::TaskRules,
 };
+use nftables::Table;
 use tokio::time::Instant;
 
 use crate::{

@@ -15,7 +15,7 @@ impl BoardNetwork {
         errors.extend(self.links.reopen_if_ended().err());
         errors.extend(self.leave(|_| true).await.err());
         errors.extend(self.tear_down_overlays().await.err());
-        let removed = filter::remove(None, &[rules::BOARD_TABLE]).await;
+        let removed = nftables::remove(None, &[rules::BOARD_TABLE]).await;
         errors.extend(removed.err().map(Error::from));
         errors.extend(self.links.remove(&self.config.bridge).await.err());
         if self.forwarding_was_off {

@@ -25,10 +25,10 @@ use std::{
     sync::Arc,
 };
 
+use dns::Names;
 use exec::{NetworkFailure, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
 use model::{Subnet, TaskId, WireguardKey};
-use names::Names;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{Config, Error, kernel::bridge, keys::Keys, lan::Lan};
@@ -62,7 +62,7 @@ impl Network {
         let board = start::open(config).await?;
         let left: Vec<_> = board.attached().into_iter().collect();
         let saved = Arc::new(board.desired.network_map().clone());
-        let config = names::Config {
+        let config = dns::Config {
             folder: board.config.run_dir().to_owned(),
             resolv_conf: board.config.resolv_conf.clone(),
             arguments: board.config.names.clone(),

@@ -15,7 +15,7 @@ impl BoardNetwork {
         if self.applied.as_ref() != Some(&table) {
             // Uncertain while it runs, and after it failed.
             let before = self.applied.take().filter(|_| !self.uncertain.board);
-            filter::apply(None, before.as_ref(), &table).await?;
+            nftables::apply(None, before.as_ref(), &table).await?;
             self.applied = Some(table);
             self.uncertain.board &= Instant::now() < self.uncertain.until;
         }
@@ -25,7 +25,7 @@ impl BoardNetwork {
     /// Applies the board's table again if it is gone: a program that loads its own rules may flush all others first, as Debian's
     /// `nftables.conf` does. Without the table no published port answers, and containers don't reach the world.
     pub(super) async fn restore_filter(&mut self) -> Result<(), Error> {
-        if self.applied.is_some() && !filter::has_table(rules::BOARD_TABLE).await? {
+        if self.applied.is_some() && !nftables::has_table(rules::BOARD_TABLE).await? {
             tracing::warn!(
                 "another program has removed the board's packet filter rules: they are applied again"
             );
@@ -54,7 +54,7 @@ impl BoardNetwork {
                 .filter(|attachment| !attachment.is_detaching)?;
             let inside = rules::task_rules(&self.desired, attachment)?;
             let changed = self.applied_task_rules.get(id) != Some(&inside);
-            (changed && filter::netns::exists(&self.netns(id))).then_some((id.clone(), inside))
+            (changed && nftables::netns::exists(&self.netns(id))).then_some((id.clone(), inside))
         });
         let stale: Vec<(TaskId, TaskRules)> = stale.collect();
         let outcomes = join_all(stale.into_iter().map(|(id, inside)| {
@@ -73,8 +73,8 @@ impl BoardNetwork {
                         attachment::set_policy_routes(&netns, &inside.policy_routes).await?;
                     }
                     if tables {
-                        filter::apply(Some(&netns), sure_ipv4, &inside.ipv4).await?;
-                        filter::apply(Some(&netns), sure_ipv6, &inside.ipv6).await?;
+                        nftables::apply(Some(&netns), sure_ipv4, &inside.ipv4).await?;
+                        nftables::apply(Some(&netns), sure_ipv6, &inside.ipv6).await?;
                     }
                     Ok(())
                 };
@@ -102,6 +102,6 @@ impl BoardNetwork {
     pub(super) async fn remove_task_rules(&self, id: &TaskId) -> Result<(), Error> {
         let netns = self.netns(id);
         attachment::set_policy_routes(&netns, &PolicyRoutes::default()).await?;
-        Ok(filter::remove(Some(&netns), &rules::TASK_TABLES).await?)
+        Ok(nftables::remove(Some(&netns), &rules::TASK_TABLES).await?)
     }
 }

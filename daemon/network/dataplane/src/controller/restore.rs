@@ -71,7 +71,7 @@ impl BoardNetwork {
         let mut without = BTreeSet::new();
         for (id, attachment) in self.desired.attachments() {
             let netns = self.netns(id);
-            if attachment.is_detaching || attachment.lans.is_empty() || !filter::netns::exists(&netns) {
+            if attachment.is_detaching || attachment.lans.is_empty() || !nftables::netns::exists(&netns) {
                 continue;
             }
             let lacks = lan_links::lacks_link(&self.links, &netns, attachment).await;
@@ -88,7 +88,7 @@ impl BoardNetwork {
         let broken: Vec<(&TaskId, &Attachment)> = attachments
             .filter(|(id, attachment)| tasks.contains(*id) && !attachment.is_detaching)
             // A new namespace would be of no use to a container that runs in another.
-            .filter(|(id, _)| filter::netns::exists(&self.netns(id)))
+            .filter(|(id, _)| nftables::netns::exists(&self.netns(id)))
             .collect();
         let mended = join_all(broken.into_iter().map(|(id, attachment)| async move {
             let netns = self.netns(id);

@@ -44,7 +44,7 @@ impl BoardNetwork {
     /// Removes what a killed daemon had not finished writing. None there is as good.
     pub(super) async fn remove_unfinished(&self) {
         let paths = [self.config.state_file.clone(), self.network_map_file()];
-        let remove = move || paths.map(|path| files::remove_unfinished(&path));
+        let remove = move || paths.map(|path| atomicfile::remove_unfinished(&path));
         let _ = tokio::task::spawn_blocking(remove).await;
     }
 }
@@ -70,7 +70,7 @@ pub(super) async fn read_network_map(path: &Path) -> Option<NetworkMap> {
 
 /// Replaces a file. It is not synced: after a power cut there is nothing to take over.
 async fn replace(file: PathBuf, text: Vec<u8>) -> Result<(), IoError> {
-    let write = move || files::write_unsynced(&file, &text, files::PRIVATE);
+    let write = move || atomicfile::write_unsynced(&file, &text, atomicfile::PRIVATE);
     let written = tokio::task::spawn_blocking(write).await;
     written.unwrap_or_else(|error| Err(IoError::other(error)))
 }

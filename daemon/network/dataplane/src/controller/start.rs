@@ -140,7 +140,7 @@ async fn look(
     listed.await.map_err(listing)?;
     let looked = names.into_iter().map(|name| async move {
         let (path, id) = (dir.join(&name), TaskId::from(name));
-        if !filter::netns::exists(&path) {
+        if !nftables::netns::exists(&path) {
             return (id, None);
         }
         if saved_state.contains(&id) {

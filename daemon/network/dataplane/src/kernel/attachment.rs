@@ -70,7 +70,7 @@ pub async fn ensure(board: &Links, desired_links: &DesiredLinks<'_>) -> Result<(
             .iter()
             .filter_map(|local_endpoint| desired_links.overlays_on_board.get(&local_endpoint.vni))
             .any(|overlay_links| overlay_links.dual_stack.is_some());
-        filter::netns::inside(desired_links.netns, move || set_sysctls(ipv6)).await?;
+        nftables::netns::inside(desired_links.netns, move || set_sysctls(ipv6)).await?;
     }
     for (n, local_endpoint) in attachment.local_endpoints.iter().enumerate() {
         if let Some(overlay_links) = desired_links.overlays_on_board.get(&local_endpoint.vni) {
@@ -241,7 +241,7 @@ pub async fn remove(board: &Links, leftovers: Vec<Leftovers>) -> Vec<Vec<Error>>
     let unmount = move || {
         leftovers
             .iter()
-            .map(|one| filter::netns::remove(&one.netns).err().map(Error::from))
+            .map(|one| nftables::netns::remove(&one.netns).err().map(Error::from))
             .collect()
     };
     let unmounted: Vec<Option<Error>> = tokio::task::spawn_blocking(unmount)

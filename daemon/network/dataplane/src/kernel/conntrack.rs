@@ -140,7 +140,7 @@ pub async fn cut_connections(stale: &StaleConnections) -> Result<(), Error> {
 pub async fn cut_in_namespace(path: &Path, stale: &StaleConnections) -> Result<(), Error> {
     let mut errors = Vec::new();
     for family in stale.families() {
-        let conntrack = filter::netns::inside(path, move || ConntrackTable::open(family)).await?;
+        let conntrack = nftables::netns::inside(path, move || ConntrackTable::open(family)).await?;
         errors.extend(conntrack.cut_connections(stale).await.err());
     }
     Error::all(errors)

@@ -22,7 +22,7 @@ impl Namespace {
     /// # Errors
     /// [`Error::Kernel`] with the step that failed.
     pub async fn open(path: &Path) -> Result<Self, Error> {
-        let (file, links) = filter::netns::open(path, Links::open).await?;
+        let (file, links) = nftables::netns::open(path, Links::open).await?;
         Ok(Namespace { links, file })
     }
 

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use bramble_network::Network;
+use bramble_dataplane::Network;
 use exec::SandboxOptions;
 use hickory_proto::{
     op::{Edns, Message, Query},

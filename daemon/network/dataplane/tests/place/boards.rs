@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use bramble_network::{Error, Network};
+use bramble_dataplane::{Error, Network};
 use exec::{OverlayEndpoint, Sandbox, SandboxOptions};
 use model::network_map::{BoundPort, Endpoint, MeshPort, NetworkMap, NetworkService, Overlay, Peer};
 use model::{DualStack, PortProtocol, WireguardKey};

@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use bramble_network::{Config, Network};
+use bramble_dataplane::{Config, Network};
 use exec::{HostPort, LanEndpoint, Sandbox, SandboxOptions};
 use model::{LanLink, LanMode, PortProtocol};
 use nix::{
@@ -100,7 +100,7 @@ fn names_process() {
         File::open(dir.unwrap()).unwrap().lock_shared().unwrap();
         std::process::exit(1);
     });
-    names::run().unwrap();
+    dns::run().unwrap();
 }
 
 /// The usual names and addresses, with all files below `dir`, for tests.

@@ -1,7 +1,7 @@
 //! The board's rules for containers' traffic to other boards: the default network, TCP's segment size, and the tunnels' own ports.
 
-use filter::{Rule, Set, Table, Type};
 use model::network_map::{TUNNEL_PORT, WIREGUARD_PORT};
+use nftables::{Rule, Set, Table, Type};
 
 use crate::{
     desired::{Attachment, DesiredState},

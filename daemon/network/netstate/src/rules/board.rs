@@ -5,11 +5,11 @@ use std::{
     net::{Ipv4Addr, SocketAddrV4},
 };
 
-use filter::{Balance, Family, Rule, Set, Table, TableId, Type, Value, Values};
 use model::{
     PortProtocol,
     network_map::{Overlay, TUNNEL_PORT},
 };
+use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value, Values};
 
 use super::ranges::{self, add_ranges, jump};
 use super::{NO_TRIES, add_prompting, between_boards};

@@ -4,8 +4,8 @@
 
 use std::{collections::BTreeSet, net::SocketAddrV4};
 
-use filter::{Rule, Shift, Table};
 use model::PortSpan;
+use nftables::{Rule, Shift, Table};
 
 use crate::desired::DesiredState;
 

@@ -5,8 +5,8 @@ use std::{
     net::{Ipv4Addr, Ipv6Addr},
 };
 
-use filter::{Balance, Family, Rule, Set, Table, TableId, Type, Value};
 use model::{DualStack, network_map::Overlay};
+use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value};
 
 use super::{NO_TRIES, PolicyRoutes, add_prompting};
 use crate::Mac;

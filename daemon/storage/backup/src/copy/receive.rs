@@ -7,7 +7,7 @@ use crate::metadata;
 use crate::problems::Problems;
 use crate::progress::{Counter, Report};
 use crate::target::Target;
-use disk::root::Root;
+use fsutil::root::Root;
 use rustic_core::RusticProgress as _;
 use rustic_core::repofile::Metadata;
 use rustix::fs::{FallocateFlags, OFlags, fallocate};

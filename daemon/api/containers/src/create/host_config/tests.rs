@@ -43,7 +43,7 @@ fn options_that_services_have_as_labels_become_labels() {
     let labels = host.unwrap().labels;
     assert_eq!(labels["bramble.devices"], "/dev/ttyUSB0:/dev/ttyUSB0:rw");
     assert_eq!(labels["bramble.shm_size"], "1024");
-    assert!(syntax::LabelOptions::of(&labels).is_ok() && !labels.contains_key("bramble.ipc"));
+    assert!(spec::LabelOptions::of(&labels).is_ok() && !labels.contains_key("bramble.ipc"));
 }
 
 #[test]

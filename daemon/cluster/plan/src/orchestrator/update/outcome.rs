@@ -119,7 +119,7 @@ fn fail(
 /// True if there is a spec to go back to, and one with other tasks. After a scaling during the update it has those that fail.
 fn has_other_tasks_before(service: &Service) -> bool {
     let previous = service.previous_spec.as_ref();
-    previous.is_some_and(|previous| syntax::touches_tasks(previous, &service.spec))
+    previous.is_some_and(|previous| spec::touches_tasks(previous, &service.spec))
 }
 
 /// True if every slot that can has had its turn, and has one task in the store, too. The service is committed before its tasks: should the

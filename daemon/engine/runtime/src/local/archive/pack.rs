@@ -1,7 +1,7 @@
 //! Files become an archive, with the names that Docker gives them: `docker cp` puts them in their places by these.
 
 use super::{capabilities, path};
-use disk::root::{Root, split};
+use fsutil::root::{Root, split};
 use std::collections::HashMap;
 use std::fs::Metadata;
 use std::io::{Read as _, Result, Write};

@@ -1,9 +1,9 @@
 //! An archive is unpacked into a folder of a container, by Docker's rules.
 
 use super::capabilities;
-use disk::compressed::decompressed;
-use disk::root::{Root, invalid, set_mode, split};
-use disk::tar_limit::limit_headers;
+use fsutil::compressed::decompressed;
+use fsutil::root::{Root, invalid, set_mode, split};
+use fsutil::tar_limit::limit_headers;
 use model::LocalMount;
 use nix::fcntl::AT_FDCWD;
 use nix::sys::stat::{Mode, SFlag, UtimensatFlags, makedev, mknod, utimensat};

@@ -91,7 +91,7 @@ fn a_task_of_a_network_with_ipv6_has_a_table_for_that() {
     desired.apply(&network_map);
     let fewer = task_rules(&desired, &desired.attachments()["a"]).unwrap().ipv6;
     assert!(
-        filter::Change::between(&table, &fewer)
+        nftables::Change::between(&table, &fewer)
             .unwrap()
             .to_string()
             .contains("delete element ip6 bramble there { fd00:1::c }")

@@ -1,0 +1,120 @@
+//! Closing a copy that another board has, or that nobody wants any more.
+
+use super::Driver;
+use crate::device::{Connection, Device};
+use crate::holders;
+use crate::step::next_of_removed;
+use exec::{Error, VolumeMount};
+use fsutil::threads::run_blocking;
+use model::{GoneVolume, VolumeAssignment};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// For the other board to close a volume, or to be there again, while this one is being switched off.
+const PEER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Between two steps then.
+const STEP_INTERVAL: Duration = Duration::from_millis(200);
+
+impl Driver {
+    /// Throws away what the device could not write to both copies. The order matters: see [`holders`]; and a device that has no files but a
+    /// connection would write to the other copy.
+    pub(super) async fn give_up(&mut self) -> Result<(), Error> {
+        tracing::warn!(
+            volume = self.known.name,
+            "another board has this volume: its containers here are killed, their last writes were not acknowledged"
+        );
+        self.ready = false;
+        // Else those with a restart policy would start again with what is left of it.
+        self.shared.hold_up(&self.id, "it is being closed");
+        self.kill_holders().await?;
+        self.drbd.disconnect().await?;
+        let (seen, _) = self.look(None).await?;
+        let alone = |device: &Device| device.connection == Connection::StandAlone;
+        if !seen.device.as_ref().is_some_and(alone) {
+            return Err(Error::Temporary("its connection does not end".to_owned()));
+        }
+        self.drbd.detach().await?;
+        // One may have been about to start when the others were killed.
+        self.kill_holders().await?;
+        self.drbd.resume().await
+    }
+
+    async fn kill_holders(&self) -> Result<(), Error> {
+        let number = self.known.number;
+        let killed = run_blocking(move || holders::kill_all(number)).await?;
+        killed.map_err(|error| Error::Temporary(format!("ending containers of a lost volume: {error}")))
+    }
+
+    /// The copy as it is to be, when it is to be gone.
+    fn none(&self) -> VolumeAssignment {
+        VolumeAssignment {
+            id: self.id.clone(),
+            name: self.known.name.clone(),
+            ..VolumeAssignment::default()
+        }
+    }
+
+    /// Closes a copy that the last list does not have, if nobody uses it: a new volume may have its name already. Its files stay for now.
+    /// Writes that wait for the other copy are given up.
+    pub(super) async fn close_unused(&mut self) {
+        let none = self.none();
+        while let Ok((seen, _)) = self.look(None).await {
+            if !seen.mounted {
+                let removed = VolumeMount::Waiting(format!("volume {} was removed", none.name));
+                self.shared.publish(&self.id, removed, self.report.clone());
+            }
+            let Some(step) = next_of_removed(&seen) else {
+                return;
+            };
+            if let Err(error) = self.take(&step, &none).await {
+                tracing::debug!(volume = none.name, %error, "a removed volume stays open for now");
+                return;
+            }
+        }
+    }
+
+    /// Closes it while the network is there, and takes it from the kernel: a writer that has lost its peer would hold up the whole board.
+    pub(super) async fn switch_off(&mut self) {
+        let (none, begin) = (self.none(), Instant::now());
+        loop {
+            let Ok((seen, _)) = self.look(None).await else {
+                tokio::time::sleep(STEP_INTERVAL).await;
+                continue;
+            };
+            // All boards may be switched off at once: the one that writes goes first.
+            let needs_peer = |device: Device| device.frozen || (device.is_connected() && device.peer_primary);
+            if begin.elapsed() > PEER_TIMEOUT || !seen.device.is_some_and(needs_peer) {
+                let Some(step) = next_of_removed(&seen) else {
+                    break;
+                };
+                if let Err(error) = self.take(&step, &none).await {
+                    tracing::debug!(volume = none.name, %error, "closing it failed, retrying");
+                }
+            }
+            tokio::time::sleep(STEP_INTERVAL).await;
+        }
+        self.drbd.down().await;
+        if let Err(error) = self.copy.detach().await {
+            tracing::debug!(volume = none.name, %error, "its loop devices stay");
+        }
+    }
+
+    /// Closes it and removes its files; keeps them for a person unless the managers have surely decided that they are not needed.
+    pub(super) async fn remove(&mut self, gone: Option<&GoneVolume>) -> Result<(), Error> {
+        let none = self.none();
+        while let Some(step) = next_of_removed(&self.look(None).await?.0) {
+            self.take(&step, &none).await?;
+        }
+        self.drbd.down().await;
+        self.assigned = None;
+        let copy = self.copy.clone();
+        let (last, is_empty) = run_blocking(move || (copy.last_assigned(), copy.is_empty())).await?;
+        let last = last.map(|(generation, _)| generation);
+        if !is_empty && !gone.is_some_and(|gone| gone.is_dispensable(last)) {
+            return self.copy.keep(&self.known.name, true).await;
+        }
+        self.copy.set_aside().await?;
+        tracing::info!(volume = self.known.name, "copy removed");
+        Ok(())
+    }
+}

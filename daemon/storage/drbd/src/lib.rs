@@ -1,0 +1,192 @@
+//! The board's copies of replicated volumes, by the kernel's DRBD: every write is on two boards before it is acknowledged.
+//!
+//! ```text
+//!  leader ── agent ── Replicated ── Driver (one for each copy) ── step (pure)
+//!                                     ├─ copy: files on the card, loop devices
+//!                                     ├─ drbd: the device, its connection to the other board
+//!                                     └─ file_system: mounted where a local volume's folder would be
+//! ```
+//! The store says which board may write, and which copies have everything ([`model::ReplicatedVolume`]). Nothing is decided here: without a
+//! leader no copy is opened. One that is open stays open while the daemon restarts, and goes on as long as the other copy is there.
+//!
+//! This crate must not know containerd or Raft.
+#![deny(missing_docs)]
+
+mod board;
+mod copy;
+mod desired_copy;
+mod device;
+mod drbd;
+mod driver;
+mod file_system;
+mod holders;
+mod kept;
+mod known;
+mod mount_point;
+mod program;
+mod removed;
+mod report;
+mod shared;
+mod step;
+
+use async_trait::async_trait;
+use driver::Driver;
+use exec::{Replication, VolumeLeader, VolumeMounts, VolumeReports};
+use fsutil::threads::run_blocking;
+use model::{GoneVolume, LastMessage, VolumeAssignment};
+use shared::Shared;
+use std::path::Path;
+use std::sync::{Arc, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Between two looks at how much room there is.
+const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Between two looks at whether the board can hold copies, in looks at its room: somebody may install what is missing.
+const MISSING: u32 = 6;
+
+/// The board's copies of replicated volumes. Cheap to clone.
+#[derive(Clone)]
+pub struct Replicated {
+    shared: Arc<Shared>,
+    problem: Option<String>,
+}
+
+impl Replicated {
+    /// Finds the copies below a state folder. None is opened, and none is closed.
+    ///
+    /// # Errors
+    /// If the daemon ends meanwhile.
+    pub async fn open(state: &Path) -> std::io::Result<Self> {
+        let state = state.to_owned();
+        let opened = run_blocking(move || {
+            let copies = state.join("replicated");
+            match known::read(&copies) {
+                Ok(known) => (Shared::new(&state, known), None),
+                Err(mut problem) => {
+                    let has_devices = copy::any_attached(&copies);
+                    if has_devices {
+                        problem += ". Restart the board: until then its kernel has devices of volumes that are not known any more";
+                    }
+                    tracing::error!("{problem}");
+                    (Shared::without_list(&state, has_devices), Some(problem))
+                }
+            }
+        });
+        let (shared, problem) = opened.await.map_err(std::io::Error::other)?;
+        let shared = Arc::new(shared);
+        tokio::spawn(watch_board(Arc::downgrade(&shared)));
+        Ok(Self { shared, problem })
+    }
+
+    /// The reason why this board did not know its copies when the daemon started, for a person. Until a manager has named them, containers would get
+    /// empty volumes in their place.
+    pub fn problem(&self) -> Option<String> {
+        self.problem.clone()
+    }
+}
+
+#[async_trait]
+impl Replication for Replicated {
+    async fn missing(&self) -> Option<String> {
+        let mut missing = self.shared.missing.subscribe();
+        let known = missing.wait_for(Option::is_some).await.ok()?;
+        known.clone().flatten()
+    }
+
+    async fn assign(&self, mut volumes: Vec<VolumeAssignment>, gone: Vec<GoneVolume>, confirmed: bool) {
+        // They become names of folders.
+        volumes.retain(|volume| {
+            let id = volume.id.as_str();
+            !id.is_empty()
+                && id.chars().all(|c| c.is_ascii_alphanumeric())
+                && model::check_volume_name(&volume.name).is_ok()
+        });
+        for (id, known, wanted) in self.shared.assign(volumes, &gone, confirmed).await {
+            tokio::spawn(Driver::new(self.shared.clone(), id, known, wanted).run());
+        }
+    }
+
+    fn only_copies(&self) -> Vec<String> {
+        self.shared.only_copies()
+    }
+
+    async fn switch_off(&self) {
+        self.shared.switch_off().await;
+    }
+
+    fn connect(&self, leader: Option<Arc<dyn VolumeLeader>>) {
+        *self.shared.leader.lock().unwrap_or_else(PoisonError::into_inner) = leader;
+    }
+
+    fn reports(&self) -> watch::Receiver<VolumeReports> {
+        self.shared.reports.subscribe()
+    }
+
+    fn mounts(&self) -> watch::Receiver<VolumeMounts> {
+        self.shared.mounts.subscribe()
+    }
+}
+
+/// Says for a person where files of volumes are that no manager knows, below a state folder, and what can be done with them. Blocks.
+pub fn kept_copies(state: &Path) -> Vec<String> {
+    kept::list(&state.join("replicated"))
+}
+
+/// Looks now and then at what the board has for copies.
+async fn watch_board(shared: Weak<Shared>) {
+    let (mut looks, mut last_error) = (0, LastMessage::default());
+    while let Some(shared) = shared.upgrade() {
+        shared.save_again().await;
+        let is_complete = matches!(&*shared.missing.borrow(), Some(None));
+        if looks % MISSING == 0 && !is_complete {
+            let missing = board::missing().await;
+            if shared.missing.borrow().as_ref() != Some(&missing) {
+                match &missing {
+                    Some(reason) => tracing::info!(reason, "this board holds no copies of volumes"),
+                    None => tracing::info!("this board can hold copies of volumes"),
+                }
+                shared.missing.send_replace(Some(missing));
+            }
+        }
+        looks = looks.wrapping_add(1);
+        if matches!(&*shared.missing.borrow(), Some(None)) {
+            let copies = shared.copies.clone();
+            let looked = run_blocking(move || {
+                let discarded = removed::discard(&copies, removed::RETENTION);
+                (discarded, board::room(&copies))
+            });
+            let (discarded, room) = looked.await.unwrap_or((Ok(()), 0));
+            match discarded {
+                Ok(()) => last_error.clear(),
+                Err(error) if last_error.is_news(&error.to_string()) => {
+                    tracing::warn!(%error, "discarding removed copies failed, retrying");
+                }
+                Err(_) => {}
+            }
+            shared.reports.send_if_modified(|reports| {
+                let news = reports.room.abs_diff(room) > reports.room / 10;
+                if news {
+                    reports.room = room;
+                }
+                news
+            });
+        }
+        drop(shared);
+        tokio::time::sleep(ROOM_CHECK_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_card_that_cannot_be_written_keeps_no_board_from_its_work() {
+        let dir = tempfile::tempdir().unwrap();
+        // Nothing can be written to a folder that is not there, not even by root.
+        let state = dir.path().join("missing");
+        Replicated::open(&state).await.unwrap();
+        assert!(!state.exists());
+    }
+}
