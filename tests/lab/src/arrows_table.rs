@@ -1,24 +1,21 @@
 //! The crates that each crate may depend on.
 
 /// Stands for all crates; only the binary that wires them together has it.
-pub const EVERYTHING: &[&str] = &["*"];
+pub const EVERYTHING: &[&str] = &[];
 
 /// Each crate, and the others of this repository that it may depend on. Dependencies of its tests don't count.
 pub const CRATES: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("spec", &["model"]),
-    ("ipam", &["model"]),
     ("state", &["model"]),
-    ("draft", &["model", "spec", "state"]),
-    ("allocator", &["model", "ipam", "draft"]),
-    ("plan", &["model", "spec", "state", "draft", "allocator"]),
+    ("plan", &["model", "spec", "state"]),
     ("exec", &["model"]),
     ("admission", &[]),
     ("rpc", &["model", "pki", "admission"]),
     ("pki", &["model", "atomicfile"]),
     ("discovery", &[]),
     ("store", &["model", "state"]),
-    ("controlapi", &["model", "spec", "ipam", "state", "plan", "pki"]),
+    ("controlapi", &["model", "spec", "plan", "state", "pki"]),
     (
         "manager",
         &[
@@ -173,18 +170,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
 pub const FOR_TESTS: [&str; 4] = ["lab-library", "machine", "lab", "verdict"];
 
 /// Crates that only compute.
-pub const PURE: [&str; 10] = [
-    "model",
-    "spec",
-    "ipam",
-    "state",
-    "draft",
-    "allocator",
-    "plan",
-    "controlapi",
-    "card",
-    "netstate",
-];
+pub const PURE: [&str; 7] = ["model", "spec", "state", "plan", "controlapi", "card", "netstate"];
 
 /// Crates that a pure crate may not depend on.
 pub const UNSEEN_BY_PURE: [&str; 2] = ["tokio", "tracing"];

@@ -1,9 +1,9 @@
 //! The subnets that networks may ask for, and whether there are others to be had.
 
 use super::Refusal;
-use ipam::TakenSubnets;
 use ipnet::Ipv6Net;
 use model::{DualStack, IpamConfig, IpamOptions, MTU_OPTION, Network, Subnet};
+use plan::ipam::TakenSubnets;
 use state::View;
 use std::fmt::Display;
 use std::net::{Ipv4Addr, Ipv6Addr};

@@ -1,8 +1,9 @@
 //! Which boards a task may be on: constraints, what is reserved, and for global services the board's own state.
 
+use crate::draft;
+use crate::draft::Draft;
 use crate::orchestrator::handover;
 use crate::scheduler::generic_resources::GenericResources;
-use draft::Draft;
 use model::{Availability, Node, NodeId, NodeState, Service, Task, TaskId, TaskState};
 use spec::fits;
 use std::collections::{BTreeMap, BTreeSet};

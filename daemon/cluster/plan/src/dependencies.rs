@@ -1,9 +1,9 @@
 //! Services that wait for others (`bramble.depends_on`): none of their tasks is placed until each of those runs, or, being
 //! a job, is done. Nothing is stopped later: what runs must bear that another goes away for a while.
 
+use crate::draft::Draft;
 use crate::new_task::iteration;
 use crate::slots::{Slot, slots};
-use draft::Draft;
 use model::{Service, ServiceSpec, TaskState, Timestamp};
 use spec::LabelOptions;
 use std::collections::BTreeSet;

@@ -26,8 +26,11 @@
 //! [`Reports`].
 #![deny(missing_docs)]
 
+mod allocator;
 mod constraint_enforcer;
 mod dependencies;
+mod draft;
+pub mod ipam;
 mod local_volumes;
 mod lost_nodes;
 mod new_task;

@@ -7,9 +7,9 @@
 //! Standalone containers are waited for however long it takes: their boards keep one that the store doesn't know, as its store may be too old.
 
 use crate::Reason;
+use crate::draft::time::after;
+use crate::draft::{Draft, HostState};
 use crate::slots;
-use draft::time::after;
-use draft::{Draft, HostState};
 use jiff::SignedDuration;
 use model::{Task, TaskState, TaskStatus};
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! New tasks.
 
+use crate::draft::Draft;
+use crate::draft::time::{SKEW, after};
 use crate::orchestrator::handover;
 use crate::slots::{Slot, SlotKey};
-use draft::Draft;
-use draft::time::{SKEW, after};
 use jiff::SignedDuration;
 use model::{
     CountedEnds, JobStatus, Meta, Service, Task, TaskId, TaskOrigin, TaskSpec, TaskState, TaskStatus,

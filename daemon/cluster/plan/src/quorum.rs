@@ -8,7 +8,8 @@
 //! costs more than a better one brings.
 
 use crate::Reason;
-use draft::{Draft, UNREACHABLE_LIMIT};
+use crate::draft;
+use crate::draft::{Draft, UNREACHABLE_LIMIT};
 use jiff::SignedDuration;
 use model::{Ailment, Availability, Node, NodeId, NodeRole, NodeState, Timestamp};
 use std::cmp::Reverse;

@@ -1,8 +1,8 @@
 //! A service's tasks by the place that they are for: a slot, or a board of a global service.
 
+use crate::draft::Draft;
+pub(crate) use crate::draft::SlotKey;
 use crate::orchestrator::restart::policy;
-use draft::Draft;
-pub(crate) use draft::SlotKey;
 use model::{Service, Task, TaskState, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! Tasks that are of no more use are forgotten: those of places that are no more, history beyond its limit, and history that holds
 //! superseded files.
 
+use crate::draft::{Draft, HostState};
 use crate::orchestrator::restart::policy::MAX_COUNTED;
 use crate::slots::{self, Slot, slots};
 use crate::{Reason, local_volumes};
-use draft::{Draft, HostState};
 use model::{Service, Task, TaskState};
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Checks of what a board brings: it can be in this cluster, and is the board's own.
 
 use crate::{Refusal, networks, standalone, subnets, validate};
-use ipam::TakenSubnets;
 use model::{FileKey, Network, NetworkId, Node, NodeId, Service, Task};
+use plan::ipam::TakenSubnets;
 use state::{Format, View};
 use std::collections::BTreeMap;
 

@@ -2,8 +2,8 @@
 
 use super::users::{Sharing, copy_of_single, is_single, sharing};
 use crate::constraint_enforcer::can_hold;
+use crate::draft::Draft;
 use crate::volumes::is_placed;
-use draft::Draft;
 use model::{Contents, LocalCopy, LocalVolume, NodeId, Service, Task, VolumeUser};
 use spec::DataMount;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! The copies of a local volume, by what their boards report.
 
 use super::users;
-use draft::Draft;
+use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
     Contents, InventoryEntry, LocalCopy, LocalVolume, MAX_DESCRIBED_VOLUMES, Node, NodeId, NodeState, Task,

@@ -1,7 +1,7 @@
 //! A store that comes back from a backup on a new card (`bramble restore --cluster`). It is corrected before any task is placed by it.
 
 use crate::Reports;
-use draft::{Draft, Planner};
+use crate::draft::{Draft, Planner};
 use model::{Contents, LocalVolume, NodeId, Timestamp, VolumeBackup, backup_secret};
 use rand::Rng;
 use state::{Transaction, View};

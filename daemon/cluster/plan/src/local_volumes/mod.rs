@@ -19,7 +19,7 @@ pub(crate) use users::{Sharing, sharing, user};
 pub(crate) use waiting::wait;
 pub use waiting::{DataWait, data_waits};
 
-use draft::{Draft, HostState};
+use crate::draft::{Draft, HostState};
 use model::{Contents, LocalVolume, NodeId, Task, TaskState};
 use spec::DataMount;
 use std::collections::{BTreeMap, BTreeSet};

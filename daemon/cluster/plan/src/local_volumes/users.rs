@@ -1,6 +1,6 @@
 //! Which program has its data in which copy.
 
-use draft::Draft;
+use crate::draft::Draft;
 use model::{LocalCopy, LocalVolume, Service, Task, VolumeUser};
 use spec::DataMount;
 

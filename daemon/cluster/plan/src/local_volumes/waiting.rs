@@ -3,8 +3,8 @@
 use super::{Anchor, Binding};
 use crate::Reports;
 use crate::constraint_enforcer::can_hold;
+use crate::draft::{Draft, takes_tasks};
 use crate::operations::automatic::{self, Obstacle};
-use draft::{Draft, takes_tasks};
 use model::{Contents, NodeState, Task, TaskState, Timestamp, UPDATING};
 use rand::Rng;
 use state::View;

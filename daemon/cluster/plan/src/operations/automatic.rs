@@ -5,8 +5,9 @@
 use super::{followers, lock_holder, moves};
 use crate::Reason;
 use crate::constraint_enforcer::can_hold;
+use crate::draft;
+use crate::draft::{Draft, takes_tasks};
 use crate::local_volumes::Binding;
-use draft::{Draft, takes_tasks};
 use jiff::SignedDuration;
 use model::{
     Move, NodeId, NodeState, Operation, OperationSpec, OperationState, Phase, Task, Timestamp, UPDATING,

@@ -2,8 +2,8 @@
 
 use super::backups;
 use crate::Reason;
-use draft::Draft;
-use draft::time::{after, wait};
+use crate::draft::Draft;
+use crate::draft::time::{after, wait};
 use jiff::SignedDuration;
 use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
 use model::{Backup, Operation, OperationSpec};

@@ -11,7 +11,7 @@
 //! a scheduled one would fail every night. The condition `backup-left-out` reports them instead.
 
 use super::{Next, Outcome, add_note, backup_schedule, lock_holder, present};
-use draft::Draft;
+use crate::draft::Draft;
 use model::{
     Action, Backup, BackupOutput, BackupStatus, BackupStep, Contents, LocalCopy, LocalVolume, Node, NodeId,
     NodeState, Operation, Phase, ReplicatedVolume, Step, VolumeBackup, backup_secret, first_names,

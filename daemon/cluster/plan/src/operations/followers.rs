@@ -1,9 +1,9 @@
 //! The services and containers that follow volumes to another board.
 
 use crate::constraint_enforcer::with_current_placement;
+use crate::draft::Draft;
 use crate::local_volumes::{self, Binding};
 use crate::new_task;
-use draft::Draft;
 use model::{Node, NodeId, Placement, Task, TaskState};
 use std::collections::{BTreeMap, BTreeSet};
 

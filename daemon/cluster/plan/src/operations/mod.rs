@@ -14,8 +14,8 @@ mod restores;
 
 pub use backups::volumes_saved_by;
 
+use crate::draft::Draft;
 use crate::{Reason, Reports};
-use draft::Draft;
 use jiff::SignedDuration;
 use model::{
     Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase,

@@ -7,9 +7,10 @@
 //! The commit makes the new copies the volumes. Tasks of services follow by the scheduler's rule, and standalone containers are recreated there.
 
 use super::{Next, Outcome, capable, followers, present};
+use crate::draft;
+use crate::draft::Draft;
 use crate::local_volumes::{self, Sharing};
 use crate::scheduler;
-use draft::Draft;
 use model::{
     Action, Contents, Move, Node, Operation, OperationSpec, Phase, ServiceId, Step, Task, TaskState, Transfer,
 };

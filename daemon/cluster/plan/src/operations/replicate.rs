@@ -7,8 +7,8 @@
 //! name, and the containers go on where they are.
 
 use super::{Next, Outcome, capable, followers, present};
+use crate::draft::Draft;
 use crate::volumes;
-use draft::Draft;
 use jiff::SignedDuration;
 use model::{
     Action, CopyState, Labels, NodeId, Operation, OperationSpec, Phase, Replicate, ReplicatedVolume,

@@ -5,9 +5,9 @@
 //! ```
 
 use super::{Next, Outcome, followers, present};
+use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
-use draft::Draft;
 use model::{Action, MoveReplicated, NodeId, Operation, Phase, ReplicatedVolume, Step};
 use std::sync::Arc;
 

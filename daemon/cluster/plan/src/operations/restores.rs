@@ -6,7 +6,7 @@
 //! A replicated volume, and a board of an earlier release, get their files within the first step.
 
 use super::{Next, Outcome, backups, capable, present};
-use draft::Draft;
+use crate::draft::Draft;
 use model::{Action, BackupStep, Contents, LocalCopy, Operation, Phase, Restore, Step};
 
 /// Returns the title.

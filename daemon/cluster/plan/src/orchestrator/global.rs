@@ -2,10 +2,10 @@
 //! has.
 
 use super::remove_slot;
+use crate::draft::Draft;
 use crate::new_task::{StartConditions, create};
 use crate::slots::{Slot, SlotKey, Slots, slots};
 use crate::{Cause, Reason, constraint_enforcer};
-use draft::Draft;
 use model::{Node, NodeId, NodeState, Service, TaskState};
 
 pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service) {

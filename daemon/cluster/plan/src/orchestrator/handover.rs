@@ -7,9 +7,9 @@
 //! The two never run at the same time, so the successor may be placed on the ports, reservations and replicated volumes of its predecessor.
 //! It takes them when it starts. A successor that fails is retried by the restart rule, and the retry waits for the same predecessor.
 
-use allocator::addresses;
-use draft::time::held_until;
-use draft::{Draft, HostState};
+use crate::allocator::addresses;
+use crate::draft::time::held_until;
+use crate::draft::{Draft, HostState};
 use model::{Handover, NodeId, PortConfig, PortSpan, Service, Task, TaskState};
 use std::sync::Arc;
 

@@ -6,9 +6,9 @@
 
 use super::{global, remove_slot, replicated, scheduled_jobs};
 use crate::Reason;
+use crate::draft::Draft;
 use crate::new_task::iteration;
 use crate::slots::{Slot, SlotKey, Slots, slots};
-use draft::Draft;
 use model::{JobStatus, ReplicatedJob, Service, Version};
 use std::sync::Arc;
 

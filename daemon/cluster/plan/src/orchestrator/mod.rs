@@ -13,8 +13,8 @@ mod standalone;
 pub(crate) mod update;
 
 use crate::Reason;
+use crate::draft::Draft;
 use crate::slots::{self, Slot};
-use draft::Draft;
 use model::TaskState;
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {

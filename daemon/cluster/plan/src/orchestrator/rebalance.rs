@@ -7,6 +7,8 @@
 //! stops; with stop-first the old one stops just then, so that the slot is empty for no longer than a stop and a start
 //! take. A successor that does not come so far is given up, and the old task stays.
 
+use crate::draft::time::{after, wait};
+use crate::draft::{Draft, HostState, takes_tasks};
 use crate::local_volumes::Binding;
 use crate::new_task::{StartConditions, create};
 use crate::orchestrator::handover::{goes_on, is_prepared};
@@ -14,8 +16,6 @@ use crate::orchestrator::update::settings::start_limit;
 use crate::scheduler::Rebalancer;
 use crate::slots::{self, SlotKey, Slots, slots};
 use crate::{Reason, constraint_enforcer, dependencies};
-use draft::time::{after, wait};
-use draft::{Draft, HostState, takes_tasks};
 use jiff::SignedDuration;
 use model::{NodeId, Service, Task, TaskState, UpdateOrder, UpdateState};
 use spec::LabelOptions;

@@ -2,9 +2,9 @@
 
 use super::remove_slot;
 use crate::Reason;
+use crate::draft::Draft;
 use crate::new_task::{StartConditions, create};
 use crate::slots::{Slot, SlotKey, slots};
-use draft::Draft;
 use model::{NodeId, Service};
 use std::collections::BTreeMap;
 

@@ -6,10 +6,10 @@
 //! `JobStatus.BrambleSchedule.Message`. An update by force (`docker service update --force`) starts a run by hand.
 
 use crate::Reason;
+use crate::draft::Draft;
+use crate::draft::time::{SKEW, after};
 use crate::new_task::iteration;
 use crate::slots::{Slot, SlotKey, Slots};
-use draft::Draft;
-use draft::time::{SKEW, after};
 use jiff::SignedDuration;
 use model::{JobStatus, ScheduleStatus, Service, Timestamp, Version};
 use spec::Schedule;

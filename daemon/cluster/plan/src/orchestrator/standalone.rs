@@ -3,9 +3,9 @@
 //! No rule takes it from there: it outlasts drains and boards that are down, for what it has written is on that board only.
 
 use crate::Reason;
+use crate::draft::{Draft, HostState};
 use crate::new_task::{StartConditions, create};
 use crate::slots::SlotKey;
-use draft::{Draft, HostState};
 use model::{Service, Standalone, Task, TaskState};
 use std::sync::Arc;
 

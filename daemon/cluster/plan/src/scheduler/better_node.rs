@@ -4,7 +4,7 @@ use super::filter::{permanent_rejection, rejection};
 use super::node_info::NodeSet;
 use super::rank::Ranking;
 use super::requirements::Requirements;
-use draft::Draft;
+use crate::draft::Draft;
 use model::{NodeId, Task};
 use spec::LabelOptions;
 use std::collections::BTreeSet;

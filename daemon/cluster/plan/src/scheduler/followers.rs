@@ -5,11 +5,11 @@
 use super::filter::{permanent_rejection, rejection, words};
 use super::node_info::NodeSet;
 use super::requirements::Requirements;
+use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::orchestrator::restart::policy;
 use crate::volumes::{is_placed, last_writer, report, users};
 use crate::{Reports, constraint_enforcer, dependencies, slots};
-use draft::Draft;
 use model::{NodeId, ReplicatedVolume, Task, TaskId, Timestamp, VolumeId};
 use rand::Rng;
 use state::View;

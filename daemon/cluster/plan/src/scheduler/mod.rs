@@ -17,12 +17,12 @@ pub(crate) use better_node::Rebalancer;
 pub use followers::move_obstacle;
 pub(crate) use followers::{check_fit, followers};
 
+use crate::allocator::addresses;
+use crate::draft::time::held_until;
+use crate::draft::{Draft, Planner};
 use crate::orchestrator::handover;
 use crate::slots;
 use crate::{Reason, constraint_enforcer, dependencies, local_volumes};
-use allocator::addresses;
-use draft::time::held_until;
-use draft::{Draft, Planner};
 use filter::{Rejection, rejection};
 use model::{NodeId, ServiceId, Task, TaskState, TaskStatus, Version};
 use node_info::NodeSet;

@@ -2,10 +2,10 @@
 
 use super::generic_resources::GenericResources;
 use super::requirements::{Requirements, host_ports};
+use crate::draft::time::wait;
+use crate::draft::{Draft, HostState, takes_tasks};
 use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
-use draft::time::wait;
-use draft::{Draft, HostState, takes_tasks};
 use jiff::SignedDuration;
 use model::{Ailment, Node, NodeId, PortSpan, ServiceId, Task, TaskState, Version};
 use std::borrow::Cow;

@@ -2,8 +2,8 @@
 
 use super::volumes::{self, MountedVolume};
 use crate::constraint_enforcer;
+use crate::draft::Draft;
 use crate::local_volumes::Binding;
-use draft::Draft;
 use model::{DiscreteResource, Platform, PortConfig, PortSpan, Task};
 use spec::{Constraint, LabelOptions};
 

@@ -1,8 +1,8 @@
 //! Replicated volumes that a task mounts: it runs where they can be opened.
 
+use crate::draft::Draft;
 use crate::orchestrator::handover;
 use crate::volumes::{is_placed, last_writer, users};
-use draft::Draft;
 use model::{NodeId, Task};
 
 /// A replicated volume that tasks of one spec mount.

@@ -1,7 +1,7 @@
 //! The state of each copy of a volume, by what its boards report.
 
 use super::{mounts, placement, put, report};
-use draft::{Draft, takes_tasks};
+use crate::draft::{Draft, takes_tasks};
 use model::{CopyState, NodeId, ReplicatedVolume, Service, VolumeCopy, VolumeReport};
 use std::sync::Arc;
 

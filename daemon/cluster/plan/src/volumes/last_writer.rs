@@ -5,7 +5,7 @@
 //! store says that both copies are in step.
 
 use super::{is_gone, report};
-use draft::Draft;
+use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{NodeId, ReplicatedVolume, Timestamp};
 

@@ -26,7 +26,7 @@ pub(crate) mod writer;
 
 use crate::Reason;
 use crate::constraint_enforcer::can_hold;
-use draft::{Draft, HostState, takes_tasks};
+use crate::draft::{Draft, HostState, takes_tasks};
 use model::{
     CopyState, Node, NodeId, NodeState, ReplicatedVolume, Service, Task, TaskState, VolumeCopy, VolumeReport,
 };

@@ -9,7 +9,7 @@
 use super::room::can_take;
 use super::surplus::{dispensable, has_failed, is_settled, leaves};
 use super::{users, wanted_copies};
-use draft::Draft;
+use crate::draft::Draft;
 use model::{NodeId, ReplicatedVolume};
 
 /// Ends a move that is done, and one whose board can't make the copy, is drained, or stays away.

@@ -9,7 +9,7 @@ use super::surplus::{dispensable, has_failed, is_settled, is_source, leaves};
 use super::together::Together;
 use super::{moves, wanted_copies};
 use crate::constraint_enforcer::can_hold;
-use draft::Draft;
+use crate::draft::Draft;
 use model::{CopyState, Node, NodeId, NodeState, ReplicatedVolume, Service, VolumeCopy};
 use std::cmp::Reverse;
 use std::sync::Arc;

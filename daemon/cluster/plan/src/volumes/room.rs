@@ -1,6 +1,6 @@
 //! Boards that can take a copy.
 
-use draft::{Draft, takes_tasks};
+use crate::draft::{Draft, takes_tasks};
 use model::{Availability, Node, NodeId, NodeState, ReplicatedVolume};
 
 /// True if the board may get a copy. What is not known of it yet, after a change of the leader, does not count against it.

@@ -1,7 +1,7 @@
 //! Copies that boards are not to keep, and when they can go.
 
 use super::{is_gone, last_writer, report, users};
-use draft::Draft;
+use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{NodeId, NodeState, ReplicatedVolume, VolumeCopy};
 
@@ -91,8 +91,8 @@ pub(super) fn dispensable(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::draft::time::after;
     use crate::{NodeVolumes, Reports};
-    use draft::time::after;
     use model::{Timestamp, VolumeReport};
     use rand::SeedableRng as _;
     use state::View;

@@ -2,7 +2,7 @@
 
 use super::room::room;
 use super::wanted_copies;
-use draft::Draft;
+use crate::draft::Draft;
 use model::{NodeId, ReplicatedVolume, Service};
 use std::collections::BTreeSet;
 use std::sync::Arc;

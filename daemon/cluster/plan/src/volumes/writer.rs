@@ -1,8 +1,8 @@
 //! The one board that writes a volume: where the tasks are that use it.
 
 use super::{is_gone, is_placed, last_writer, put, report, users};
+use crate::draft::Draft;
 use crate::operations;
-use draft::Draft;
 use model::{NodeId, ReplicatedVolume, Task};
 use std::sync::Arc;
 

@@ -7,13 +7,13 @@
 pub(crate) mod policy;
 pub(crate) mod start;
 
+use crate::draft::time::{after, held_until};
+use crate::draft::{Draft, HostState};
 use crate::new_task::{StartConditions, create};
 use crate::operations::automatic;
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey, slots};
 use crate::{Cause, Reason, constraint_enforcer, local_volumes, scheduler, volumes};
-use draft::time::{after, held_until};
-use draft::{Draft, HostState};
 use jiff::SignedDuration;
 use model::{Service, Task, TaskId, TaskState, Timestamp};
 use std::collections::BTreeSet;

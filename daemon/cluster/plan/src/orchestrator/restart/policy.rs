@@ -1,7 +1,7 @@
 //! The restart policy of one task: whether and when it is replaced. Everything is read from the tasks that its slot still
 //! holds (the reaper keeps enough of them), so a new leader counts as the old one did.
 
-use draft::time::{after, nanos};
+use crate::draft::time::{after, nanos};
 use jiff::SignedDuration;
 use model::{CountedEnds, RestartCondition, RestartPolicy, Task, TaskState, Timestamp};
 use std::sync::Arc;

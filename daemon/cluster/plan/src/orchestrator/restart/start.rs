@@ -1,11 +1,11 @@
 //! Replacements start once their time has come and their predecessor has stopped.
 
 use crate::Reason;
+use crate::draft::Draft;
+use crate::draft::time::{held_until, nanos};
 use crate::new_task::goal;
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
-use draft::Draft;
-use draft::time::{held_until, nanos};
 use jiff::SignedDuration;
 use model::{ServiceId, Task, TaskState, Timestamp};
 use std::collections::BTreeMap;

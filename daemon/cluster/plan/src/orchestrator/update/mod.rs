@@ -18,11 +18,11 @@ pub(crate) mod settings;
 mod stage;
 
 use crate::Reason;
+use crate::draft::time::after;
+use crate::draft::{Draft, takes_tasks};
 use crate::new_task::{StartConditions, create, goal};
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, Slot, SlotKey, slots};
-use draft::time::after;
-use draft::{Draft, takes_tasks};
 use model::{Service, Task, TaskState, UpdateOrder, UpdateState};
 use settings::Settings;
 use stage::Stage;

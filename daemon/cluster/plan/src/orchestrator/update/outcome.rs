@@ -3,10 +3,10 @@
 use super::settings::Settings;
 use super::{Stage, Step};
 use crate::Reason;
+use crate::draft::Draft;
+use crate::draft::time::in_words;
 use crate::orchestrator::handover;
 use crate::slots::SlotKey;
-use draft::Draft;
-use draft::time::in_words;
 use model::{
     FailureAction, NodeState, Service, TaskId, TaskState, UpdateState, UpdateStatus, Version, failure_ratio,
 };

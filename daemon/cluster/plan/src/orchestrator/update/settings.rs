@@ -1,7 +1,7 @@
 //! Settings of an update, with their defaults.
 
-use draft::Draft;
-use draft::time::{SKEW, after, nanos};
+use crate::draft::Draft;
+use crate::draft::time::{SKEW, after, nanos};
 use jiff::SignedDuration;
 use model::{FailureAction, Service, Timestamp, UpdateOrder, UpdateState};
 

@@ -8,11 +8,11 @@
 use super::is_dirty;
 use super::settings::Settings;
 use crate::dependencies;
+use crate::draft::Draft;
+use crate::draft::time::{SKEW, after, wait};
 use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
 use crate::slots::Slot;
-use draft::Draft;
-use draft::time::{SKEW, after, wait};
 use model::{Service, Task, TaskId, TaskState, Timestamp};
 use std::sync::Arc;
 

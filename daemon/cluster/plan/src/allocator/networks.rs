@@ -1,7 +1,7 @@
 //! Networks: the routing mesh's is there from the beginning, and each is given a VXLAN number and a subnet.
 
-use draft::{Draft, Reason};
-use ipam::{INGRESS_VNI, TakenSubnets};
+use crate::draft::{Draft, Reason};
+use crate::ipam::{INGRESS_VNI, TakenSubnets};
 use model::{
     Driver, DualStack, IpamConfig, IpamOptions, Labels, Meta, Network, NetworkId, NetworkSpec, Subnet,
     VXLAN_OPTION,

@@ -1,7 +1,7 @@
 //! Changes to the draft. In builds with debug assertions each is checked against the table of writers.
 
 use super::Draft;
-use crate::writers::Planner;
+use crate::draft::writers::Planner;
 use model::{
     Network, NetworkId, NodeId, NodeRole, ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState,
 };

@@ -1,8 +1,8 @@
 //! The owners of addresses, network by network.
 
 use super::memberships::virtual_in;
-use draft::Draft;
-use ipam::Pool;
+use crate::draft::Draft;
+use crate::ipam::Pool;
 use model::{Network, NetworkId, NodeId, TaskState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

@@ -1,10 +1,10 @@
 //! Local volumes and operations in a draft.
 //!
-//! While a manager of an earlier release could not read these kinds, the leader keeps them in memory ([`crate::Reports::unstored`]). Rules see no
+//! While a manager of an earlier release could not read these kinds, the leader keeps them in memory ([`crate::draft::Reports::unstored`]). Rules see no
 //! difference, and the objects go to the store with the first plan after that manager's update.
 
 use super::Draft;
-use crate::writers::Planner;
+use crate::draft::writers::Planner;
 use model::{LocalVolume, Operation, OperationId, Timestamp};
 use state::{Format, Kind, Table, Transaction, View};
 use std::sync::Arc;

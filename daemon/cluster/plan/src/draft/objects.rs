@@ -11,10 +11,10 @@ mod later_kinds;
 pub use edits::MAX_NEW_TASKS;
 pub use later_kinds::with_unstored;
 
-use crate::reports::newer;
-use crate::time::{SKEW, after, wait};
-use crate::writers::Planner;
-use crate::{Reason, Reports};
+use crate::draft::reports::newer;
+use crate::draft::time::{SKEW, after, wait};
+use crate::draft::writers::Planner;
+use crate::draft::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
     Ailment, Availability, Cluster, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation,

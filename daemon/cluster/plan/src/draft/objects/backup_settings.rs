@@ -1,7 +1,7 @@
 //! The labels of the secret of backups, in which the plan notes the state of the schedule.
 
 use super::Draft;
-use crate::writers::Planner;
+use crate::draft::writers::Planner;
 use model::{Secret, backup_secret};
 use state::Transaction;
 

@@ -1,6 +1,6 @@
 //! Networks that services and tasks are to have addresses in.
 
-use draft::Draft;
+use crate::draft::Draft;
 use model::{EndpointMode, NetworkAttachmentConfig, NetworkId, PortConfig, Service, Task};
 use std::net::Ipv4Addr;
 

@@ -6,7 +6,7 @@
 
 use super::ledger::Ledger;
 use super::memberships::{asked, virtual_in, virtual_wanted, wanted};
-use draft::Draft;
+use crate::draft::Draft;
 use model::{NetworkAttachment, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskState, VirtualIp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

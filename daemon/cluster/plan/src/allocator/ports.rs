@@ -3,7 +3,7 @@
 //! Two services that ask for the same port are refused when they are written (`controlapi`); here only free
 //! numbers are chosen, and a number once given stays.
 
-use draft::{Draft, Reason};
+use crate::draft::{Draft, Reason};
 use model::{PortConfig, PortProtocol, PortSpan, PublishMode, Service};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

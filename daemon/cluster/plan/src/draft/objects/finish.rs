@@ -1,7 +1,7 @@
 //! The end of a draft: its differences from the store, as a plan.
 
 use super::Draft;
-use crate::Plan;
+use crate::draft::Plan;
 use model::{Task, TaskState, TaskStatus};
 use state::Transaction;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The places of a service: slots, or boards.
 
-use crate::Draft;
+use crate::draft::Draft;
 use model::{NodeId, Task};
 
 /// The slot or the node that a task is for.

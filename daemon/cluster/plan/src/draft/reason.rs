@@ -171,7 +171,7 @@ impl fmt::Display for Reason {
                 write!(
                     out,
                     "{task} {cause}; replaced by {by} in {}",
-                    crate::time::in_words(*delay)
+                    crate::draft::time::in_words(*delay)
                 )
             }
             Self::Stopped { task, cause } => write!(out, "{task} {cause}; not replaced"),

@@ -1,6 +1,6 @@
 //! IPv6 subnets that no network has yet, of the cluster's own unique local prefix (RFC 4193).
 
-use crate::subnets::TakenSubnets;
+use crate::ipam::subnets::TakenSubnets;
 use ipnet::Ipv6Net;
 use model::Cluster;
 use std::net::Ipv6Addr;

@@ -13,7 +13,7 @@
 //! A task that no transaction can hold is kept without its spec, as rejected: `docker service ps` tells why, and it is tried again as any
 //! other that fails.
 
-use crate::SlotKey;
+use crate::draft::SlotKey;
 use model::{ContainerSpec, Labels, ServiceId, Task, TaskOrigin, TaskSpec, TaskState, TaskStatus};
 use state::{Change, Key, Object, Transaction, size, size_up_to};
 use std::collections::{BTreeMap, VecDeque};

@@ -8,8 +8,8 @@
 //! leaves undone the next one finds and finishes.
 
 use super::networks::taken;
-use draft::{Draft, Reason, time};
-use ipam::TakenSubnets;
+use crate::draft::{Draft, Reason, time};
+use crate::ipam::TakenSubnets;
 use jiff::SignedDuration;
 use model::{Cluster, Network, NetworkId, Node, NodeState, Subnet, Task};
 use std::collections::BTreeMap;

@@ -4,10 +4,9 @@
 //! ```text
 //!  View, Reports ──→ Draft ──(planners change it, writers checks that each keeps to its fields)──→ Plan ── parts ──→ transactions
 //! ```
-//! This crate must not know async, clocks, sockets or logs, nor what is decided.
-#![deny(missing_docs)]
+//! This module must not know async, clocks, sockets or logs, nor what is decided.
 
-mod draft;
+mod objects;
 mod parts;
 mod reason;
 mod reports;
@@ -15,7 +14,7 @@ mod slot_key;
 pub mod time;
 mod writers;
 
-pub use draft::{Draft, HostState, MAX_NEW_TASKS, takes_tasks, with_unstored};
+pub use objects::{Draft, HostState, MAX_NEW_TASKS, takes_tasks, with_unstored};
 pub use parts::{Limits, Part, parts};
 pub use reason::{Cause, Reason};
 pub use reports::{NodeReport, NodeVolumes, Reports, StepReport, UNREACHABLE_LIMIT};
