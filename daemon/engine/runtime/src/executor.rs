@@ -12,6 +12,8 @@ use crate::health_status::HealthStatuses;
 use crate::holds::Holds;
 use crate::local::Local;
 use crate::locks::ContainerLocks;
+use crate::logs::Logs;
+use crate::oci::SysInfo;
 use crate::oom;
 use crate::paused::PausedNote;
 use crate::secrets::SecretCache;
@@ -24,9 +26,7 @@ use exec::{Controller, Error, Executor, File, LogStream, Networking, VolumeMount
 use fsutil::threads::{ThreadPool, run_blocking};
 use futures::TryStreamExt as _;
 use images::Images;
-use logs::Logs;
 use model::{FileKey, LogOptions, NodeDescription, Task, TaskId, container_id};
-use oci::SysInfo;
 use spec::template::TemplateBoard;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! The description of this board for managers.
 
 use crate::config::Config;
+use crate::oci;
 use model::{EngineDescription, NodeDescription, Platform, PluginDescription, Resources};
 use volumes::Volumes;
 

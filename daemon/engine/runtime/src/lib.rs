@@ -27,6 +27,8 @@ mod holds;
 mod layers;
 mod local;
 mod locks;
+mod logs;
+mod oci;
 mod oom;
 mod paused;
 mod probe;

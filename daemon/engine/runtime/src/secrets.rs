@@ -1,10 +1,10 @@
 //! Secrets and configs: cached in memory as managers sent them, and mounted for each task on a tmpfs of its own.
 
+use crate::oci::SecretMount;
 use bytes::Bytes;
 use exec::{Error, File};
 use model::{ContainerSpec, FileKey, FileTarget, Task};
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use oci::SecretMount;
 use spec::template::{self, TemplateBoard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt as _;

@@ -2,10 +2,11 @@
 
 use super::Container;
 use crate::exit_status::ExitStatus;
+use crate::logs::LogLimits;
+use crate::oci;
 use async_trait::async_trait;
 use containerd_client::types::v1::Status as State;
 use exec::{Controller, Error, HostPort, Observation};
-use logs::LogLimits;
 use model::{ContainerStatus, PortConfig, PortStatus, PublishMode, Task, TaskState};
 use std::time::Duration;
 

@@ -2,10 +2,10 @@
 
 use super::Container;
 use crate::container_files;
+use crate::oci::{Joined, Other};
 use containerd_client::types::v1::Status as State;
 use exec::Error;
 use fsutil::threads::run_blocking;
-use oci::{Joined, Other};
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::watch;

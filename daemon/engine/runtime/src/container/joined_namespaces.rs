@@ -2,13 +2,13 @@
 
 use super::Container;
 use crate::container_files;
+use crate::oci::{JoinedNamespaces, SHM_SIZE};
 use crate::secrets;
 use containerd_client::types::v1::Status as State;
 use exec::Error;
 use fsutil::threads::run_blocking;
 use model::CONTAINER_MODE;
 use nix::mount::{MsFlags, mount};
-use oci::{JoinedNamespaces, SHM_SIZE};
 use std::path::{Path, PathBuf};
 
 impl Container {

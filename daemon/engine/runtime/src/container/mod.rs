@@ -17,9 +17,10 @@ pub(crate) use controller::result;
 pub(crate) use events::{container_event, networks};
 
 use crate::engine::Engine;
+use crate::logs::LogLimits;
+use crate::oci;
 use exec::Error;
 use fsutil::subpath::Subpath;
-use logs::LogLimits;
 use model::{LocalContainer, Task, Timestamp, container_id};
 use spec::LabelOptions;
 use std::path::PathBuf;

@@ -2,10 +2,11 @@
 
 use super::Container;
 use crate::container_files;
+use crate::oci;
+use crate::oci::Joined;
 use exec::{Error, HostPort, LanEndpoint, Link, OverlayEndpoint, SandboxOptions};
 use fsutil::threads::run_blocking;
 use model::{NetworkAttachment, PortConfig, PublishMode};
-use oci::Joined;
 use std::net::Ipv4Addr;
 
 /// Ports that a board chooses by itself, for services that ask for none in particular.

@@ -4,6 +4,7 @@ use super::Container;
 use crate::cgroup;
 use crate::container_files;
 use crate::exit_status::{self, ExitStatus};
+use crate::oci;
 use crate::{oom, secrets};
 use containerd::{ignore_not_found, status_error};
 use containerd_client::services::v1::{

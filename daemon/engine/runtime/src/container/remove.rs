@@ -4,6 +4,7 @@ use super::{Container, IMAGE_LABEL};
 use crate::container_files;
 use crate::exit_status::ExitStatus;
 use crate::holds;
+use crate::logs;
 use containerd::{SNAPSHOTTER, ignore_not_found, status_error};
 use containerd_client::services::v1::DeleteContainerRequest;
 use containerd_client::services::v1::snapshots::RemoveSnapshotRequest;

@@ -4,11 +4,11 @@ use super::Container;
 use crate::container_files;
 use crate::exit_status::ExitStatus;
 use crate::holds;
+use crate::logs::fifo;
 use containerd::status_error;
 use containerd_client::services::v1::{CreateTaskRequest, StartRequest};
 use exec::Error;
 use fsutil::threads::run_blocking;
-use logs::fifo;
 use model::log::Source;
 use std::sync::Arc;
 

@@ -2,9 +2,10 @@
 
 use super::Local;
 use crate::exec_store::Exec;
+use crate::oci;
+use crate::oci::User;
 use fsutil::threads::run_blocking;
 use model::{ContainerSpec, LocalLayers, errdefs};
-use oci::User;
 use oci_spec::runtime::Process;
 use prost_types::Any;
 use serde::Deserialize;

@@ -1,6 +1,7 @@
 //! `docker stats`: from control groups of either version, and the counters of a container's interfaces.
 
 use super::Local;
+use crate::oci;
 use model::errdefs;
 use model::{LocalContainer, LocalSample, Timestamp};
 use std::collections::BTreeMap;

@@ -9,6 +9,7 @@ mod unpack;
 use super::Local;
 use crate::container::Container;
 use crate::locks::Guard;
+use crate::oci;
 use bytes::Bytes;
 use containerd_client::types::v1::Status as State;
 use devices::Devices;

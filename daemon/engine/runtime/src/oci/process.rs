@@ -63,7 +63,7 @@ pub(super) fn process(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Pr
 }
 
 /// A user as the spec has it.
-pub fn user(user: &crate::users::User) -> User {
+pub fn user(user: &crate::oci::users::User) -> User {
     let mut written = User::default();
     written
         .set_uid(user.uid)

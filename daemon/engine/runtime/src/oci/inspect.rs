@@ -1,7 +1,7 @@
 //! A container's stored spec, as `docker inspect` shows it.
 
-use crate::process::INIT;
-use crate::volume_mounts::subpath_source;
+use crate::oci::process::INIT;
+use crate::oci::volume_mounts::subpath_source;
 use model::LocalMount;
 use oci_spec::runtime::Mount;
 use serde::Deserialize;

@@ -1,6 +1,6 @@
 //! Malformed tasks: each gives a spec or an error with an explanation, and no panic.
 
-#[path = "../../../model/tests/malformed/mod.rs"]
+#[path = "../../../../model/tests/malformed/mod.rs"]
 mod malformed;
 
 use super::*;

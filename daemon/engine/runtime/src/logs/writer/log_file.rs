@@ -1,7 +1,7 @@
 //! A log's files: written record by record, and put aside when they are full.
 
-use crate::limits::LogLimits;
-use crate::records::{HEAD, length, numbered, repair};
+use crate::logs::limits::LogLimits;
+use crate::logs::records::{HEAD, length, numbered, repair};
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};

@@ -255,7 +255,7 @@ fn options_that_boards_lack_are_refused() {
 fn open_files_are_limited_unless_the_user_names_a_limit() {
     let limits = |ulimits: Value| {
         let container = serde_json::from_value(serde_json::json!({ "Ulimits": ulimits })).unwrap();
-        let limits = crate::limits::rlimits(&container, SysInfo::default()).unwrap();
+        let limits = crate::oci::limits::rlimits(&container, SysInfo::default()).unwrap();
         limits
             .iter()
             .map(|limit| (limit.soft(), limit.hard()))

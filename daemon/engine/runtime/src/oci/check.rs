@@ -1,6 +1,6 @@
 //! Options of tasks that this board does not have: they are rejected with an explanation, never ignored.
 
-use crate::names::resolvers;
+use crate::oci::names::resolvers;
 use exec::Error;
 use model::Task;
 

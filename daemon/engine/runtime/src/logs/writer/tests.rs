@@ -1,7 +1,7 @@
 use super::log_file::{Disk, next};
 use super::*;
-use crate::limits::LogLimits;
-use crate::records::HEAD;
+use crate::logs::limits::LogLimits;
+use crate::logs::records::HEAD;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 use std::sync::mpsc as std_mpsc;

@@ -1,7 +1,7 @@
 //! OCI runtime specs of containers.
 //!
 //! [`build`] is a pure function of task, image, network and board. Other functions read what it needs to know: users and groups of an
-//! image, devices, and functions of the kernel. `docker inspect` reads a spec back by [`StoredSpec`]. This crate must not know containerd.
+//! image, devices, and functions of the kernel. `docker inspect` reads a spec back by [`StoredSpec`]. This module must not know containerd.
 
 mod check;
 mod defaults;
@@ -22,7 +22,7 @@ mod volume_mounts;
 pub use check::check;
 pub use devices::{Node, devices_of, list_devices};
 pub use host::control_group;
-pub use inspect::{StoredProcess, StoredSpec};
+pub use inspect::StoredSpec;
 pub use limits::usage;
 pub use mounts::{DOCKERS_VOLUMES, SHM_SIZE, SecretMount, binds, find_volumes, make_sources};
 pub use names::{hostname, hosts, name_of, readdressed, resolv_conf, resolvers};

@@ -1,7 +1,7 @@
 use super::*;
-use crate::records::{HEAD, MAX_LINE};
-use crate::writer::encode;
-use crate::writer::log_file::LogFile;
+use crate::logs::records::{HEAD, MAX_LINE};
+use crate::logs::writer::encode;
+use crate::logs::writer::log_file::LogFile;
 use std::fs::File;
 use std::io::Write as _;
 

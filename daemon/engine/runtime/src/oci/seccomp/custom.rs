@@ -1,7 +1,7 @@
 //! A seccomp profile of the user's own, in Docker's form, as the OCI has it: rules that depend on architecture, capabilities or
 //! kernel are decided here.
 
-use crate::sysinfo::kernel_version;
+use crate::oci::sysinfo::kernel_version;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use oci_spec::runtime::{
     Arch, LinuxSeccomp, LinuxSeccompAction, LinuxSeccompArg, LinuxSeccompArgBuilder, LinuxSeccompFilterFlag,

@@ -1,6 +1,6 @@
 //! System calls that a container may make.
 //!
-//! The list is this crate's own, made from the kernel's table of calls with the same aim as Docker's default: everything that
+//! The list is this module's own, made from the kernel's table of calls with the same aim as Docker's default: everything that
 //! ordinary programs use, nothing that changes the board, loads code into the kernel or reaches into other processes'
 //! namespaces. Calls of which a capability is asked come with the capability.
 

@@ -2,7 +2,7 @@
 
 use super::namespaces::uts_of_host;
 use super::{Parts, SysInfo};
-use crate::devices::numbers;
+use crate::oci::devices::numbers;
 use exec::Error;
 use model::{HostConfig, Task, ThrottleDevice, cpu_list};
 use oci_spec::runtime::{

@@ -1,10 +1,10 @@
 //! One container's output while it runs: read from its fifos, cut into lines, sent to subscribers and to the writer.
 
-use crate::limits::LogLimits;
-use crate::records::MAX_LINE;
-use crate::subscribers::OutputSubscribers;
-use crate::writer::log_file::LogFile;
-use crate::writer::{OpenLog, Permit, Writer, encode};
+use crate::logs::limits::LogLimits;
+use crate::logs::records::MAX_LINE;
+use crate::logs::subscribers::OutputSubscribers;
+use crate::logs::writer::log_file::LogFile;
+use crate::logs::writer::{OpenLog, Permit, Writer, encode};
 use exec::Error;
 use model::log::Source;
 use std::path::{Path, PathBuf};

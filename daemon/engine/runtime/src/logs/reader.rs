@@ -2,8 +2,8 @@
 //! holds up none of them.
 
 use super::{HasEnded, Open};
-use crate::limits::MAX_FILES;
-use crate::records::{LinePositions, Piece, Records, numbered};
+use crate::logs::limits::MAX_FILES;
+use crate::logs::records::{LinePositions, Piece, Records, numbered};
 use fsutil::threads::run_blocking;
 use model::{LogLine, LogOptions, TaskId};
 use std::fs::File;
