@@ -6,6 +6,7 @@
 
 mod engine;
 mod error;
+pub mod events;
 mod executor;
 mod files;
 mod networking;

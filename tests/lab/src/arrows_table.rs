@@ -32,20 +32,13 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("agent", &["model", "exec", "rpc", "atomicfile"]),
     ("atomicfile", &[]),
     ("resolver", &[]),
-    (
-        "volumes",
-        &["model", "exec", "fsutil", "events", "atomicfile", "resolver"],
-    ),
+    ("volumes", &["model", "exec", "fsutil", "atomicfile", "resolver"]),
     ("drbd", &["model", "exec", "fsutil", "atomicfile"]),
     ("backup", &["fsutil", "resolver"]),
-    ("events", &["model"]),
     ("fsutil", &["model", "exec"]),
     ("containerd", &["exec", "atomicfile"]),
     ("registry", &["model", "exec", "fsutil", "resolver"]),
-    (
-        "images",
-        &["model", "exec", "fsutil", "containerd", "events", "registry"],
-    ),
+    ("images", &["model", "exec", "fsutil", "containerd", "registry"]),
     (
         "runtime",
         &[
@@ -55,7 +48,6 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "spec",
             "atomicfile",
             "containerd",
-            "events",
             "images",
             "volumes",
         ],
@@ -135,7 +127,6 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "node",
             "statedir",
             "fsutil",
-            "events",
             "atomicfile",
             "images",
             "volumes",

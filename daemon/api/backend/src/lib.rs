@@ -41,7 +41,7 @@ use async_trait::async_trait;
 use controlapi::services::{ServiceRequest, SpecSource};
 use controlapi::{access, cluster};
 use errors::refused;
-use events::EventLog;
+use exec::events::EventLog;
 use images_client::ClusterImages;
 use leader::NOT_IN_SWARM;
 use model::{

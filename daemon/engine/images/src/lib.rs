@@ -65,7 +65,7 @@ pub(crate) use registry::Reference;
 
 use bytes::Bytes;
 use containerd::Client;
-use events::EventLog;
+use exec::events::EventLog;
 use fsutil::threads::ThreadPool;
 use futures::stream::BoxStream;
 use list::LayerSizes;

@@ -21,7 +21,7 @@ use crate::standalone::StandaloneController;
 use crate::starts::Starts;
 use async_trait::async_trait;
 use containerd::{Client, lease};
-use events::EventLog;
+use exec::events::EventLog;
 use exec::{Controller, Error, Executor, File, LogStream, Networking, VolumeMounts};
 use fsutil::threads::{ThreadPool, run_blocking};
 use futures::TryStreamExt as _;

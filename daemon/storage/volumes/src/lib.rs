@@ -47,7 +47,7 @@ pub use create::NewVolume;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use};
 
-use events::EventLog;
+use exec::events::EventLog;
 use exec::{Error, VolumeMounts};
 use fsutil::threads::ThreadPool;
 use held::HeldNames;

@@ -4,7 +4,7 @@
 //! has an answer, also from a new leader.
 
 use crate::Backend;
-use events::EventLog;
+use exec::events::EventLog;
 use manager::Manager;
 use pki::Clock;
 use server::events::differences::{self, Objects};

@@ -4,8 +4,8 @@ mod neighbours;
 
 use crate::{Config, Images};
 use containerd::testing::Containerd;
-use events::EventLog;
 use exec::Error;
+use exec::events::EventLog;
 use flate2::Compression;
 use flate2::read::GzEncoder;
 use fsutil::threads::ThreadPool;

@@ -1,4 +1,4 @@
-//! The last events of a board or of the cluster, for `docker events`. They are in memory only. This crate must not know what they are
+//! The last events of a board or of the cluster, for `docker events`. They are in memory only. This module must not know what they are
 //! about.
 
 use futures::StreamExt as _;
