@@ -14,10 +14,10 @@ mod signals;
 mod web_page;
 
 use crate::free_memory;
+use appliance::board::Files;
 use appliance::conditions::BoardConditions;
 use appliance::sensors::Sensors;
 use backend::Backend;
-use board::Files;
 use discovery::Discovery;
 use node::addresses::Watcher;
 use node::daemon_tasks::Tasks;
@@ -62,7 +62,7 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
         duplicates: discovery.duplicates(),
         hardware: sensors.hardware(),
         conditions,
-        installer: slots::Installer::new(slots::Paths::below(&own.board_root)),
+        installer: appliance::slots::Installer::new(appliance::slots::Paths::below(&own.board_root)),
     };
     let life = Life::open(own.clone(), addresses, board, inputs)?;
     let node = life.node().clone();

@@ -18,7 +18,8 @@ impl Hardware for Backend {
 
     async fn restart(&self) -> Result<(), Error> {
         let paths = self.node.installer.paths().clone();
-        let restarted = tokio::task::spawn_blocking(move || slots::restart::as_usual(&paths)).await;
+        let restarted =
+            tokio::task::spawn_blocking(move || appliance::slots::restart::as_usual(&paths)).await;
         let failed =
             |error: &dyn std::fmt::Display| Error::Internal(format!("restarting the board: {error}"));
         restarted

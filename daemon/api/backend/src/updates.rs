@@ -1,21 +1,21 @@
 //! Installing images, as the API asks for it.
 
 use super::Backend;
+use appliance::slots::Progress;
 use async_trait::async_trait;
 use server::Error;
 use server::backend::Stream;
 use server::backend::updates::{Manifest, Source, Step, Updates};
-use slots::Progress;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-fn refused(error: slots::Error) -> Error {
+fn refused(error: appliance::slots::Error) -> Error {
     let text = error.to_string();
     match error {
-        slots::Error::Refused(_) => Error::Unimplemented(text),
-        slots::Error::Busy(_) => Error::Conflict(text),
-        slots::Error::Bundle(_) => Error::Invalid(text),
-        slots::Error::File { .. } | slots::Error::Program(_) => Error::Internal(text),
+        appliance::slots::Error::Refused(_) => Error::Unimplemented(text),
+        appliance::slots::Error::Busy(_) => Error::Conflict(text),
+        appliance::slots::Error::Bundle(_) => Error::Invalid(text),
+        appliance::slots::Error::File { .. } | appliance::slots::Error::Program(_) => Error::Internal(text),
     }
 }
 

@@ -27,7 +27,7 @@ pub async fn open(
     let network = Network::open(networking(config, page.port_80()))
         .await
         .context("the board's network")?;
-    let paths = slots::Paths::below(&config.node.board_root);
+    let paths = appliance::slots::Paths::below(&config.node.board_root);
     let networking: Arc<dyn Networking> = Arc::new(PagesNetworking {
         networking: Arc::new(network.clone()),
         port: page.port.clone(),
@@ -61,11 +61,15 @@ fn networking(config: &Config, port_80: Option<u16>) -> dataplane::Config {
     }
 }
 
-fn containers(config: &Config, paths: slots::Paths, of_board: watch::Receiver<Labels>) -> runtime::Config {
+fn containers(
+    config: &Config,
+    paths: appliance::slots::Paths,
+    of_board: watch::Receiver<Labels>,
+) -> runtime::Config {
     // A slot that is confirmed, or that came to nothing, changes them; so does a cable.
     let labels = move || {
         let mut all = of_board.borrow().clone();
-        all.extend(slots::facts(&paths).map_or_else(BTreeMap::new, |facts| facts.labels()));
+        all.extend(appliance::slots::facts(&paths).map_or_else(BTreeMap::new, |facts| facts.labels()));
         all
     };
     runtime::Config {

@@ -1,8 +1,8 @@
 //! The board's LED and its hardware watchdog, which depend on the node.
 
+use appliance::board::Files;
 use appliance::{led, watchdog};
 use backend::Backend;
-use board::Files;
 use futures::FutureExt as _;
 use model::BoardState;
 use node::daemon_tasks::Tasks;

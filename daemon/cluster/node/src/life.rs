@@ -82,7 +82,7 @@ pub struct Inputs {
     /// The board's own conditions.
     pub conditions: BoardConditions,
     /// Installs images on the board.
-    pub installer: slots::Installer,
+    pub installer: appliance::slots::Installer,
 }
 
 /// The life of this board's node.

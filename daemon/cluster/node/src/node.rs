@@ -93,7 +93,7 @@ pub struct Node {
     /// The board's facts and readings; written by its sensors.
     pub hardware: watch::Receiver<Arc<Hardware>>,
     /// Installs images on this board.
-    pub installer: slots::Installer,
+    pub installer: appliance::slots::Installer,
 }
 
 impl Node {

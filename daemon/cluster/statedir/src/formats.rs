@@ -97,7 +97,7 @@ pub fn store_is_newest(state: &Path, board_root: &Path) -> bool {
     if known.is_some_and(|format| format >= newest) {
         return true;
     }
-    if slots::running(&slots::Paths::below(board_root)).trial {
+    if appliance::slots::running(&appliance::slots::Paths::below(board_root)).trial {
         return false;
     }
     let noted = note(state, STORE);

@@ -14,11 +14,11 @@
 //! FAT frees clusters without erasing them, and any computer reads them. So whatever is replaced or removed here is overwritten with zeros,
 //! through the handle that keeps its clusters allocated.
 
+use crate::slots::card::remount;
 use anyhow::Context as _;
 use card::{CardSecret, Reading, WithoutSecret};
 use nix::fcntl::{Flock, FlockArg};
 use nix::sys::statvfs::{FsFlags, statvfs};
-use slots::card::remount;
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};

@@ -1,14 +1,15 @@
 //! `bramble confirm`: after a try of a slot, waits until the board is healthy and makes the slot the usual one; else restarts,
 //! which brings the old slot back. `slots::health_check` decides what is healthy.
 
+use crate::slots;
+use crate::slots::health_check::{ClusterState, HealthCheck, Observation, Verdict};
+use crate::slots::trials::{self, TrialResult};
+use crate::slots::{Paths, Slot, State, restart, states};
 use anyhow::Context as _;
 use clap::Args;
 use cli::ApiClient;
 use http::Method;
 use model::{BoardReport, BoardState, LastMessage};
-use slots::health_check::{ClusterState, HealthCheck, Observation, Verdict};
-use slots::trials::{self, TrialResult};
-use slots::{Paths, Slot, State, restart, states};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;

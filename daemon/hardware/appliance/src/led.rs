@@ -1,6 +1,6 @@
 //! The board's LED, which shows the state of its node and whether there are warnings.
 
-use board::{Files, Led, LedState};
+use crate::board::{Files, Led, LedState};
 use model::{BoardState, Condition, ConditionKind};
 use std::path::Path;
 use std::time::Duration;

@@ -9,6 +9,7 @@
 //! ```
 //! This crate must not know clusters. The daemon passes in what the LED shows and whether the watchdog is fed.
 
+pub mod board;
 pub mod card_file;
 pub mod conditions;
 pub mod confirm;
@@ -19,5 +20,6 @@ pub mod sensors;
 pub mod serial;
 pub mod setup;
 pub mod slot;
+pub mod slots;
 pub mod system;
 pub mod watchdog;

@@ -1,9 +1,10 @@
 //! The board's own part of `GET /bramble/board`, to which its node adds the rest.
 
 use crate::sensors::Hardware;
+use crate::slots;
+use crate::slots::Paths;
 use crate::system;
 use model::{BoardReport, Condition, ConditionKind};
-use slots::Paths;
 
 /// The conditions of the card's two systems. Reads the card.
 pub fn system_conditions(slots: &Paths) -> Vec<Condition> {

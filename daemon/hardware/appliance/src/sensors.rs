@@ -2,8 +2,8 @@
 //!
 //! Numbers that change stay here and in metrics; only a changed label, or a board that gets a fault or loses it, is reported.
 
+use crate::board::{Assessment, Facts, Files, Readings, Space, assess};
 use crate::conditions::{BoardConditions, Source};
-use board::{Assessment, Facts, Files, Readings, Space, assess};
 use model::Labels;
 use std::path::PathBuf;
 use std::sync::Arc;

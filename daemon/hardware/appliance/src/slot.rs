@@ -1,9 +1,10 @@
 //! `bramble slot`: the two systems on this board's card, for people, and for RAUC, whose boot loader this is.
 
+use crate::slots;
+use crate::slots::trials::TrialState;
+use crate::slots::{Facts, Paths, Slot, State, card, states};
 use anyhow::anyhow;
 use clap::{Args, Subcommand};
-use slots::trials::TrialState;
-use slots::{Facts, Paths, Slot, State, card, states};
 use std::path::PathBuf;
 
 /// Examples for its `--help`.

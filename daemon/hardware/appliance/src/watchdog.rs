@@ -5,7 +5,7 @@
 //! cluster, the store of a worker) can't hang. One that gives no sign for [`TIMEOUT`] ends the feeding, and the hardware
 //! restarts the board: half a daemon would hold on to its tasks and serve nobody.
 
-use board::Watchdog;
+use crate::board::Watchdog;
 use futures::future::BoxFuture;
 use model::LastMessage;
 use std::path::PathBuf;

@@ -1,7 +1,7 @@
 //! Images that nobody needs go by themselves when the data partition gets full.
 
 use crate::Backend;
-use board::Space;
+use appliance::board::Space;
 use images::NeededImages;
 use model::Timestamp;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //! services start here at once, even if no registry has their images.
 
 use crate::Backend;
-use board::Space;
+use appliance::board::Space;
 use images::PullAttempts;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Removes anonymous volumes of removed tasks: the surplus of crash loops at once, the others when the data partition is nearly full.
 
 use crate::Backend;
-use board::Space;
+use appliance::board::Space;
 use server::Error;
 use spec::ServiceReferences;
 use std::path::Path;

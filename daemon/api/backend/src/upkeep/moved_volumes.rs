@@ -1,7 +1,7 @@
 //! Old files of volumes that were moved go after a day, or when the data partition gets full. Moves that no leader settles are settled here.
 
 use crate::Backend;
-use board::Space;
+use appliance::board::Space;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;

@@ -12,7 +12,7 @@ const TASKS_TIMEOUT: Duration = Duration::from_secs(25);
 impl Parts {
     /// Ends tasks and closes volumes if the board is being restarted or switched off; nothing if only the daemon stops.
     pub(super) async fn switch_off(&self, tasks: &Worker) {
-        if !slots::restart::is_under_way(self.node.installer.paths()).await {
+        if !appliance::slots::restart::is_under_way(self.node.installer.paths()).await {
             return;
         }
         tracing::info!("the board is being switched off: its tasks end");

@@ -2,8 +2,8 @@
 
 use self::Reading::{Count, Counter, Flag, Number, Percent};
 use super::flag;
+use appliance::board::Readings;
 use appliance::sensors::Hardware;
-use board::Readings;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::info::Info;

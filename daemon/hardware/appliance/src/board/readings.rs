@@ -1,10 +1,10 @@
 //! Readings that change while a board runs.
 
-use crate::disk::{Disk, Health, Space};
-use crate::facts::memory;
-use crate::files::Files;
-use crate::power::{Power, either};
-use crate::thermal;
+use crate::board::disk::{Disk, Health, Space};
+use crate::board::facts::memory;
+use crate::board::files::Files;
+use crate::board::power::{Power, either};
+use crate::board::thermal;
 use serde::Serialize;
 use serde_with::skip_serializing_none;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! The states of slots: RAUC's question to its boot loader, kept beside RAUC's own notes.
 
-use crate::{Error, Paths, Running, Slot, card, keep};
+use crate::slots::{Error, Paths, Running, Slot, card, keep};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -85,7 +85,7 @@ pub fn confirm(paths: &Paths, running: &Running) -> Result<Slot, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::autoboot;
+    use crate::slots::autoboot;
 
     #[test]
     fn states_last_and_do_not_mix() {

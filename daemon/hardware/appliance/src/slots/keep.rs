@@ -1,6 +1,6 @@
 //! Small files that must last: written whole or not at all.
 
-use crate::Error;
+use crate::slots::Error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::Path;

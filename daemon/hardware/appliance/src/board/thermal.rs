@@ -1,6 +1,6 @@
 //! Temperature and fan.
 
-use crate::files::Files;
+use crate::board::files::Files;
 
 /// A board with a device tree is hot from here on, in °C: Pis slow down from 80 °C on.
 const HOT_FROM: f64 = 80.0;
@@ -27,7 +27,7 @@ pub(crate) fn celsius(files: &Files) -> Option<f64> {
 
 /// From which temperature on this board is hot: small boards only, since a computer with a fan may be at 90 °C and well.
 pub(crate) fn hot_from(files: &Files) -> Option<f64> {
-    crate::facts::model(files).map(|_| HOT_FROM)
+    crate::board::facts::model(files).map(|_| HOT_FROM)
 }
 
 /// The fan's turns a minute.

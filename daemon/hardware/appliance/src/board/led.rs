@@ -1,6 +1,6 @@
 //! The board's LED shows where it stands, by the kernel's own triggers: it blinks on without us.
 
-use crate::files::Files;
+use crate::board::files::Files;
 use std::io;
 use std::path::{Path, PathBuf};
 

@@ -2,9 +2,9 @@
 //! Raspberry Pi's own kernel has both. Debian's has neither, and there is no other way to ask: nothing is known there.
 //!
 //! The word has flags for "since the start" too, but that driver clears them every two seconds: they tell of the last two seconds,
-//! and the daemon must remember them ([`crate::Readings::after`]).
+//! and the daemon must remember them ([`crate::board::Readings::after`]).
 
-use crate::files::Files;
+use crate::board::files::Files;
 
 /// The firmware's word (the Pi's documentation, `vcgencmd get_throttled`).
 const UNDER_VOLTAGE: u64 = 1;
@@ -61,7 +61,7 @@ pub(crate) fn either(one: Option<bool>, other: Option<bool>) -> Option<bool> {
 
 /// The driver's alarm: under-voltage now, or within its last two seconds.
 fn alarm(files: &Files) -> Option<bool> {
-    let chip = crate::thermal::chip(files, &["rpi_volt"])?;
+    let chip = crate::board::thermal::chip(files, &["rpi_volt"])?;
     Some(files.number::<u8>(&format!("{chip}/in0_lcrit_alarm"))? != 0)
 }
 

@@ -1,7 +1,7 @@
 //! Changing which slot starts: one sector of a FAT file, overwritten in place.
 
-use crate::autoboot::{self, Autoboot};
-use crate::{Error, Paths, Slot};
+use crate::slots::autoboot::{self, Autoboot};
+use crate::slots::{Error, Paths, Slot};
 use nix::fcntl::{Flock, FlockArg};
 use nix::mount::{MsFlags, mount};
 use nix::sys::statvfs::{FsFlags, statvfs};

@@ -1,8 +1,8 @@
 //! The boot EEPROM of a Pi 4 and newer, which starts a slot for a try. Those of a Pi 3 and Zero 2 W do that by `bootcode.bin`, which
 //! the image brings.
 
-use crate::running::number;
-use crate::{Error, Paths};
+use crate::slots::running::number;
+use crate::slots::{Error, Paths};
 
 /// The flag for `tryboot_a_b` in `/chosen/bootloader/capabilities` ("Device tree" in Raspberry Pi's documentation).
 const TRYBOOT_A_B: u32 = 1 << 2;
@@ -55,7 +55,7 @@ mod tests {
                     std::fs::write(path, u32::to_be_bytes(value)).unwrap();
                 }
             }
-            let refused = crate::restart::firmware(&paths)
+            let refused = crate::slots::restart::firmware(&paths)
                 .err()
                 .map(|error| error.to_string());
             assert_eq!(refused.is_none(), good, "{built:?} {capabilities:?}");

@@ -1,7 +1,9 @@
 //! A node's installing: a bundle comes in, is checked, is written into the slot that does not run, and that slot is tried.
 
-use crate::trials::{self, TrialState};
-use crate::{Error, Facts, Incoming, Paths, Slot, Source, State, facts, rauc, receive, restart, states};
+use crate::slots::trials::{self, TrialState};
+use crate::slots::{
+    Error, Facts, Incoming, Paths, Slot, Source, State, facts, rauc, receive, restart, states,
+};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use std::sync::Arc;

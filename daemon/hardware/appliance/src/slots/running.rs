@@ -1,6 +1,6 @@
 //! The slot that runs.
 
-use crate::{Paths, Slot, card};
+use crate::slots::{Paths, Slot, card};
 use serde::{Deserialize, Serialize};
 
 /// The slot that runs, and the way in which it was started.
@@ -95,7 +95,7 @@ mod tests {
     fn a_trial_is_over_once_it_is_confirmed() {
         let dt = "proc/device-tree/chosen/bootloader/";
         let (partition, tryboot) = (format!("{dt}partition"), format!("{dt}tryboot"));
-        let usual = crate::autoboot::render(Slot::A);
+        let usual = crate::slots::autoboot::render(Slot::A);
         let (_dir, paths) = tree(&[
             (&partition, &[0, 0, 0, 3]),
             (&tryboot, &[0, 0, 0, 1]),

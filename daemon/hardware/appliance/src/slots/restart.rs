@@ -4,7 +4,7 @@
 //! finds `tryboot` in it (a kernel that does this has `/dev/vcio`). Debian's kernel does the same with a module
 //! that the image brings (`image/kernel`). A virtual machine's firmware has a port for it.
 
-use crate::{Error, Paths, eeprom};
+use crate::slots::{Error, Paths, eeprom};
 use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -142,7 +142,7 @@ mod tests {
         for (state, stops) in [("running", false), ("degraded", false), ("stopping", true)] {
             // As systemctl does, it fails in any state but "running".
             let script = format!("test \"$1\" = is-system-running && echo {state}; test {state} = running");
-            crate::testing::script(&paths.systemctl(), &script);
+            crate::slots::testing::script(&paths.systemctl(), &script);
             assert_eq!(is_under_way(&paths).await, stops, "{state}");
         }
     }
@@ -151,7 +151,7 @@ mod tests {
     async fn a_board_whose_systemd_does_not_answer_ends_its_tasks() {
         let dir = tempfile::tempdir().unwrap();
         let paths = Paths::below(dir.path());
-        crate::testing::script(&paths.systemctl(), "exec sleep 1d");
+        crate::slots::testing::script(&paths.systemctl(), "exec sleep 1d");
         assert!(is_under_way(&paths).await);
     }
 
@@ -162,7 +162,7 @@ mod tests {
         std::fs::create_dir_all(paths.firmware_port().parent().unwrap()).unwrap();
         std::fs::write(paths.firmware_port(), "").unwrap();
         let script = "cd \"$(dirname \"$0\")\" && { echo \"$@\"; cat ../../dev/virtio-ports/*; } > said";
-        crate::testing::script(&paths.systemctl(), script);
+        crate::slots::testing::script(&paths.systemctl(), script);
         into_trial(&paths).unwrap();
         let said = std::fs::read_to_string(paths.systemctl().with_file_name("said")).unwrap();
         assert_eq!(said, "reboot --reboot-argument=0 tryboot\ntryboot\n");

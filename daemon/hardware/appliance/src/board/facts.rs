@@ -1,7 +1,7 @@
 //! Facts that stay as they are while a board runs, or change only when a person does something: labels are made of them.
 
-use crate::disk::{Disk, Medium};
-use crate::files::Files;
+use crate::board::disk::{Disk, Medium};
+use crate::board::files::Files;
 use std::collections::BTreeMap;
 use std::path::Path;
 

@@ -3,7 +3,7 @@
 //! Source: rauc(1) and RAUC's reference, "Custom bootloader backend" and "system.conf". The image's `system.conf` says
 //! `activate-installed=false`, so that installing alone changes nothing of what starts.
 
-use crate::{Error, Paths, Source};
+use crate::slots::{Error, Paths, Source};
 use serde::Deserialize;
 use std::process::Stdio;
 use std::time::Duration;
@@ -251,7 +251,7 @@ mod tests {
     fn program(script: &str) -> (tempfile::TempDir, Paths) {
         let dir = tempfile::tempdir().unwrap();
         let paths = Paths::below(dir.path());
-        crate::testing::script(&paths.rauc(), script);
+        crate::slots::testing::script(&paths.rauc(), script);
         (dir, paths)
     }
 

@@ -1,6 +1,6 @@
 //! The place of a bundle: RAUC takes a file and a URL alike. Of a URL it reads what it needs, as it needs it, by HTTP's range requests.
 
-use crate::Error;
+use crate::slots::Error;
 use std::ffi::OsStr;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //!
 //! Verdicts have two thresholds, so that a reading that trembles around one of them doesn't tremble through the cluster.
 
-use crate::readings::Readings;
+use crate::board::readings::Readings;
 use model::{Condition, ConditionKind, DiskFault};
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! The outcome of the last try of a slot: noted before the restart, so that the old slot can tell that the new one never came up.
 
-use crate::{Error, Paths, Running, Slot, keep};
+use crate::slots::{Error, Paths, Running, Slot, keep};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! The disk that the board's data is on: what it is, how full, how worn, and whether it makes mistakes.
 
-use crate::files::{Files, hex};
+use crate::board::files::{Files, hex};
 use std::path::Path;
 
 /// A sector of the kernel's statistics, in bytes, whatever the disk's own is.

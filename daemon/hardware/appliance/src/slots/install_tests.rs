@@ -12,12 +12,15 @@ fn board(rauc: &str) -> (tempfile::TempDir, Paths) {
         fs::write(&path, text).unwrap();
     };
     write(paths.release(), b"VERSION=1\nCOMPATIBLE=bramble-arm64\n");
-    write(paths.autoboot(), crate::autoboot::render(Slot::A).as_bytes());
+    write(
+        paths.autoboot(),
+        crate::slots::autoboot::render(Slot::A).as_bytes(),
+    );
     write(paths.chosen_partition(), &[0, 0, 0, 2]);
     write(paths.boot_id(), b"one\n");
     write(paths.firmware_port(), b"");
-    crate::testing::script(&paths.rauc(), rauc);
-    crate::testing::script(&paths.systemctl(), "[ $1 = reboot ] || echo stopping");
+    crate::slots::testing::script(&paths.rauc(), rauc);
+    crate::slots::testing::script(&paths.systemctl(), "[ $1 = reboot ] || echo stopping");
     (dir, paths)
 }
 
@@ -61,7 +64,7 @@ async fn a_bundle_is_checked_written_and_tried() {
     let early = refused(&installer).await;
     assert!(early.contains("about to restart"), "{early}");
 
-    crate::testing::script(&paths.systemctl(), "echo running");
+    crate::slots::testing::script(&paths.systemctl(), "echo running");
     let again = installer.receive(None, pieces("x")).await;
     assert!(again.is_ok(), "the restart never began");
 }

@@ -1,5 +1,5 @@
 //! The two systems on a board's card, A and B: which one runs, which one starts, and how a new one comes onto the card.
-//! `image/README.md` describes the card and the files that this crate relies on.
+//! `image/README.md` describes the card and the files that this module relies on.
 //!
 //! ```text
 //!   usual slot runs ── install ──→ the other slot is written ── restart with "tryboot" ──→ trial
@@ -10,10 +10,10 @@
 //! ```
 //!
 //! The slot that starts is decided by one sector of the card, `autoboot.txt` ([`autoboot`]), which is changed only here
-//! ([`card`]) and only once a trial is found healthy ([`health_check`]). RAUC writes the slots ([`rauc`]); this crate calls it,
+//! ([`card`]) and only once a trial is found healthy ([`health_check`]). RAUC writes the slots ([`rauc`]); this module calls it,
 //! and answers it as its boot loader (`bramble slot`).
 //!
-//! It only reads and writes below [`Paths`], so tests give it a tree of files. This crate must not know clusters.
+//! It only reads and writes below [`Paths`], so tests give it a tree of files. This module must not know clusters.
 
 pub mod autoboot;
 pub mod card;

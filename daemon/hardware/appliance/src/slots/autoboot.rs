@@ -2,7 +2,7 @@
 //!
 //! Source: "autoboot.txt" in Raspberry Pi's documentation of `config.txt`. The firmware reads at most 512 bytes of it.
 
-use crate::Slot;
+use crate::slots::Slot;
 
 /// One sector, which is all that the firmware reads.
 pub const SECTOR: usize = 512;

@@ -1,7 +1,7 @@
 //! Facts of a board's two systems, for `bramble slot status`, the node's labels and its console.
 
-use crate::trials::{self, TrialState};
-use crate::{Paths, Running, Slot, State, card, restart, root, running, states};
+use crate::slots::trials::{self, TrialState};
+use crate::slots::{Paths, Running, Slot, State, card, restart, root, running, states};
 use std::collections::BTreeMap;
 
 /// The engine label with the image's version.
@@ -120,7 +120,7 @@ fn value(text: &str, key: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::trials::TrialResult;
+    use crate::slots::trials::TrialResult;
 
     #[test]
     fn a_board_without_our_image_says_nothing() {
@@ -139,7 +139,10 @@ mod tests {
             paths.release(),
             b"VERSION=2026.11\nCOMPATIBLE=\"bramble-arm64\"\n",
         );
-        write(paths.autoboot(), crate::autoboot::render(Slot::A).as_bytes());
+        write(
+            paths.autoboot(),
+            crate::slots::autoboot::render(Slot::A).as_bytes(),
+        );
         write(paths.chosen_partition(), &[0, 0, 0, 3]);
         write(paths.chosen_tryboot(), &[0, 0, 0, 1]);
         let said = facts(&paths).unwrap();

@@ -1,6 +1,6 @@
 //! A bundle on its way in: written to the data partition, bounded by what was announced and by the room there.
 
-use crate::{Error, Paths};
+use crate::slots::{Error, Paths};
 use bytes::Bytes;
 use nix::sys::statvfs::statvfs;
 use std::path::PathBuf;

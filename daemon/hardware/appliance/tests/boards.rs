@@ -4,7 +4,7 @@
 //! the boards in hand. A tree that was recorded on a board (`grep -r` over these files) may take their place at any time.
 #![allow(clippy::unwrap_used, reason = "a test may stop where it finds nonsense")]
 
-use bramble_board::{Assessment, Facts, Files, Led, LedState, Readings, Space, assess};
+use appliance::board::{Assessment, Facts, Files, Led, LedState, Readings, Space, assess};
 use model::{Ailment, Unfit};
 use std::path::Path;
 use std::time::Duration;
