@@ -23,9 +23,9 @@ use node::addresses::Watcher;
 use node::daemon_tasks::Tasks;
 use node::life::{Inputs, Next};
 use node::settings::Config;
+use node::statedir::BoardIdentity;
 use node::{Life, neighbours, routes};
 use servers::Sockets;
-use statedir::BoardIdentity;
 use tokio_util::sync::CancellationToken;
 use web_page::WebPage;
 

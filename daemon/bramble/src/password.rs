@@ -6,8 +6,8 @@ use clap::Args;
 use cli::{ApiClient, PagePassword};
 use http::Method;
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden};
+use node::statedir::join_key::KeptJoinKey;
 use serde::Deserialize;
-use statedir::join_key::KeptJoinKey;
 use std::path::PathBuf;
 use web::{Credentials, password};
 

@@ -11,8 +11,8 @@ use cli::backup::{self, RestoreVolume, S3Options};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use node::settings::{Config, Sources};
+use node::statedir::set_aside;
 use serde::Deserialize;
-use statedir::set_aside;
 use std::path::PathBuf;
 
 pub const EXAMPLES: &str = "\

@@ -10,7 +10,7 @@ use backend::{CLUSTER_BACKUP, FORMATS_IN_BACKUP, REPLICATED_IN_BACKUP};
 use backup::place::{Access, Location, Place, Way, without_password};
 use backup::{Report, Snapshot};
 use cli::backup::{S3Options, ask_access, ask_key, replicated_steps, restore_all};
-use statedir::{check_copied, set_aside};
+use node::statedir::{check_copied, set_aside};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;

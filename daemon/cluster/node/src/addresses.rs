@@ -3,13 +3,13 @@
 //! A router may give it another one at any moment, a cable may be pulled and Wi-Fi take over. The kernel tells of that at once.
 
 use crate::config::{Advertise, Config};
+use crate::statedir::SavedMembership;
 use dataplane::Changes;
 use manager::Callers;
 use model::Subnet;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 use pki::Identity;
-use statedir::SavedMembership;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;

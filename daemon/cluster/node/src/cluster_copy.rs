@@ -1,13 +1,13 @@
-//! The cluster for a backup: a manager's membership as [`statedir::set_aside`] has it, with a store from which it can go on as
+//! The cluster for a backup: a manager's membership as [`crate::statedir::set_aside`] has it, with a store from which it can go on as
 //! the only manager. Its keys are not locked, since backups are encrypted.
 
 use crate::lock;
 use crate::node::Node;
 use crate::quorum::Seal;
+use crate::statedir::{formats, membership, set_aside};
 use anyhow::Context as _;
 use model::{LocalVolume, NodeId, Timestamp, VolumeBackup, backup_secret};
 use state::{Transaction, View};
-use statedir::{formats, membership, set_aside};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

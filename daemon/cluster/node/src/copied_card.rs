@@ -12,13 +12,13 @@
 
 use crate::addresses;
 use crate::node::{Node, changed, subscribe};
+use crate::statedir::SavedMembership;
+use crate::statedir::membership::Membership;
 use crate::status::LocalNodeState;
 use manager::copied_card::{CardHistory, CopiedCard, STARTS, copied_card, mine_is_the_copy};
 use pki::Expected;
 use rpc::proto::CompareCall;
 use rpc::proto::membership_client::MembershipClient;
-use statedir::SavedMembership;
-use statedir::membership::Membership;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! The node's identity: its certificate and keys, in memory and in the state folder.
 
 use crate::connections::Connections;
+use crate::statedir::copies;
 use model::{Timestamp, TlsInfo};
 use pki::lock::Lock;
 use pki::{Identity, Trust};
 use rustls::ServerConfig;
-use statedir::copies;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::watch;

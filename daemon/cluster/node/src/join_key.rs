@@ -6,13 +6,13 @@
 use crate::cluster_news::ClusterNews;
 use crate::config::Config;
 use crate::node::Node;
+use crate::statedir::join_key::KeptJoinKey;
 use appliance::card_file;
 use appliance::conditions::Source;
 use appliance::setup::DATA_TROUBLE;
 use card::CardSecret;
 use model::{Condition, ConditionKind, Hidden};
 use pki::JoinKey;
-use statedir::join_key::KeptJoinKey;
 use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;

@@ -3,6 +3,7 @@
 pub mod containers;
 
 use crate::join_requests::MEMBER;
+use crate::statedir::BoardIdentity;
 use crate::uplink::Uplink;
 use agent::Uplink as _;
 use anyhow::{Context as _, anyhow, bail};
@@ -11,7 +12,6 @@ use pki::{Clock, Digest, Identity, JoinKey, Peer, Side, Token};
 use rpc::LEADER_HEADER;
 use rpc::proto::membership_client::MembershipClient;
 use rpc::proto::{JoinCall, Manager, PromiseCall, RenewCall, StepOutCall};
-use statedir::BoardIdentity;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tonic::transport::Channel;

@@ -46,6 +46,7 @@ pub mod routes;
 mod session;
 pub mod settings;
 mod standing;
+pub mod statedir;
 mod status;
 pub mod trust;
 mod uplink;

@@ -1,7 +1,7 @@
 //! The second listener of a board, which `--listen-addr` asked for. It is there as long as the board is a member.
 
+use crate::statedir::membership::Membership;
 use model::LastMessage;
-use statedir::membership::Membership;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ impl SecondListener {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use statedir::SavedMembership;
+    use crate::statedir::SavedMembership;
     use std::path::PathBuf;
 
     #[tokio::test(start_paused = true)]

@@ -7,13 +7,13 @@
 
 use crate::credentials::Credentials;
 use crate::node::changed;
+use crate::statedir::copies;
 use anyhow::Context as _;
 use manager::Manager;
 use model::LastMessage;
 use model::errdefs::Error;
 use pki::lock::{Lock, UnlockKey, is_locked};
 use pki::{Identity, Sealer};
-use statedir::copies;
 use std::convert::Infallible;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

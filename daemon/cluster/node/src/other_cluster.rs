@@ -8,10 +8,10 @@
 //! | another join key than `home` has | `home`, as a manager | | it stays, and says how boards come into home |
 
 use crate::node::Node;
+use crate::statedir::SavedMembership;
 use crate::status::LocalNodeState;
 use discovery::{Announcement, Role};
 use model::{Condition, ConditionKind};
-use statedir::SavedMembership;
 
 /// The condition, if this board's card or its neighbours say otherwise than its membership.
 pub(crate) fn condition(node: &Node) -> Option<Condition> {

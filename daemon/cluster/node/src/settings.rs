@@ -9,11 +9,11 @@ mod authorities;
 pub use authorities::RegistryAuthority;
 
 use crate::Advertise;
+use crate::statedir::join_key::KeptJoinKey;
 use anyhow::{Context as _, bail};
 use appliance::card_file::{self, CARD, KEPT_CARD, named};
 use appliance::serial;
 use card::{Card, Reading};
-use statedir::join_key::KeptJoinKey;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

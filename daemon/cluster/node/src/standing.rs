@@ -2,12 +2,12 @@
 
 use crate::cluster_news::ClusterNews;
 use crate::node::Node;
+use crate::statedir::SavedMembership;
+use crate::statedir::membership::Membership;
 use agent::SessionState;
 use manager::MAX_REMOVED;
 use model::LastMessage;
 use state::View;
-use statedir::SavedMembership;
-use statedir::membership::Membership;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;

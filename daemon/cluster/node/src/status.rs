@@ -1,8 +1,8 @@
 //! The state of the node, as `docker info` shows it.
 
+use crate::statedir::SavedMembership;
 use appliance::conditions::{BoardConditions, Source};
 use model::Condition;
-use statedir::SavedMembership;
 use tokio::sync::watch;
 
 /// The state of the node.

@@ -5,7 +5,7 @@
 //!       └ no: refused, nothing has changed      └ a power cut: still outside, with all; joining again sends it again
 //! ```
 //! The board's own store has everything until the leader has it. Then the new membership is written beside the old one and takes its
-//! place as a whole (`statedir::replacement`): a power cut in the middle is made up for by the next start.
+//! place as a whole (`crate::statedir::replacement`): a power cut in the middle is made up for by the next start.
 
 use super::Parts;
 use super::outside::invited;
@@ -13,13 +13,13 @@ use super::transition::managers;
 use crate::command::{Answer, Join, failed};
 use crate::joining::{self, JoinCredential, containers};
 use crate::listening;
+use crate::statedir::{SavedMembership, replacement};
 use crate::status::LocalNodeState;
 use anyhow::Context as _;
 use manager::{Manager, adoption};
 use model::errdefs::Error;
 use model::first_names;
 use pki::Identity;
-use statedir::{SavedMembership, replacement};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::task::block_in_place;

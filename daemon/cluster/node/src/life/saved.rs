@@ -1,10 +1,10 @@
 //! The node as the state folder has it when the daemon starts.
 
 use crate::lock;
+use crate::statedir::set_aside::{self, Reason};
+use crate::statedir::{BoardIdentity, SavedMembership, copies};
 use anyhow::Context as _;
 use pki::{Clock, Identity};
-use statedir::set_aside::{self, Reason};
-use statedir::{BoardIdentity, SavedMembership, copies};
 use std::path::Path;
 
 /// A node as the state folder has it.

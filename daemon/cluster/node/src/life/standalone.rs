@@ -10,10 +10,10 @@ use crate::command::{self, Command, Init, failed};
 use crate::listening;
 use crate::node::changed;
 use crate::other_cluster;
+use crate::statedir::SavedMembership;
 use crate::status::LocalNodeState;
 use manager::{Manager, single_node};
 use model::errdefs::Error;
-use statedir::SavedMembership;
 use std::time::Duration;
 use tokio::sync::watch;
 

@@ -47,7 +47,7 @@ pub fn listed(all: &[SetAside], stores: &[StoreAside]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::set_aside::{Reason, SetAsideInfo};
+    use crate::statedir::set_aside::{Reason, SetAsideInfo};
 
     #[test]
     fn a_person_reads_what_it_was_and_why_it_is_there() {

@@ -241,7 +241,7 @@ mod tests {
     /// A later release could change none of them otherwise: this one would take what it can't read for missing.
     #[test]
     fn all_that_the_state_folder_is_said_to_have_has_a_format() {
-        let table = include_str!("lib.rs").lines();
+        let table = include_str!("mod.rs").lines();
         let names = table
             .filter_map(|line| line.strip_prefix("//! | `")?.split(" | ").next())
             .flat_map(|names| names.split('`').step_by(2))

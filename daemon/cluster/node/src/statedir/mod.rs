@@ -18,7 +18,7 @@
 //! | `copies/` | copies of files without which the board would not know its node | [`copies`] |
 //!
 //! Power can go between any two writes. Each change is a list of steps, every one of which is done whole or not at all, and
-//! [`BoardIdentity::open`] finishes what was begun before anything else is read. This crate must not know the states of a node, or other boards.
+//! [`BoardIdentity::open`] finishes what was begun before anything else is read. This module must not know the states of a node, or other boards.
 
 pub mod board;
 pub mod copies;
