@@ -36,7 +36,7 @@ pub fn listen(key: &str, listen: Listen, usual: SocketAddr) -> anyhow::Result<Op
         Listen::Usual => (usual, false),
         Listen::At(address) => (address, true),
     };
-    match httpserver::listen(address) {
+    match server::http::listen(address) {
         Ok(listener) => Ok(Some(listener)),
         Err(error) if chosen => {
             Err(anyhow::Error::new(error).context(format!("{key}: listening at {address}")))
@@ -66,7 +66,7 @@ pub async fn serve(
     router: axum::Router,
     shutdown: CancellationToken,
 ) {
-    let authenticate: httpserver::Authenticate = Arc::new(move |chain| {
+    let authenticate: server::http::Authenticate = Arc::new(move |chain| {
         let holder = certificates::holder_of(chain)?;
         let client = Client {
             role: holder.role,
@@ -74,7 +74,7 @@ pub async fn serve(
         };
         Some(server::for_client(router.clone(), client))
     });
-    httpserver::serve_tls(listener, tls, authenticate, shutdown).await;
+    server::http::serve_tls(listener, tls, authenticate, shutdown).await;
 }
 
 /// The root and the names of a certificate.

@@ -2,15 +2,15 @@
 
 use crate::Error;
 use crate::backend::Stream;
+use crate::http::body::incoming;
+use crate::http::hijack;
+use crate::http::read_list;
 use crate::roles::Client;
 use axum::Router;
 use axum::body::Body;
 use axum::http::{Method, Request, StatusCode, header};
 use axum::response::Response;
 use bytes::Bytes;
-use httpserver::body::incoming;
-use httpserver::hijack;
-use httpserver::read_list;
 use model::AccessRole;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

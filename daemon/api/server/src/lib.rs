@@ -8,45 +8,45 @@
 //!                              └─ the leader (forward), or a container's board (container::proxy)
 //! ```
 
-mod backups;
-mod compressed;
-mod container;
-mod container_sizes;
-pub mod events;
-mod fallback;
-mod hardware;
-mod images;
+pub mod backend;
+mod boards;
+mod builds;
+mod creations;
+mod earlier_release;
+mod engine_client;
+mod find;
+mod forward;
+mod forwarded;
+mod host_access;
+pub mod http;
 mod in_process;
-mod info;
-mod on_node;
-mod operations;
-mod plugins;
-mod portainer_agent;
-mod registry;
+mod leader;
+mod membership;
+mod own_client;
+mod refusal;
+mod registry_auth;
+pub mod roles;
 mod routes;
-mod system;
-mod updates;
-mod usage;
-mod version;
-mod volumes;
+mod state;
+mod unconfirmed_images;
 
-pub use apiserver::builds::Builds;
-pub use apiserver::state::containers_of;
-pub use apiserver::{Backend, Error, Place, backend, roles};
-pub use backups::BACKUP_WORK;
-pub use container::standalone_path;
+pub use backend::{Backend, Place};
+pub use builds::Builds;
 pub use containers::volume_option;
-pub use images::{RemovedImages, follow_removed_images, images_of};
 pub use in_process::Engine;
-pub use operations::{CHANGES, LOCAL_VOLUMES, OPERATIONS, STEPS};
+pub use model::errdefs::Error;
+pub use own_client::is_own_client;
+pub use routes::backups::BACKUP_WORK;
+pub use routes::container::standalone_path;
+pub use routes::events;
+pub use routes::images::{RemovedImages, follow_removed_images, images_of};
+pub use routes::operations::{CHANGES, LOCAL_VOLUMES, OPERATIONS, STEPS};
+pub use routes::version::{API_VERSION, MIN_API_VERSION};
+pub use routes::volumes::REPLICATED_VOLUMES;
 pub use routes::{answer, for_client, refusal, router, router_with};
-pub use version::{API_VERSION, MIN_API_VERSION};
-pub use volumes::REPLICATED_VOLUMES;
+pub use state::containers_of;
 
-use apiserver::{
-    builds, creations, earlier_release, engine_client, forward, forwarded, leader, membership, registry_auth,
-    state,
-};
+use registry_auth::registry_auth;
 
 #[cfg(test)]
 mod tests;

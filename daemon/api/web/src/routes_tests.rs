@@ -252,7 +252,7 @@ fn page_with_roles(state: &std::path::Path) -> Router {
             "/distribution/nginx/json" => json!({ "Descriptor": { "digest": "sha256:a" }, "Platforms": [] }),
             _ => json!({}),
         };
-        ready(may.map(|()| Json(answer)).map_err(httpserver::HttpError))
+        ready(may.map(|()| Json(answer)).map_err(server::http::HttpError))
     });
     let settings = Settings {
         state_dir: state.to_owned(),

@@ -42,7 +42,7 @@ impl Sockets {
     /// If one of them can't be used.
     pub fn bind(config: &Config, web: WebPage) -> anyhow::Result<Self> {
         let listen = config.node.listen;
-        let boards = httpserver::listen(listen);
+        let boards = server::http::listen(listen);
         let buildkit = config.buildkit_image.clone();
         Ok(Self {
             boards: boards.with_context(|| format!("listening at {listen}"))?,
@@ -79,7 +79,10 @@ impl Sockets {
         tasks.spawn("server for other boards", boards);
         // Whoever may open the socket is an administrator.
         let local = server::for_client(server::router_with(backend, Arc::new(builder)), Client::local());
-        tasks.spawn("Engine API", httpserver::serve(self.api, local, shutdown.clone()));
+        tasks.spawn(
+            "Engine API",
+            server::http::serve(self.api, local, shutdown.clone()),
+        );
         let tls = Arc::new(tcp::BoardTls::default());
         let certifying = tcp::certify(node.clone(), tls.clone(), shutdown.clone());
         tasks.spawn("certificates", certifying);
@@ -142,7 +145,7 @@ fn listen_at_loopback(listen: SocketAddr) -> Option<TcpListener> {
     if listen.ip().is_unspecified() || listen == loopback {
         return None;
     }
-    let listener = httpserver::listen(loopback);
+    let listener = server::http::listen(loopback);
     listener
         .inspect_err(|error| tracing::warn!(%error, %loopback, "listening for this board's own calls failed"))
         .ok()

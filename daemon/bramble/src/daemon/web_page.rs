@@ -114,7 +114,7 @@ async fn serve_port_80(
     shutdown: CancellationToken,
 ) {
     if let Some(listener) = listener {
-        httpserver::serve_tcp(listener, web::port_80(shown), shutdown).await;
+        server::http::serve_tcp(listener, web::port_80(shown), shutdown).await;
     }
 }
 
@@ -131,7 +131,7 @@ impl Page<'_> {
     async fn serve_once(&self, listen: Listen, stop: CancellationToken) {
         let listener = match listen {
             Listen::At(address) => tokio::select! {
-                listener = httpserver::listen_when_free(address) => Some(listener),
+                listener = server::http::listen_when_free(address) => Some(listener),
                 () = stop.cancelled() => None,
             },
             Listen::Usual | Listen::Off => tcp::listen("web", listen, USUAL).ok().flatten(),
@@ -142,7 +142,7 @@ impl Page<'_> {
         let address = listener.local_addr().ok();
         let address = address.filter(|address| !address.ip().is_loopback());
         self.shown.send_replace(address);
-        httpserver::serve_both(listener, self.tls.clone(), self.router.clone(), stop).await;
+        server::http::serve_both(listener, self.tls.clone(), self.router.clone(), stop).await;
         self.shown.send_replace(None);
     }
 }

@@ -11,6 +11,7 @@ use crate::place::{Access, Place, Way};
 use crate::repository::{open_prepared, prepare_files};
 use crate::storage::Files;
 use bytes::Bytes;
+use futures::{StreamExt as _, TryStreamExt as _};
 use rustic_core::jiff::SignedDuration;
 use rustic_core::{BytesList, Id};
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
@@ -393,15 +394,17 @@ fn another_board_writes_to_the_disk_by_http() {
                 .strip_prefix("/repository/")
                 .unwrap()
                 .to_owned();
-            let request = request.map(httpserver::body::incoming);
+            let request =
+                request.map(|body| body.into_data_stream().map_err(|error| error.to_string()).boxed());
             server::answer(folder, &path, request)
                 .await
-                .map(httpserver::body::stream)
+                .map(axum::body::Body::from_stream)
         }
     };
     let router = axum::Router::new().fallback(answer);
     let listener = runtime.block_on(async { tokio::net::UnixListener::bind(&socket).unwrap() });
-    let serving = runtime.spawn(httpserver::serve(listener, router, stop.clone()));
+    let serving = axum::serve(listener, router).with_graceful_shutdown(stop.clone().cancelled_owned());
+    let serving = runtime.spawn(serving.into_future());
 
     let place = Place {
         name: "home-2:/mnt/usb".to_owned(),
@@ -432,7 +435,7 @@ fn another_board_writes_to_the_disk_by_http() {
     assert_eq!(refused(KEY), Some(Error::NoRepository(place.name.clone())));
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 0);
     stop.cancel();
-    runtime.block_on(serving).unwrap();
+    runtime.block_on(serving).unwrap().unwrap();
 }
 
 #[test]

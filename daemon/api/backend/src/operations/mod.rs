@@ -17,11 +17,11 @@ use super::Backend;
 use super::errors::refused;
 use async_trait::async_trait;
 use bytes::Bytes;
-use httpserver::body::whole;
 use model::{LocalVolume, Node, NodeId, Operation, OperationId, OperationSpec, StepEvent, StepRequest};
 use server::Error;
 use server::backend::operations::Operations;
 use server::backend::{Peers as _, Stream};
+use server::http::body::whole;
 
 /// Longest error of another board, in bytes.
 const MAX_ERROR: usize = 64 << 10;

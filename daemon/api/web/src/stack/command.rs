@@ -68,7 +68,7 @@ pub(super) async fn deploy(
     };
     let socket = make_socket(folder).map_err(failed("making a socket for the docker command"))?;
     let stop = Server(CancellationToken::new());
-    tokio::spawn(httpserver::serve(socket, engine_api, stop.0.clone()));
+    tokio::spawn(server::http::serve(socket, engine_api, stop.0.clone()));
     let child = Command::new("unshare")
         .args(["--mount", "--", "sh", "-c", CONFINED, "confined"])
         .args([folder.as_os_str(), OsStr::new(&USER.to_string())])

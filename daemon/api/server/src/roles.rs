@@ -1,0 +1,327 @@
+//! Roles of clients: one table from route to the least role. Routes that are not in it are for administrators.
+//!
+//! Whoever comes by the unix socket is an administrator, as with Docker. A client over TCP is what its certificate says. A
+//! follower checks before it passes a request on, and says in a header for whom it asks; the header counts from managers only.
+//!
+//! `deploy` may run any service that stays within its containers; one that reaches the board itself, by its folders, devices or
+//! privileges, takes an administrator (see `host_access`), and so do some volumes (`spec::ReservedVolume`).
+
+use crate::{Error, host_access};
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, Uri};
+use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, backup_secret};
+use std::convert::Infallible;
+use std::sync::Arc;
+
+/// For whom a follower asks; taken off whatever comes from outside.
+pub const HEADER: &str = "bramble-role";
+
+/// The label of the cluster's spec with the record of the web page's password. Those of lesser roles begin like it.
+pub const WEB_PASSWORD: &str = "bramble.web_password";
+
+/// The name of the secret with the key and the place of backups.
+pub const BACKUPS: &str = "bramble-backup";
+
+/// The client that asks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Client {
+    /// Its role.
+    pub role: AccessRole,
+    /// Its certificate, over TCP.
+    pub certificate: Option<String>,
+}
+
+impl Client {
+    /// Whoever may open the unix socket.
+    pub fn local() -> Self {
+        Self {
+            role: AccessRole::Admin,
+            certificate: None,
+        }
+    }
+
+    /// For whom another manager asks.
+    pub fn forwarded(headers: &HeaderMap) -> Self {
+        let said = headers.get(HEADER).and_then(|role| role.to_str().ok());
+        Self {
+            role: said.and_then(AccessRole::parse).unwrap_or_default(),
+            certificate: None,
+        }
+    }
+
+    /// The client of a request; one that came by no known way may only look.
+    pub fn of<T>(request: &axum::http::Request<T>) -> Self {
+        Self::known(request.extensions().get())
+    }
+
+    fn known(client: Option<&Self>) -> Self {
+        client.cloned().unwrap_or(Self {
+            role: AccessRole::View,
+            certificate: None,
+        })
+    }
+
+    /// Checks that the client may ask for such a service in a cluster of these nodes.
+    ///
+    /// # Errors
+    /// 403 with what takes an administrator.
+    pub fn may_run(&self, spec: &ServiceSpec, nodes: &[Node]) -> Result<(), Error> {
+        match host_access::needed_by(spec).or_else(|| host_access::own_port(spec, nodes)) {
+            Some(what) if self.role < AccessRole::Admin => Err(Error::Forbidden(format!(
+                "access denied: {what} gives a service access to the board itself. That needs the role admin, and you have the \
+                 role {}",
+                self.role
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that the client may use or change the secret with this name. Backups have the keys of the cluster's authority: whoever
+    /// reads them, or has them sent elsewhere, can be an administrator.
+    ///
+    /// # Errors
+    /// 403 with the role that is needed.
+    pub fn may_have_secret(&self, name: &str) -> Result<(), Error> {
+        if name != BACKUPS || self.role == AccessRole::Admin {
+            return Ok(());
+        }
+        Err(Error::Forbidden(format!(
+            "access denied: {BACKUPS} is the key of backups, which have all keys of the cluster. It needs the role admin, and you \
+             have the role {}",
+            self.role
+        )))
+    }
+
+    /// The cluster as the client may see it.
+    pub fn visible(&self, mut cluster: Cluster) -> Cluster {
+        if self.role < AccessRole::Admin
+            && let Some(labels) = &mut cluster.spec.labels
+        {
+            labels.retain(|label, _| !label.starts_with(WEB_PASSWORD));
+        }
+        cluster
+    }
+
+    /// The secret as the client may see it. The URL of a backup repository may contain its server's password.
+    pub fn visible_secret(&self, mut secret: Arc<Secret>) -> Arc<Secret> {
+        if self.may_have_secret(&secret.spec.name).is_err()
+            && let Some(labels) = &mut Arc::make_mut(&mut secret).spec.labels
+        {
+            labels.remove(backup_secret::REPOSITORY);
+        }
+        secret
+    }
+
+    /// Says to the leader for whom is asked.
+    pub fn mark(&self, headers: &mut HeaderMap) {
+        headers.insert(HEADER, HeaderValue::from_static(self.role.as_str()));
+    }
+
+    /// Checks that the client may ask this. The board that is asked checks before it forwards: boards of earlier releases allow more.
+    ///
+    /// # Errors
+    /// 403 with what is needed.
+    pub fn may(&self, method: &Method, uri: &Uri) -> Result<(), Error> {
+        let path = uri.path();
+        if self.role < AccessRole::Admin && has_ps_arguments(uri) {
+            return Err(Error::Forbidden(format!(
+                "access denied: other arguments of docker top than -ef can show the environment of processes. They need the role admin, \
+                 and you have the role {}",
+                self.role
+            )));
+        }
+        let least = least(method, path);
+        if self.role >= least {
+            return Ok(());
+        }
+        Err(Error::Forbidden(format!(
+            "access denied: {method} {path} needs the role {least}, and you have the role {}: an administrator can make \
+             a certificate for it (bramble context create --role {least})",
+            self.role
+        )))
+    }
+}
+
+/// True of a `docker top` that has the board run its own `ps`, as root.
+fn has_ps_arguments(uri: &Uri) -> bool {
+    let is_other = |arguments: &str| !matches!(arguments, "" | "-ef");
+    matches("/containers/*/top", uri.path()) && crate::http::query(uri).values("ps_args").any(is_other)
+}
+
+impl<S: Sync> FromRequestParts<S> for Client {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
+        Ok(Self::known(parts.extensions.get()))
+    }
+}
+
+/// Routes to look at: `*` is one part of a path, `**` one or more.
+const VIEW: &[&str] = &[
+    "/_ping",
+    "/version",
+    "/info",
+    "/events",
+    "/bramble/board",
+    "/bramble/conditions",
+    "/bramble/nodes/*/board",
+    "/bramble/operations",
+    "/bramble/operations/*",
+    "/bramble/local-volumes",
+    "/metrics",
+    "/system/df",
+    "/swarm",
+    "/nodes",
+    "/nodes/*",
+    "/services",
+    "/services/*",
+    "/services/*/logs",
+    "/tasks",
+    "/tasks/*",
+    "/tasks/*/logs",
+    "/networks",
+    "/networks/",
+    "/networks/*",
+    "/secrets",
+    "/secrets/*",
+    "/configs",
+    "/configs/*",
+    "/volumes",
+    "/volumes/**",
+    "/plugins",
+    "/plugins/**/json",
+    "/distribution/**/json",
+    "/images/json",
+    "/images/**/json",
+    "/images/**/history",
+    "/containers/json",
+    "/containers/*/json",
+    "/containers/*/logs",
+    "/containers/*/stats",
+    "/containers/*/top",
+    "/containers/*/changes",
+];
+
+/// Routes that services and stacks need.
+const DEPLOY: &[(Method, &str)] = &[
+    (Method::POST, "/services/create"),
+    (Method::POST, "/services/*/update"),
+    (Method::DELETE, "/services/*"),
+    (Method::POST, "/networks/create"),
+    (Method::DELETE, "/networks/*"),
+    (Method::POST, "/secrets/create"),
+    (Method::POST, "/secrets/*/update"),
+    (Method::DELETE, "/secrets/*"),
+    (Method::POST, "/configs/create"),
+    (Method::POST, "/configs/*/update"),
+    (Method::DELETE, "/configs/*"),
+    (Method::POST, "/images/create"),
+    (Method::POST, "/auth"),
+];
+
+/// The least role that a request needs. Paths come without the version.
+pub fn least(method: &Method, path: &str) -> AccessRole {
+    let looks = [Method::GET, Method::HEAD].contains(method);
+    if looks && VIEW.iter().any(|pattern| matches(pattern, path)) {
+        return AccessRole::View;
+    }
+    let deploys = DEPLOY
+        .iter()
+        .any(|(of, pattern)| of == method && matches(pattern, path));
+    if deploys {
+        AccessRole::Deploy
+    } else {
+        AccessRole::Admin
+    }
+}
+
+fn matches(pattern: &str, path: &str) -> bool {
+    let pattern: Vec<&str> = pattern.split('/').skip(1).collect();
+    let parts: Vec<&str> = path.split('/').skip(1).collect();
+    let is = |pattern: &[&str], parts: &[&str]| {
+        pattern.len() == parts.len()
+            && pattern
+                .iter()
+                .zip(parts)
+                .all(|(pattern, part)| pattern == part || (*pattern == "*" && !part.is_empty()))
+    };
+    match pattern.iter().position(|part| *part == "**") {
+        None => is(&pattern, &parts),
+        Some(at) => {
+            let after = pattern.len() - at - 1;
+            parts.len() > at + after
+                && parts[at..parts.len() - after].iter().all(|part| !part.is_empty())
+                && is(&pattern[..at], &parts[..at])
+                && is(&pattern[at + 1..], &parts[parts.len() - after..])
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use AccessRole::{Admin, Deploy, View};
+    use serde_json::json;
+
+    #[test]
+    fn paths_that_only_resemble_a_route_need_an_administrator() {
+        for path in [
+            "/images//json",
+            "/what/ever",
+            "//nodes",
+            "/services/",
+            "/plugins/privileges",
+        ] {
+            assert_eq!(least(&Method::GET, path), Admin, "{path}");
+        }
+    }
+
+    #[test]
+    fn a_role_may_what_lesser_ones_may() {
+        let client = |role| Client {
+            role,
+            certificate: None,
+        };
+        let create = |role| client(role).may(&Method::POST, &Uri::from_static("/services/create"));
+        assert!(create(Admin).is_ok() && create(Deploy).is_ok());
+        let refusal = create(View).unwrap_err().to_string();
+        assert!(refusal.contains("needs the role deploy"), "{refusal}");
+        // Also on the web page, where a role comes with a password.
+        let on_host = json!({ "TaskTemplate": { "Networks": [{ "Target": "host" }] } });
+        let on_host = client(Deploy).may_run(&serde_json::from_value(on_host).unwrap(), &[]);
+        let refusal = on_host.unwrap_err().to_string();
+        assert!(refusal.ends_with("and you have the role deploy"), "{refusal}");
+    }
+
+    #[test]
+    fn requests_without_a_role_may_only_read() {
+        let mut headers = HeaderMap::new();
+        assert_eq!(Client::forwarded(&headers).role, View);
+        headers.insert(HEADER, HeaderValue::from_static("root"));
+        assert_eq!(Client::forwarded(&headers).role, View);
+        visitor_of(Admin).mark(&mut headers);
+        assert_eq!(Client::forwarded(&headers).role, Admin);
+    }
+
+    #[test]
+    fn only_administrators_see_the_record_of_a_password() {
+        let mut cluster = Cluster::default();
+        let labels = [(WEB_PASSWORD, "record"), ("site", "home")];
+        let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        cluster.spec.labels = Some(labels.into());
+        let seen = |role| visitor_of(role).visible(cluster.clone()).spec.labels;
+        assert_eq!(seen(Admin), cluster.spec.labels);
+        assert_eq!(
+            seen(Deploy),
+            Some([("site".to_owned(), "home".to_owned())].into())
+        );
+    }
+
+    fn visitor_of(role: AccessRole) -> Client {
+        Client {
+            role,
+            certificate: None,
+        }
+    }
+}

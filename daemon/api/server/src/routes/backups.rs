@@ -1,0 +1,57 @@
+//! Backups, for `bramble backup` and `bramble restore`. Docker has no such routes.
+//!
+//! | route | |
+//! |---|---|
+//! | `GET /bramble/backup` | the repository, its key and the schedule: the secret `bramble-backup` with its data |
+//! | `POST /bramble/board/backup` | work of this board on a repository, such as saving its volumes |
+//! | `/bramble/board/repository/{folder}/…` | a repository on this board's disk, by restic's REST protocol |
+
+use crate::Error;
+use crate::backend::backups::BackupRequest;
+use crate::http::HttpError;
+use crate::http::body::{JsonBody, incoming, stream};
+use crate::http::json_lines::lines;
+use crate::state::ApiState;
+use axum::Json;
+use axum::Router;
+use axum::extract::{Path, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{any, get, post};
+use model::Secret;
+
+/// The path at which a board works on a repository. Requests to it carry the repository's key.
+pub const BACKUP_WORK: &str = "/bramble/board/backup";
+
+/// The route that only the leader answers.
+pub(crate) fn routes_of_leader() -> Router<ApiState> {
+    Router::new().route("/bramble/backup", get(settings))
+}
+
+/// The routes that every board answers for itself.
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new()
+        .route(BACKUP_WORK, post(work))
+        .route("/bramble/board/repository/{folder}/", any(repository))
+        .route("/bramble/board/repository/{folder}/{*file}", any(repository))
+}
+
+async fn settings(State(state): State<ApiState>) -> Result<Json<Secret>, HttpError> {
+    let settings = state.backend.backups().settings().await?;
+    let none = "no backups are set up: bramble backup init names the disk for them, and makes their key";
+    Ok(Json(settings.ok_or_else(|| Error::NotFound(none.to_owned()))?))
+}
+
+async fn work(
+    State(state): State<ApiState>,
+    JsonBody(request): JsonBody<BackupRequest>,
+) -> Result<Response, HttpError> {
+    Ok(lines(state.backend.backups().work(request).await?))
+}
+
+async fn repository(State(state): State<ApiState>, path: Path<Vec<String>>, request: Request) -> Response {
+    let folder = path.first().map_or("", String::as_str);
+    let file = path.get(1).map_or("", String::as_str);
+    let request = request.map(incoming);
+    let answer = state.backend.backups().repository(folder, file, request).await;
+    answer.map(stream).into_response()
+}

@@ -1,0 +1,52 @@
+//! `POST /bramble/nodes/{node}/containers/{id}/exec` and `/bramble/nodes/{node}/exec/{id}/start`: commands in a container of a task, which
+//! only its own board knows. Docker has no such routes.
+
+use super::exec;
+use super::proxy::pass;
+use crate::http::body::JsonBody;
+use crate::http::{HttpError, parse_uri};
+use crate::state::ApiState;
+use axum::Router;
+use axum::extract::{Path, Request, State};
+use axum::middleware::{Next, from_fn_with_state as layer};
+use axum::response::Response;
+use axum::routing::post;
+
+/// The routes; every board answers them for itself.
+pub(super) fn routes(state: &ApiState) -> Router<ApiState> {
+    Router::new()
+        .route("/bramble/nodes/{node}/containers/{id}/exec", post(create))
+        .route("/bramble/nodes/{node}/exec/{id}/start", post(start))
+        .layer(layer(state.clone(), to_node))
+}
+
+async fn create(
+    state: State<ApiState>,
+    Path((_, id)): Path<(String, String)>,
+    wanted: JsonBody<exec::Create>,
+) -> Result<Response, HttpError> {
+    exec::create(state, Path(id), wanted).await
+}
+
+async fn start(
+    state: State<ApiState>,
+    Path((_, id)): Path<(String, String)>,
+    request: Request,
+) -> Result<Response, HttpError> {
+    exec::start(state, Path(id), request).await
+}
+
+/// Has the node's board answer by its own API: without `/bramble/nodes/{node}`.
+async fn to_node(
+    State(state): State<ApiState>,
+    Path((node, _)): Path<(String, String)>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
+    let Some(node) = state.other_board(&node).await? else {
+        return Ok(next.run(request).await);
+    };
+    let path = request.uri().path().splitn(5, '/').nth(4).unwrap_or_default();
+    *request.uri_mut() = parse_uri(&format!("/{path}"))?;
+    Ok(pass(&state, &node, request).await?)
+}

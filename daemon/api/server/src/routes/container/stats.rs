@@ -1,0 +1,25 @@
+//! `GET /containers/{id}/stats`
+
+use crate::http::json_lines::lines;
+use crate::http::{HttpError, Query};
+use crate::state::ApiState;
+use axum::extract::{Path, State};
+use axum::response::Response;
+use bytes::Bytes;
+use containers::local::StatsOptions;
+use futures::TryStreamExt as _;
+
+/// `GET /containers/{id}/stats`: a line of JSON for each sample.
+pub(super) async fn stats(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, HttpError> {
+    let options = StatsOptions {
+        stream: query.text("stream").is_none() || query.flag("stream"),
+        one_shot: query.flag("one-shot"),
+    };
+    let samples = state.local.stats(&id, options).await?;
+    let samples = samples.map_ok(|sample| Bytes::from(format!("{sample}\n")));
+    Ok(lines(Box::pin(samples)))
+}

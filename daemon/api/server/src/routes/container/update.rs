@@ -1,0 +1,53 @@
+//! `POST /containers/{id}/rename` and `update`. The leader answers them.
+
+use crate::http::{HttpError, Query, body};
+use crate::state::ApiState;
+use axum::Json;
+use axum::extract::{Path, Request, State};
+use axum::http::StatusCode;
+use model::HostConfig;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// `POST /containers/{id}/rename`
+pub(super) async fn rename(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<StatusCode, HttpError> {
+    let container = state.local.find_standalone(&id, "changed").await?;
+    let name = query.text("name").unwrap_or_default();
+    state.containers.rename(&container, name).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// The restart policy in an update: the docker command sends one without a name if it is not to change.
+#[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Policy {
+    restart_policy: PolicyName,
+}
+
+#[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct PolicyName {
+    name: String,
+}
+
+/// `POST /containers/{id}/update`: its restart policy and its limits.
+pub(super) async fn update(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+    request: Request,
+) -> Result<Json<Value>, HttpError> {
+    let container = state.local.find_standalone(&id, "changed").await?;
+    let (parts, content) = request.into_parts();
+    let content = body::read(&parts.headers, content).await?;
+    let (config, policy): (HostConfig, Policy) = (body::json(&content)?, body::json(&content)?);
+    let names_policy = !policy.restart_policy.name.is_empty();
+    let warnings = state.containers.update(&container, &config, names_policy).await?;
+    let warnings = Some(warnings).filter(|warnings| !warnings.is_empty());
+    Ok(Json(json!({ "Warnings": warnings })))
+}

@@ -1,0 +1,156 @@
+//! `/images`: those of all boards, from any board. A request that another board has forwarded is about this board's own.
+
+mod archive;
+mod cluster;
+mod inspect;
+mod list;
+mod missed_removals;
+mod platforms;
+mod pull;
+mod push;
+mod removal_notes;
+mod remove;
+mod removed;
+
+pub(crate) use list::{summary, users};
+pub use missed_removals::follow as follow_removed_images;
+pub(crate) use pull::platform;
+pub use removal_notes::RemovedImages;
+pub(crate) use removed::{list as removed_images, note as note_removed_image};
+
+use crate::Error;
+use crate::backend::Backend;
+use crate::builds::NoBuilds;
+use crate::engine_client::pass;
+use crate::forwarded::Forwarded;
+use crate::http::{HttpError, Query};
+use crate::state::ApiState;
+use axum::extract::{Path, Request, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::routing::{any, get, post};
+use axum::{Json, Router};
+use containers::BoardImage;
+use model::LocalImage;
+use spec::ImageChanges;
+use std::sync::Arc;
+
+/// All routes. An image's name may hold slashes, so what comes after it is split off here.
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new()
+        .route("/images/json", get(list::list))
+        .route("/images/create", post(pull::create))
+        .route("/images/load", post(archive::load))
+        .route("/images/get", get(archive::several))
+        .route("/images/prune", post(remove::prune))
+        .route("/images/search", get(search))
+        .route("/images/{*rest}", any(one))
+}
+
+/// All images of the cluster, newest first.
+///
+/// # Errors
+/// If this board's own can't be told.
+pub(crate) async fn of_cluster(state: &ApiState) -> Result<Vec<LocalImage>, Error> {
+    cluster::list(state, false).await
+}
+
+/// Images of all boards, as `docker images` shows them. `backend` knows the boards.
+///
+/// # Errors
+/// If this board's own can't be told.
+pub async fn images_of(backend: Arc<dyn Backend>) -> Result<Vec<LocalImage>, Error> {
+    of_cluster(&ApiState::new(backend, Arc::new(NoBuilds))).await
+}
+
+/// The changes to an image's config that a query asks for: `--change` of `docker import` and `docker commit`.
+///
+/// # Errors
+/// 400 for one that is not understood.
+pub(crate) fn changes(query: &Query) -> Result<ImageChanges, Error> {
+    ImageChanges::read(query.values("changes"))
+}
+
+/// Requests about one image.
+async fn one(
+    State(state): State<ApiState>,
+    Path(rest): Path<String>,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let query = Query::read(request.uri().query());
+    let (method, forwarded) = (request.method().clone(), Forwarded::is(&request));
+    let (name, verb) = rest.rsplit_once('/').unwrap_or((&rest, ""));
+    let answer = match (method.as_str(), verb) {
+        ("DELETE", _) => remove::remove(&state, &rest, &query, forwarded).await,
+        ("GET", "json" | "history") | ("POST", "tag") => at_its_board(&state, request, name, verb).await,
+        ("GET", "get") => archive::save(&state, &[name.to_owned()], &query, forwarded).await,
+        ("POST", "push") => push::push(&state, name, &query, request.headers(), forwarded),
+        _ => return Err(crate::routes::fallback::no_such_page().await),
+    };
+    Ok(answer?)
+}
+
+/// A request that only a board with the image can answer: `json`, `history` and `tag`.
+async fn at_its_board(state: &ApiState, request: Request, name: &str, verb: &str) -> Result<Response, Error> {
+    let (query, forwarded) = (Query::read(request.uri().query()), Forwarded::is(&request));
+    let found = cluster::find(state, name, forwarded).await?;
+    platforms::check(&found.image, name, &query, "platform")?;
+    if let Some(node) = &found.node {
+        let query = request.uri().query().map(|query| format!("?{query}"));
+        let query = query.unwrap_or_default();
+        let path = format!("/images/{}/{verb}{query}", found.image.id);
+        return pass(&*state.backend, node, request, &path).await;
+    }
+    match verb {
+        "json" => Ok(Json(inspect::inspect(&found.image)).into_response()),
+        "history" => Ok(Json(inspect::history(&found.image)).into_response()),
+        _ => tag(state, &found.image, &query).await,
+    }
+}
+
+/// `POST /images/{name}/tag`
+async fn tag(state: &ApiState, image: &LocalImage, query: &Query) -> Result<Response, Error> {
+    let repo = query.text("repo").unwrap_or_default();
+    let to = match query.text("tag") {
+        Some(tag) => format!("{repo}:{tag}"),
+        None => repo.to_owned(),
+    };
+    state.backend.tag(image, &to).await?;
+    Ok(StatusCode::CREATED.into_response())
+}
+
+/// `GET /bramble/images/{name}`: the image of this name on this very board, for the others. With `remove=1` it is an error if the
+/// image can't be removed.
+pub(crate) async fn on_this_board(
+    State(state): State<ApiState>,
+    Path(name): Path<String>,
+    query: Query,
+) -> Result<Json<BoardImage>, HttpError> {
+    let image = find(&state, &name).await?;
+    if query.flag("remove") {
+        remove::check(&state, &image, &name, query.flag("force")).await?;
+    }
+    Ok(Json(BoardImage::new(&image, &name)))
+}
+
+async fn search() -> HttpError {
+    Error::Unimplemented("boards don't search registries: look at the registry's web page".to_owned()).into()
+}
+
+/// Finds an image of this very board by its id, the beginning of its id, or a name.
+///
+/// # Errors
+/// 404 if there is none.
+pub(crate) async fn find(state: &ApiState, wanted: &str) -> Result<LocalImage, Error> {
+    containers::images::find(state.backend.images().await?, wanted)
+}
+
+/// True for an image without a tag, such as one that was pulled by its digest for a service.
+fn is_dangling(image: &LocalImage) -> bool {
+    image.tags.is_empty()
+}
+
+/// The first twelve digits of an id.
+pub(crate) fn short(id: &str) -> String {
+    id.trim_start_matches("sha256:").chars().take(12).collect()
+}

@@ -1,0 +1,326 @@
+//! `docker rmi` and `docker image prune`.
+
+use super::list::{dangling, meant, users};
+use super::{cluster, platforms, removed, short};
+use crate::Error;
+use crate::forwarded::Forwarded;
+use crate::http::{HttpError, Query};
+use crate::state::ApiState;
+use axum::extract::State;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use containers::images::{self, repository};
+use jiff::ZonedDateTime;
+use model::{LocalContainer, LocalImage, LocalState};
+use serde_json::{Value, json};
+use spec::ServiceReferences;
+use std::collections::BTreeSet;
+use tokio::time::Instant;
+
+/// The steps to remove an image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Plan {
+    /// Names to take away; the image's id among them if it may be recorded by that.
+    names: Vec<String>,
+    /// True if nothing holds it any more then.
+    gone: bool,
+}
+
+impl Plan {
+    /// Takes all names away from an image. One that was made without a name is recorded by its id as well, which goes only with it.
+    fn of_all(image: &LocalImage, gone: bool) -> Self {
+        let mut names: Vec<String> = image.tags.iter().chain(&image.digests).cloned().collect();
+        if gone || names.is_empty() {
+            names.push(image.id.clone());
+        }
+        Self { names, gone }
+    }
+}
+
+/// `DELETE /images/{name}`: on all boards. If a container needs the image, the board that was asked keeps it as well.
+pub(super) async fn remove(
+    state: &ApiState,
+    wanted: &str,
+    query: &Query,
+    forwarded: bool,
+) -> Result<Response, Error> {
+    let (force, begun) = (query.flag("force"), Instant::now());
+    let found = cluster::find(state, wanted, forwarded).await?.image;
+    platforms::check(&found, wanted, query, "platforms")?;
+    // The beginning of an id may fit another image elsewhere.
+    let name = meant(&found, wanted).unwrap_or(&found.id);
+    let mut own = None;
+    if let Ok(image) = images::find(state.backend.images().await?, name) {
+        let containers = state.backend.containers().await?;
+        own = Some((plan(&image, wanted, force, &containers)?, image));
+    }
+    let elsewhere = if forwarded {
+        Vec::new()
+    } else {
+        // Either all boards remove it, or none.
+        cluster::check_removal(state, name, force).await?;
+        cluster::remove_elsewhere(state, name, force).await?
+    };
+    let mut removed = match &own {
+        Some((plan, image)) => carry_out(state, image, plan).await?,
+        None => Vec::new(),
+    };
+    for line in elsewhere {
+        if !removed.contains(&line) {
+            removed.push(line);
+        }
+    }
+    if own.is_none() && removed.is_empty() {
+        let text = format!("the board with the image {wanted} does not answer: try again");
+        return Err(Error::Unavailable(text));
+    }
+    if !forwarded {
+        // Not before: a board that refuses would remove it later.
+        removed::note_everywhere(state, name, &found.id, begun).await;
+    }
+    Ok(Json(removed).into_response())
+}
+
+/// Checks that this board can let an image go.
+///
+/// # Errors
+/// 409 if a container needs it.
+pub(super) async fn check(
+    state: &ApiState,
+    image: &LocalImage,
+    wanted: &str,
+    force: bool,
+) -> Result<(), Error> {
+    let containers = state.backend.containers().await?;
+    plan(image, wanted, force, &containers).map(drop)
+}
+
+/// Removes an image of this board by a name or its id, unless a container needs it.
+pub(super) async fn remove_if_unused(state: &ApiState, image: &LocalImage, name: &str) -> Result<(), Error> {
+    let containers = state.backend.containers().await?;
+    if let Ok(plan) = plan(image, name, false, &containers) {
+        carry_out(state, image, &plan).await?;
+    }
+    Ok(())
+}
+
+async fn carry_out(state: &ApiState, image: &LocalImage, plan: &Plan) -> Result<Vec<Value>, Error> {
+    let before = state.backend.images().await?;
+    let mut removed = Vec::new();
+    for name in &plan.names {
+        state.backend.untag(image, name).await?;
+        if *name != image.id {
+            removed.push(json!({ "Untagged": name }));
+        }
+    }
+    if plan.gone {
+        removed.push(json!({ "Deleted": image.id }));
+        // Layers that other images have as well stay.
+        let others = before.iter().filter(|other| other.id != image.id);
+        let kept: BTreeSet<&String> = others
+            .flat_map(|other| &other.layers)
+            .map(|layer| &layer.chain)
+            .collect();
+        let layers = image.layers.iter().rev().map(|layer| &layer.chain);
+        removed.extend(
+            layers
+                .filter(|chain| !kept.contains(chain))
+                .map(|chain| json!({ "Deleted": chain })),
+        );
+    }
+    Ok(removed)
+}
+
+/// Docker's rules: a name goes alone while there are others; what a container uses goes by force or not at all.
+fn plan(image: &LocalImage, wanted: &str, force: bool, containers: &[LocalContainer]) -> Result<Plan, Error> {
+    let id = short(&image.id);
+    let lives =
+        |container: &&LocalContainer| matches!(container.state, LocalState::Running | LocalState::Paused);
+    let running = users(image, containers).find(lives);
+    let stopped = users(image, containers).next();
+    if let Some(name) = meant(image, wanted) {
+        let others = image.tags.iter().any(|tag| tag != name)
+            || image
+                .digests
+                .iter()
+                .any(|digest| digest != name && repository(digest) != repository(name));
+        if others {
+            return Ok(Plan {
+                names: vec![name.clone()],
+                gone: false,
+            });
+        }
+        if let Some(user) = stopped.filter(|_| !force) {
+            return Err(Error::Conflict(format!(
+                "conflict: unable to remove repository reference \"{wanted}\" (must force) - container {} is using its \
+                 referenced image {id}",
+                short(&user.id)
+            )));
+        }
+        // A container that uses it keeps its layers.
+        return Ok(Plan::of_all(image, stopped.is_none()));
+    }
+    if let Some(user) = running {
+        return Err(Error::Conflict(format!(
+            "conflict: unable to delete {id} (cannot be forced) - image is being used by running container {}",
+            short(&user.id)
+        )));
+    }
+    let names = image.tags.iter().chain(&image.digests);
+    let repositories: BTreeSet<&str> = names.map(|name| repository(name)).collect();
+    if repositories.len() > 1 && !force {
+        return Err(Error::Conflict(format!(
+            "conflict: unable to delete {id} (must be forced) - image is referenced in multiple repositories"
+        )));
+    }
+    if let Some(user) = stopped.filter(|_| !force) {
+        return Err(Error::Conflict(format!(
+            "conflict: unable to delete {id} (must be forced) - image is being used by stopped container {}",
+            short(&user.id)
+        )));
+    }
+    Ok(Plan::of_all(image, stopped.is_none()))
+}
+
+/// `POST /images/prune`: images without a name, or (`dangling=false`) all that no container uses, but for the one that builds
+/// and those that services refer to.
+/// Each board looks at its own, and keeps what other boards may need of it.
+pub(super) async fn prune(
+    State(state): State<ApiState>,
+    forwarded: Option<Extension<Forwarded>>,
+    query: Query,
+) -> Result<Json<Value>, HttpError> {
+    let mut references = state.backend.service_references().await?;
+    let mut pinned: Vec<String> = references.images.iter().cloned().collect();
+    pinned.retain(|name| name.contains('@'));
+    let ids = state.backend.image_ids(pinned).await?;
+    references.images.extend(ids);
+    let (mut removed, mut bytes) = prune_own(&state, &query, &references).await?;
+    if forwarded.is_none() {
+        let (elsewhere, more) = cluster::prune_elsewhere(&state, &query, &references).await;
+        removed.extend(elsewhere);
+        bytes += more;
+        state.backend.publish_pruned("image", bytes);
+    }
+    let removed = if removed.is_empty() {
+        Value::Null
+    } else {
+        removed.into()
+    };
+    Ok(Json(json!({ "ImagesDeleted": removed, "SpaceReclaimed": bytes })))
+}
+
+async fn prune_own(
+    state: &ApiState,
+    query: &Query,
+    references: &ServiceReferences,
+) -> Result<(Vec<Value>, u64), Error> {
+    let filters = query.filters(&["dangling", "label", "label!", "until"])?;
+    let (only_dangling, until) = (
+        dangling(&filters)?.unwrap_or(true),
+        filters.time("until", &ZonedDateTime::now())?,
+    );
+    // Other boards are asked first, as that takes time: an image that gets a tag or a container meanwhile stays.
+    let others = cluster::others_for_prune(state).await;
+    let containers = state.backend.containers().await?;
+    let own = state.backend.images().await?;
+    let prunable = cluster::prunable(&own, others, only_dangling, references);
+    let (mut removed, mut bytes) = (Vec::new(), 0);
+    for image in own {
+        let builds = state.builds.image();
+        let spared = users(&image, &containers).next().is_some()
+            || builds.is_some_and(|name| meant(&image, name).is_some())
+            || !prunable.contains(&image.id)
+            || until.is_some_and(|until| image.created.is_some_and(|created| created >= until))
+            || !filters.prunes(&image.labels);
+        if spared {
+            continue;
+        }
+        let done = carry_out(state, &image, &Plan::of_all(&image, true)).await?;
+        let gone: BTreeSet<&str> = done.iter().filter_map(|line| line["Deleted"].as_str()).collect();
+        bytes += image
+            .layers
+            .iter()
+            .filter(|layer| gone.contains(layer.chain.as_str()))
+            .map(|layer| layer.size)
+            .sum::<u64>();
+        removed.extend(done);
+    }
+    Ok((removed, bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn image(tags: &[&str], digests: &[&str]) -> LocalImage {
+        LocalImage {
+            id: "sha256:aabbccddeeff00".into(),
+            tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
+            digests: digests.iter().map(|digest| (*digest).to_owned()).collect(),
+            ..LocalImage::default()
+        }
+    }
+
+    fn container(state: LocalState) -> LocalContainer {
+        LocalContainer {
+            id: "c".repeat(64),
+            image_id: "sha256:aabbccddeeff00".into(),
+            state,
+            ..LocalContainer::default()
+        }
+    }
+
+    #[test]
+    fn a_name_goes_alone_while_there_are_others() {
+        let two = image(&["foo:1", "nginx:1"], &["nginx@sha256:a"]);
+        let done = plan(&two, "foo:1", false, &[container(LocalState::Running)]).unwrap();
+        assert_eq!((done.names, done.gone), (vec!["foo:1".to_owned()], false));
+        let one = image(&["nginx:1"], &["nginx@sha256:a"]);
+        let done = plan(&one, "nginx:1", false, &[]).unwrap();
+        assert_eq!((done.names.len(), done.gone), (3, true));
+        let none = plan(&image(&[], &[]), "aabb", false, &[]).unwrap();
+        assert_eq!(none.names, ["sha256:aabbccddeeff00"]);
+    }
+
+    /// Built or committed without a name, and tagged later.
+    #[test]
+    fn an_image_that_is_gone_is_not_recorded_by_its_id_either() {
+        let tagged = image(&["mine:1"], &[]);
+        let done = plan(&tagged, "mine:1", false, &[]).unwrap();
+        assert_eq!(done.names, ["mine:1", "sha256:aabbccddeeff00"]);
+        let used = plan(&tagged, "mine:1", true, &[container(LocalState::Exited)]).unwrap();
+        assert_eq!(used.names, ["mine:1"]);
+    }
+
+    #[test]
+    fn used_images_are_kept_in_dockers_words() {
+        let one = image(&["nginx:1"], &[]);
+        let says = |wanted, force, state| {
+            plan(&one, wanted, force, &[container(state)]).map_err(|error| error.to_string())
+        };
+        assert!(
+            says("nginx:1", false, LocalState::Running)
+                .unwrap_err()
+                .contains("(must force) - container cccccccccccc")
+        );
+        assert!(
+            says("aabb", true, LocalState::Running)
+                .unwrap_err()
+                .contains("cannot be forced")
+        );
+        assert!(
+            says("aabb", false, LocalState::Exited)
+                .unwrap_err()
+                .contains("must be forced")
+        );
+        assert!(!says("aabb", true, LocalState::Exited).unwrap().gone);
+        let two = image(&["a:1", "b:1"], &[]);
+        assert!(
+            plan(&two, "aabb", false, &[])
+                .unwrap_err()
+                .to_string()
+                .contains("multiple repositories")
+        );
+    }
+}

@@ -1,0 +1,214 @@
+//! All routes, and the way a request takes to them.
+
+pub(crate) mod backups;
+pub(crate) mod compressed;
+pub(crate) mod container;
+pub(crate) mod container_sizes;
+pub mod events;
+pub(crate) mod fallback;
+pub(crate) mod hardware;
+pub(crate) mod images;
+pub(crate) mod info;
+pub(crate) mod on_node;
+pub(crate) mod operations;
+pub(crate) mod plugins;
+pub(crate) mod portainer_agent;
+pub(crate) mod registry;
+pub(crate) mod swarm;
+pub(crate) mod system;
+pub(crate) mod updates;
+pub(crate) mod usage;
+pub(crate) mod version;
+pub(crate) mod volumes;
+
+use crate::backend::{Backend, Stream};
+use crate::builds::{Builds, NoBuilds};
+use crate::forward::forward_to_leader;
+use crate::forwarded::Forwarded;
+use crate::http::body::{incoming, stream};
+use crate::http::{HttpError, form, hijack, parse_uri};
+use crate::membership::{ensure_store, in_swarm};
+use crate::roles::{Client, HEADER};
+use crate::state::ApiState;
+use crate::unconfirmed_images;
+use crate::{Error, creations};
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, header};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use bytes::Bytes;
+use std::sync::Arc;
+use swarm::{networks, show_as_manager};
+
+/// The API without builds.
+pub fn router(backend: Arc<dyn Backend>) -> Router {
+    router_with(backend, Arc::new(NoBuilds))
+}
+
+/// The API. The version prefix is taken off and requests for the leader are forwarded before a handler runs.
+pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router {
+    // Outside of the routes, so that they are matched after the prefix is off.
+    Router::new()
+        .fallback_service(routes(ApiState::new(backend, builds)))
+        .layer(middleware::from_fn(strip))
+}
+
+/// All routes, by their paths without the version.
+pub(crate) fn routes(state: ApiState) -> Router {
+    let swarm = swarm::routes_of_leader()
+        .merge(backups::routes_of_leader())
+        .layer(middleware::from_fn_with_state(state.clone(), forward_to_leader))
+        .layer(middleware::from_fn_with_state(
+            state.clone(),
+            unconfirmed_images::pass_on,
+        ))
+        .layer(middleware::from_fn_with_state(state.clone(), show_as_manager))
+        .layer(middleware::from_fn_with_state(state.clone(), in_swarm));
+    let networks = networks::routes()
+        .layer(middleware::from_fn_with_state(state.clone(), forward_to_leader))
+        .layer(middleware::from_fn_with_state(state.clone(), ensure_store))
+        .merge(
+            networks::routes_without_leader().layer(middleware::from_fn_with_state(
+                state.clone(),
+                networks::to_leader_if_led,
+            )),
+        );
+    let routes = swarm
+        .merge(networks)
+        .merge(container::routes(&state))
+        .merge(volumes::routes(&state))
+        .merge(operations::routes_of_leader(&state))
+        .merge(board())
+        .fallback(fallback::no_such_page);
+    let routes = routes
+        .method_not_allowed_fallback(fallback::no_such_page)
+        .with_state(state.clone())
+        .merge(state.builds.routes());
+    routes
+        .layer(middleware::from_fn(portainer_agent::list_own))
+        .layer(middleware::from_fn_with_state(state, admit))
+}
+
+/// The API for requests of one client. Its role follows from the connection alone, and from nothing that the client says.
+pub fn for_client(router: Router, client: Client) -> Router {
+    router
+        .layer(middleware::map_request(form::into_query))
+        .layer(middleware::map_request_with_state(client, identify))
+}
+
+async fn identify(State(client): State<Client>, mut request: Request) -> Request {
+    request.headers_mut().remove(HEADER);
+    request.headers_mut().remove(creations::HEADER);
+    request.extensions_mut().insert(client);
+    request
+}
+
+/// Routes that this board answers for itself.
+fn board() -> Router<ApiState> {
+    Router::new()
+        .route("/_ping", get(system::ping).head(system::ping))
+        .route("/version", get(system::version))
+        .route("/info", get(info::info))
+        .route("/system/df", get(usage::disk_usage))
+        .route("/events", get(events::follow))
+        .route("/bramble/board", get(system::board))
+        .route(model::CONDITIONS_ROUTE, get(system::conditions))
+        .route("/bramble/images/{*name}", get(images::on_this_board))
+        .route(
+            "/bramble/removed-images",
+            get(images::removed_images).post(images::note_removed_image),
+        )
+        .route("/metrics", get(system::metrics))
+        .route("/auth", post(registry::auth))
+        .route("/distribution/{*name}", get(registry::distribution))
+        .merge(swarm::routes_of_board())
+        .merge(images::routes())
+        .merge(plugins::routes())
+        .merge(on_node::routes())
+}
+
+/// Takes the version off the path.
+async fn strip(mut request: Request, next: Next) -> Response {
+    let client_version = version::ClientVersion::of(request.uri().path());
+    request.extensions_mut().insert(client_version);
+    match version::strip(request.uri().path()).map(version::without_empty_parts) {
+        Ok(path) if path != request.uri().path() => {
+            let query = request
+                .uri()
+                .query()
+                .map(|query| format!("?{query}"))
+                .unwrap_or_default();
+            let path = if path.is_empty() { "/" } else { path.as_str() };
+            match parse_uri(&format!("{path}{query}")) {
+                Ok(uri) => *request.uri_mut() = uri,
+                Err(error) => return HttpError(error).into_response(),
+            }
+        }
+        Ok(_) => {}
+        Err(error) => return HttpError(error).into_response(),
+    }
+    next.run(request).await
+}
+
+/// Bounds how much is done at once, turns away who may not ask, and says who answers.
+async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> Response {
+    let Ok(_place) = state.requests.acquire().await else {
+        return HttpError(Error::Unavailable("closing".to_owned())).into_response();
+    };
+    let client = Client::of(&request);
+    let may = client.may(request.method(), request.uri());
+    let known = match &client.certificate {
+        Some(id) => state.backend.accepts_certificate(id),
+        None => Some(true),
+    };
+    let mut response = match (known, may) {
+        (Some(true), Ok(())) => next.run(request).await,
+        (Some(true), Err(error)) => HttpError(error).into_response(),
+        (Some(false), _) => {
+            let text = "access denied: this certificate was revoked";
+            HttpError(Error::Forbidden(text.to_owned())).into_response()
+        }
+        (None, _) => {
+            let text = "this board is starting and does not know yet whom the cluster lets in: try again in a moment";
+            HttpError(Error::Unavailable(text.to_owned())).into_response()
+        }
+    };
+    let headers = response.headers_mut();
+    if let Ok(version) = HeaderValue::try_from(version::text(version::API_VERSION)) {
+        headers.insert("api-version", version);
+    }
+    headers.insert("ostype", HeaderValue::from_static("linux"));
+    headers.insert("docker-experimental", HeaderValue::from_static("false"));
+    headers.insert(
+        header::SERVER,
+        HeaderValue::from_static(concat!("Bramble/", env!("CARGO_PKG_VERSION"), " (linux)")),
+    );
+    response
+}
+
+/// Answers a request that another board has forwarded.
+pub async fn answer(
+    router: &Router,
+    request: axum::http::Request<Stream<Bytes>>,
+) -> axum::http::Response<Stream<Bytes>> {
+    let mut request = hijack::split_forwarded(request).await.map(stream);
+    let client = Client::forwarded(request.headers());
+    request.extensions_mut().insert(client);
+    request.extensions_mut().insert(Forwarded);
+    let response = match tower::ServiceExt::oneshot(router.clone(), request).await {
+        Ok(response) => response,
+        Err(never) => match never {},
+    };
+    streamed(response)
+}
+
+/// An error as the answer to such a request.
+pub fn refusal(error: Error) -> axum::http::Response<Stream<Bytes>> {
+    streamed(HttpError(error).into_response())
+}
+
+fn streamed(response: Response) -> axum::http::Response<Stream<Bytes>> {
+    response.map(incoming)
+}

@@ -1,0 +1,53 @@
+//! Requests about one board by way of any other: `/bramble/nodes/{id}/…` is what `/bramble/board/…` is on the board itself.
+//! Commands in containers have routes of their own (`container::on_node`), as they become streams.
+
+use crate::Error;
+use crate::engine_client::pass;
+use crate::http::{HttpError, parse_uri};
+use crate::routes::{backups, hardware, operations, updates};
+use crate::state::ApiState;
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::routing::{any, post};
+use tower::ServiceExt as _;
+
+/// The routes of this board, and the same for any other.
+pub(crate) fn routes() -> Router<ApiState> {
+    of_this_board()
+        .route("/bramble/nodes/{id}/blink", post(answer))
+        .route("/bramble/nodes/{id}/restart", post(answer))
+        .route("/bramble/nodes/{id}/update", post(answer))
+        .route("/bramble/nodes/{id}/backup", post(answer))
+        .route("/bramble/nodes/{id}/repository/{*file}", any(answer))
+        .route("/bramble/nodes/{id}/moves", post(answer))
+}
+
+fn of_this_board() -> Router<ApiState> {
+    hardware::routes()
+        .merge(updates::routes())
+        .merge(backups::routes())
+        .merge(operations::routes())
+}
+
+/// Has the node's board answer by the route of the same name below `/bramble/board`.
+async fn answer(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
+    let asked = request.uri().path_and_query().map_or("", |path| path.as_str());
+    let (id, rest) = asked
+        .strip_prefix("/bramble/nodes/")
+        .and_then(|rest| rest.split_once('/'))
+        .ok_or_else(|| Error::NotFound("page not found".to_owned()))?;
+    let there = format!("/bramble/board/{rest}");
+    if let Some(node) = state.other_board(id).await? {
+        return Ok(pass(&*state.backend, &node, request, &there).await?);
+    }
+    let (parts, body) = request.into_parts();
+    // Without what the router has noted of the first route.
+    let mut here = Request::new(body);
+    *here.uri_mut() = parse_uri(&there)?;
+    (*here.method_mut(), *here.headers_mut()) = (parts.method, parts.headers);
+    match of_this_board().with_state(state).oneshot(here).await {
+        Ok(answer) => Ok(answer),
+        Err(never) => match never {},
+    }
+}

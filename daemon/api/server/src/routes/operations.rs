@@ -1,0 +1,147 @@
+//! Operations and local volumes, for `bramble` and the web page. Docker has no such routes.
+//!
+//! | route | |
+//! |---|---|
+//! | `GET /bramble/operations`, `…/{id}` | operations with their progress; the beginning of an id will do |
+//! | `PUT /bramble/operations/{id}` | starts one. The client chooses the id, so that a retry starts no second one |
+//! | `PUT /bramble/operations/{id}/cancel` | has one undone |
+//! | `GET /bramble/local-volumes` | which boards have which local volumes and folders |
+//! | `PUT /bramble/local-volumes/use?name=&node=` | the copy on that node counts |
+//! | `POST /bramble/local-volumes/start-empty?name=` | its users go on without the lost copies |
+//! | `POST /bramble/board/steps` | the leader has this board perform a step |
+//! | `POST /bramble/board/changes/{volume}` | what has changed in a volume of this board; boards ask each other |
+
+use crate::Error;
+use crate::forward::forward_to_leader;
+use crate::http::body::{self, incoming};
+use crate::http::json_lines::lines;
+use crate::http::{HttpError, JsonList, Query};
+use crate::membership::ensure_store;
+use crate::state::ApiState;
+use axum::extract::{Path, Request, State};
+use axum::http::StatusCode;
+use axum::middleware::from_fn_with_state;
+use axum::response::Response;
+use axum::routing::{get, post, put};
+use axum::{Json, Router};
+use bytes::Bytes;
+use futures::StreamExt as _;
+use model::{LocalVolume, Operation};
+use serde::de::DeserializeOwned;
+
+/// The path of all operations.
+pub const OPERATIONS: &str = "/bramble/operations";
+/// The path of all local volumes.
+pub const LOCAL_VOLUMES: &str = "/bramble/local-volumes";
+/// The path at which a board performs steps.
+pub const STEPS: &str = "/bramble/board/steps";
+/// The path below which a board sends the changes of its volumes.
+pub const CHANGES: &str = "/bramble/board/changes";
+
+pub(crate) fn routes_of_leader(state: &ApiState) -> Router<ApiState> {
+    Router::new()
+        .route(OPERATIONS, get(list))
+        .route(&format!("{OPERATIONS}/{{id}}"), get(inspect).put(create))
+        .route(&format!("{OPERATIONS}/{{id}}/cancel"), put(cancel))
+        .route(LOCAL_VOLUMES, get(local_volumes))
+        .route(&format!("{LOCAL_VOLUMES}/use"), put(use_copy))
+        .route(&format!("{LOCAL_VOLUMES}/start-empty"), post(start_empty))
+        .layer(from_fn_with_state(state.clone(), forward_to_leader))
+        .layer(from_fn_with_state(state.clone(), ensure_store))
+}
+
+/// The routes that every board answers for itself.
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new()
+        .route(STEPS, post(perform))
+        .route(&format!("{CHANGES}/{{volume}}"), post(changes))
+        .route("/bramble/board/moves", post(earlier_move))
+}
+
+/// Reads a body exactly as `model` writes it: the names of variants are not matched in any case, as those of Docker's fields are.
+async fn read<T: DeserializeOwned>(request: Request) -> Result<T, Error> {
+    let (parts, body) = request.into_parts();
+    let body = body::read(&parts.headers, body).await?;
+    serde_json::from_slice(&body).map_err(|error| Error::Invalid(format!("invalid JSON: {error}")))
+}
+
+async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
+    let mut all = state.backend.operations().list().await?;
+    all.retain(|operation| operation.id.as_str().starts_with(id));
+    match (all.pop(), all.len()) {
+        (Some(operation), 0) => Ok(operation),
+        (Some(_), _) => Err(Error::Invalid(format!(
+            "the ids of several operations begin with {id}"
+        ))),
+        (None, _) => Err(Error::NotFound(format!("operation {id} not found"))),
+    }
+}
+
+async fn list(State(state): State<ApiState>) -> Result<JsonList<Operation>, HttpError> {
+    Ok(JsonList(state.backend.operations().list().await?))
+}
+
+async fn inspect(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+) -> Result<Json<Operation>, HttpError> {
+    Ok(Json(find(&state, &id).await?))
+}
+
+async fn create(
+    State(state): State<ApiState>,
+    Path(id): Path<String>,
+    request: Request,
+) -> Result<StatusCode, HttpError> {
+    let spec = read(request).await?;
+    state.backend.operations().create(&id.into(), &spec).await?;
+    Ok(StatusCode::CREATED)
+}
+
+async fn cancel(State(state): State<ApiState>, Path(id): Path<String>) -> Result<StatusCode, HttpError> {
+    let operation = find(&state, &id).await?;
+    state.backend.operations().cancel(&operation.id).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn local_volumes(State(state): State<ApiState>) -> JsonList<LocalVolume> {
+    JsonList(state.backend.local_volumes().await)
+}
+
+async fn use_copy(State(state): State<ApiState>, query: Query) -> Result<StatusCode, HttpError> {
+    let (name, node) = (query.text("name"), query.text("node").unwrap_or_default().into());
+    let operations = state.backend.operations();
+    operations
+        .choose_copy(name.unwrap_or_default(), Some(&node))
+        .await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn start_empty(State(state): State<ApiState>, query: Query) -> Result<StatusCode, HttpError> {
+    let name = query.text("name").unwrap_or_default();
+    state.backend.operations().choose_copy(name, None).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+async fn perform(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
+    let events = state.backend.operations().perform(read(request).await?).await?;
+    let line = |event| serde_json::to_string(&event).map_err(|error| error.to_string());
+    let events = events.map(move |event| Ok(Bytes::from(line(event?)? + "\n")));
+    Ok(lines(Box::pin(events)))
+}
+
+async fn changes(
+    State(state): State<ApiState>,
+    Path(volume): Path<String>,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let has = incoming(request.into_body());
+    let changes = state.backend.operations().changes(&volume, has).await?;
+    Ok(Response::new(body::stream(changes)))
+}
+
+/// The command of the release before drives a move by itself, which loses files if it dies at the wrong moment.
+async fn earlier_move() -> HttpError {
+    let text = "this board has a newer release, in which the managers move volumes: update all boards (bramble update), then try again";
+    HttpError(Error::Conflict(text.to_owned()))
+}

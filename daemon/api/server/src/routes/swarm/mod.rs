@@ -1,0 +1,57 @@
+//! The Engine API's requests about the cluster: services, tasks, nodes, networks, secrets, configs, certificates, and the swarm itself. `api`
+//! serves them beside those about containers, images and volumes. This crate must not know the store, Raft or containerd.
+
+mod cluster;
+mod confinement;
+mod contexts;
+mod keys;
+mod logs;
+pub mod networks;
+mod nodes;
+mod secrets_configs;
+mod services;
+mod tasks;
+mod unfolded;
+mod warnings;
+
+pub use logs::options as log_options;
+pub use nodes::show_as_manager;
+
+use crate::state::ApiState;
+use axum::Router;
+use axum::routing::{delete, get, post};
+
+/// Routes that only the leader of a swarm answers.
+pub fn routes_of_leader() -> Router<ApiState> {
+    Router::new()
+        .route("/swarm", get(cluster::inspect))
+        .route("/swarm/update", post(cluster::update))
+        .route("/swarm/unlockkey", get(cluster::unlock_key))
+        .route("/bramble/keys", get(keys::status))
+        .route("/bramble/keys/rotate", post(keys::rotate))
+        .route("/nodes", get(nodes::list))
+        .route("/nodes/{id}", get(nodes::inspect))
+        .route("/nodes/{id}", delete(nodes::remove))
+        .route("/nodes/{id}/update", post(nodes::update))
+        .route("/services", get(services::list))
+        .route("/services/create", post(services::create))
+        .route("/services/{id}", get(services::inspect))
+        .route("/services/{id}", delete(services::remove))
+        .route("/services/{id}/update", post(services::update))
+        .route("/services/{id}/logs", get(logs::of_service))
+        .route("/tasks", get(tasks::list))
+        .route("/tasks/{id}", get(tasks::inspect))
+        .route("/tasks/{id}/logs", get(logs::of_task))
+        .merge(contexts::routes())
+        .merge(secrets_configs::routes())
+}
+
+/// Routes that a board answers for itself: its way into a swarm and out of it, and a node's report on its board.
+pub fn routes_of_board() -> Router<ApiState> {
+    Router::new()
+        .route("/swarm/init", post(cluster::init))
+        .route("/swarm/join", post(cluster::join))
+        .route("/swarm/leave", post(cluster::leave))
+        .route("/swarm/unlock", post(cluster::unlock))
+        .route("/bramble/nodes/{id}/board", get(nodes::board))
+}

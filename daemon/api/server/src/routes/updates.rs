@@ -1,0 +1,59 @@
+//! Installing an image on this board: `POST /bramble/board/update`. The body is the bundle, or `?remote=URL` says where the board finds it
+//! (as Docker's `POST /build?remote=`), and `&bundle-version=` which version must be there. The answer is lines of JSON, as a pull's.
+//! `GET /bramble/board/update?remote=URL` tells what is there. Docker has no such routes.
+
+use crate::Error;
+use crate::backend::updates::{Manifest, Source, Step};
+use crate::http::body::{self, incoming};
+use crate::http::json_lines::{error_line, line, lines};
+use crate::http::{HttpError, Query, query};
+use crate::state::ApiState;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use axum::routing::post;
+use axum::{Json, Router};
+use futures::StreamExt as _;
+use serde_json::{Value, json};
+
+/// The route, which every board answers for itself.
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new().route("/bramble/board/update", post(install).get(look))
+}
+
+async fn install(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
+    let query = query(request.uri());
+    let bundle = match query.text("remote") {
+        Some(url) => Source::Remote {
+            url: url.to_owned(),
+            version: query.text("bundle-version").map(str::to_owned),
+        },
+        None => Source::Sent(body::announced(request.headers()), incoming(request.into_body())),
+    };
+    let steps = state.backend.updates().install(bundle).await?;
+    Ok(lines(Box::pin(steps.map(|step| {
+        Ok(match step {
+            Ok(step) => line(&progress(&step)),
+            Err(error) => error_line(&Error::Internal(error)),
+        })
+    }))))
+}
+
+async fn look(State(state): State<ApiState>, query: Query) -> Result<Json<Manifest>, HttpError> {
+    let url = query.text("remote").unwrap_or_default();
+    Ok(Json(state.backend.updates().look(url).await?))
+}
+
+fn progress(step: &Step) -> Value {
+    match step {
+        Step::Checking => json!({ "status": "Checking the bundle" }),
+        Step::Writing(percent, what) => json!({
+            "status": "Writing",
+            "progress": format!("{percent} % {what}"),
+            "progressDetail": { "current": percent, "total": 100 },
+        }),
+        Step::Restarting(slot, version) => json!({
+            "status": "Restarting",
+            "aux": { "Slot": slot, "Version": version },
+        }),
+    }
+}
