@@ -158,7 +158,7 @@ fn done(result: anyhow::Result<()>) -> ExitCode {
 
 /// The Engine API's socket, which the card may have moved.
 fn socket() -> PathBuf {
-    Config::read(&Sources::default()).map_or_else(|_| cli::socket(), |config| config.api)
+    Config::read(&Sources::default()).map_or_else(|_| client::socket(), |config| config.api)
 }
 
 /// Replaces this process by a new one with the same arguments and the same number, so that whoever keeps it running notices

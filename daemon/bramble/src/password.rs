@@ -3,7 +3,8 @@
 
 use anyhow::{bail, ensure};
 use clap::Args;
-use cli::{ApiClient, PagePassword};
+use cli::PagePassword;
+use client::ApiClient;
 use http::Method;
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden};
 use node::statedir::join_key::KeptJoinKey;
@@ -53,7 +54,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let api_client = ApiClient::new(cli::socket());
+    let api_client = ApiClient::new(client::socket());
     let role = arguments.role;
     if arguments.off {
         ensure!(

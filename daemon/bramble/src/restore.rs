@@ -6,8 +6,8 @@
 use crate::restore_cluster;
 use anyhow::Context as _;
 use clap::Args;
-use cli::ApiClient;
 use cli::backup::{self, RestoreVolume, S3Options};
+use client::ApiClient;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use node::settings::{Config, Sources};
@@ -132,7 +132,7 @@ impl Daemon {
             .build()
             .ok()?;
         runtime.block_on(async {
-            let api_client = ApiClient::new(cli::socket());
+            let api_client = ApiClient::new(client::socket());
             let info: Info = api_client.json(http::Method::GET, "/info", None).await.ok()?;
             Some(Self {
                 process: api_client.process().await.ok()?,

@@ -65,10 +65,11 @@ pub const CRATES: &[(&str, &[&str])] = &[
         &["admission", "containers", "model", "spec", "atomicfile"],
     ),
     ("builder", &["model", "images", "server"]),
-    ("cli", &["model"]),
-    ("web", &["model", "spec", "atomicfile", "cli", "server"]),
+    ("client", &["model"]),
+    ("cli", &["model", "client"]),
+    ("web", &["model", "spec", "atomicfile", "client", "cli", "server"]),
     ("card", &["model"]),
-    ("appliance", &["atomicfile", "card", "cli", "model"]),
+    ("appliance", &["atomicfile", "card", "client", "model"]),
     (
         "node",
         &[

@@ -1,7 +1,7 @@
 //! Changes of the cluster's objects: nodes, services, the swarm itself.
 
-use crate::api_client::{ApiClient, status};
 use anyhow::Context as _;
+use client::{ApiClient, status};
 use http::Method;
 use model::Version;
 use serde::de::DeserializeOwned;

@@ -1,9 +1,9 @@
 //! `bramble context`: client certificates in bundles, listed, taken back.
 
-use crate::api_client::ApiClient;
 use crate::bundle::Bundle;
 use anyhow::{Context as _, bail};
 use clap::{Subcommand, ValueEnum};
+use client::ApiClient;
 use http::Method;
 use model::{AccessRole, Grant, Hidden};
 use serde::Deserialize;

@@ -1,13 +1,11 @@
 //! Commands that the docker command lacks, such as `bramble update`. They are clients of the Engine API, and must not know more than any
 //! other client does.
 
-mod api_client;
 pub mod backup;
 mod bundle;
 mod change;
 mod console;
 mod context;
-mod host;
 mod operation;
 mod question;
 mod swarm;
@@ -15,16 +13,13 @@ mod terminal;
 pub mod update;
 mod volume;
 
-pub use api_client::ApiClient;
 pub use change::change;
 pub use console::{AskPassword, PagePassword};
 pub use question::ask;
 
 use clap::Subcommand;
+use client::ApiClient;
 use std::path::PathBuf;
-
-/// The Engine API's socket unless something else is said.
-const SOCKET: &str = "/run/docker.sock";
 
 /// A command.
 #[derive(Subcommand)]
@@ -119,11 +114,4 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         terminal::show_progress("");
     }
     done
-}
-
-/// The Engine API's socket on this board, for what concerns no other one: that in DOCKER_HOST, else the usual one.
-pub fn socket() -> PathBuf {
-    let host = std::env::var("DOCKER_HOST").unwrap_or_default();
-    host.strip_prefix("unix://")
-        .map_or_else(|| SOCKET.into(), PathBuf::from)
 }

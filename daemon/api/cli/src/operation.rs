@@ -1,9 +1,9 @@
 //! `bramble operation`, and the way in which other commands start an operation and follow it.
 
-use crate::api_client::{ApiClient, explain_older_release, status};
 use crate::terminal::{show_progress, size};
 use anyhow::bail;
 use clap::Subcommand;
+use client::{ApiClient, explain_older_release, status};
 use http::Method;
 use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp};
 use std::io::IsTerminal as _;

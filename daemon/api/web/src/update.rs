@@ -3,8 +3,8 @@
 
 use atomicfile::{read_json, write_json};
 use axum::body::Body;
-use cli::ApiClient;
 use cli::update::{BoardProgress, Follower, Plan, Rollout, Source};
+use client::ApiClient;
 use futures::StreamExt as _;
 use model::AccessRole;
 use server::Error;

@@ -7,7 +7,7 @@ use crate::slots::trials::{self, TrialResult};
 use crate::slots::{Paths, Slot, State, restart, states};
 use anyhow::Context as _;
 use clap::Args;
-use cli::ApiClient;
+use client::ApiClient;
 use http::Method;
 use model::{BoardReport, BoardState, LastMessage};
 use std::path::PathBuf;

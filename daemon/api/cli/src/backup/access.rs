@@ -2,9 +2,10 @@
 
 use super::settings::Settings;
 use super::{Answer, request};
-use crate::api_client::ApiClient;
-use crate::{question, socket};
+use crate::question;
 use clap::{Args, ValueEnum};
+use client::ApiClient;
+use client::socket;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

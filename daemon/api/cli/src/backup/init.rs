@@ -3,8 +3,8 @@
 use super::access::{S3Options, ask};
 use super::settings::{self, Settings};
 use super::{Answer, key, request};
-use crate::api_client::ApiClient;
 use anyhow::bail;
+use client::ApiClient;
 use http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};

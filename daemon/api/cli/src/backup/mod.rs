@@ -19,10 +19,10 @@ pub use key::ask_key;
 pub use restore::{RestoreVolume, restore};
 pub use restore_all::{replicated_steps, restore_all};
 
-use crate::api_client::ApiClient;
 use crate::terminal::size;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use client::ApiClient;
 use model::is_being_filled;
 use serde::Deserialize;
 use serde_json::{Value, json};

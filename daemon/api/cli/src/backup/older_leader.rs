@@ -3,8 +3,8 @@
 use super::request;
 use super::restore_steps::show;
 use super::settings::Settings;
-use crate::api_client::{ApiClient, Refused, Upload};
 use anyhow::ensure;
+use client::{ApiClient, Refused, Upload};
 use http::Method;
 use model::{Backup, Cluster, Contents, LocalVolume, Node, TrustedWorkers};
 use serde_json::{Value, json};

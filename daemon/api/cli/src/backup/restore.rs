@@ -3,10 +3,10 @@
 use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
 use super::{Snapshot, choice, older_leader, request, restore_lost, snapshots};
-use crate::api_client::{ApiClient, Upload};
 use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
+use client::{ApiClient, Upload};
 use http::Method;
 use model::{Contents, LocalCopy, LocalVolume, Node, NodeState, OperationSpec, REPLICATED, Restore, Volume};
 use serde_json::{Value, json};

@@ -3,8 +3,8 @@
 use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
 use super::{Snapshot, choice, request, snapshots};
-use crate::api_client::ApiClient;
-use crate::socket;
+use client::ApiClient;
+use client::socket;
 use model::{LocalVolume, VolumeBackup, is_being_filled};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -10,11 +10,11 @@ use super::lost::{Known, can_be_opened, container, is_undecided, lost, newer_fil
 use super::restore_steps::{restore_at, tell_problems};
 use super::settings::Settings;
 use super::{Snapshot, choice, request, snapshots};
-use crate::api_client::{ApiClient, Refused, explain_older_release, status};
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use crate::volume::{discard, keep_open, remove, when_closed};
 use anyhow::{Context as _, bail, ensure};
+use client::{ApiClient, Refused, explain_older_release, status};
 use http::Method;
 use model::{
     Node, NodeId, NodeState, REPLICATED, ReplicatedVolume, Service, VolumeId, is_being_filled, restoring_name,

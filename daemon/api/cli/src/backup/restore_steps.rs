@@ -1,9 +1,9 @@
 //! Steps that all ways to restore volumes share: warnings, and having a board restore a backup without an operation.
 
 use super::Snapshot;
-use crate::api_client::{ApiClient, Refused, Upload};
 use crate::terminal::{percent, show_progress};
 use anyhow::{Context as _, bail};
+use client::{ApiClient, Refused, Upload};
 use http::Method;
 use model::Volume;
 use serde_json::Value;

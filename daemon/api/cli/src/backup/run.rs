@@ -2,8 +2,8 @@
 
 use super::settings::Settings;
 use super::{Backup, older_leader, snapshots};
-use crate::api_client::ApiClient;
 use crate::operation::carry_out;
+use client::ApiClient;
 use model::OperationSpec;
 
 /// Saves the volumes that were asked for.

@@ -1,8 +1,8 @@
 //! The time at which the cluster saves all volumes: a schedule as cron has it, which the leader follows.
 
 use super::settings::Settings;
-use crate::api_client::ApiClient;
 use anyhow::{Context as _, bail};
+use client::ApiClient;
 use model::Labels;
 use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
 use std::path::Path;

@@ -1,8 +1,8 @@
 //! The cluster's repository and its key: a secret of the cluster, with the settings in its labels.
 
-use crate::api_client::{ApiClient, status};
 use anyhow::Context as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use client::{ApiClient, status};
 use http::Method;
 use model::backup_secret::{NAME as SECRET, REPOSITORY};
 use model::{Hidden, Labels, Secret};

@@ -10,9 +10,9 @@ mod render;
 mod screen;
 mod view;
 
-use crate::api_client::ApiClient;
 use anyhow::Context as _;
 use clap::Args;
+use client::ApiClient;
 use page::PageWatch;
 pub use page::{AskPassword, PagePassword};
 use render::{Line, render};
@@ -51,7 +51,7 @@ pub struct Console {
 
 pub(crate) async fn run(console: Console, password: AskPassword) -> anyhow::Result<()> {
     let mut page = PageWatch::new(password);
-    let api_client = ApiClient::new(console.api.unwrap_or_else(crate::socket));
+    let api_client = ApiClient::new(console.api.unwrap_or_else(client::socket));
     if console.once {
         let (width, height) = screen::size();
         let mut view = view::look(&api_client, ANSWER_TIMEOUT).await;

@@ -1,7 +1,7 @@
 //! The web page's password, for whoever stands before the board: who can read its screen can also take its card.
 
 use super::ANSWER_TIMEOUT;
-use crate::api_client::ApiClient;
+use client::ApiClient;
 use futures::future::LocalBoxFuture;
 use model::Hidden;
 use std::net::Ipv4Addr;

@@ -1,7 +1,7 @@
 //! The facts that the screen shows, gathered.
 
 use super::page::Page;
-use crate::api_client::ApiClient;
+use client::ApiClient;
 use http::Method;
 use model::{BoardReport, CONDITIONS_ROUTE, Condition};
 use nix::ifaddrs::getifaddrs;

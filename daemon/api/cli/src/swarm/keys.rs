@@ -1,12 +1,12 @@
 //! `bramble swarm join-key` and `lock-out`.
 
 use super::report;
-use crate::api_client::{ApiClient, explain_older_release};
 use crate::change::change;
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use client::{ApiClient, explain_older_release};
 use http::Method;
 use model::{KeyStatus, NodeKeyStatus, NodeRole, NodeSpec};
 use serde_json::Value;
@@ -189,7 +189,7 @@ async fn follow(api_client: &ApiClient, mut keys: KeyStatus) -> anyhow::Result<K
         keys = match status(api_client).await {
             Ok(now) => now,
             // Managers are electing a leader.
-            Err(error) if crate::api_client::status(&error).is_some_and(|status| status >= 500) => keys,
+            Err(error) if client::status(&error).is_some_and(|status| status >= 500) => keys,
             Err(error) => {
                 return Err(error.context("the keys are replaced, but following that failed: type bramble swarm join-key on a board"));
             }

@@ -12,10 +12,10 @@ mod step;
 pub use rollout::{BoardProgress, Follower, Plan, Rollout};
 pub use source::Source;
 
-use crate::api_client::ApiClient;
-use crate::host::Host;
 use anyhow::bail;
 use clap::Args;
+use client::ApiClient;
+use client::Host;
 use show::ShowUpdate;
 use std::path::PathBuf;
 

@@ -2,7 +2,7 @@
 
 use super::rollout::{CHECK_INTERVAL, Run, boards};
 use super::step::{Cluster, Step};
-use crate::api_client::Refused;
+use client::Refused;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::sync::Arc;

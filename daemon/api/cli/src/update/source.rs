@@ -1,8 +1,8 @@
 //! The place of the bundle: in a file of this computer, which sends it to each board, or at a URL, from which boards stream it.
 
 use super::manifest::{self, Manifest};
-use crate::api_client::{ApiClient, Upload};
 use anyhow::Context as _;
+use client::{ApiClient, Upload};
 use http::Method;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;

@@ -1,9 +1,9 @@
 //! `bramble volume accept-outdated`: goes on with a copy that lacks something, since the one with everything is lost.
 
-use crate::api_client::ApiClient;
 use crate::question::confirm;
 use anyhow::{Context as _, bail};
 use clap::Args;
+use client::ApiClient;
 use http::Method;
 use model::{REPLICATED, Volume, VolumeCopyStatus};
 

@@ -1,8 +1,8 @@
 //! `bramble volume use` and `bramble volume start-empty`: which copy of a local volume counts.
 
 use super::board;
-use crate::api_client::{ApiClient, explain_older_release};
 use clap::Args;
+use client::{ApiClient, explain_older_release};
 use http::Method;
 use model::Node;
 

@@ -1,7 +1,7 @@
 //! New replicated volumes that get their files before anything else uses them. A container of the same name keeps each of them open. It never runs.
 
-use crate::api_client::{ApiClient, Refused, status};
 use anyhow::Context as _;
+use client::{ApiClient, Refused, status};
 use http::Method;
 use serde_json::Value;
 use std::time::Duration;

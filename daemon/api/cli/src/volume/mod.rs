@@ -7,9 +7,9 @@ mod moving;
 
 pub(crate) use kept_open::{discard, keep_open, remove, when_closed};
 
-use crate::api_client::ApiClient;
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
+use client::ApiClient;
 use http::Method;
 use model::{Node, REPLICATED, Volume};
 

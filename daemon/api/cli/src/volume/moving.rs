@@ -1,10 +1,10 @@
 //! `bramble volume move` and `bramble volume replicate`: each finds the volumes that the user means, and starts an operation.
 
 use super::{Move, Replicate, board, find, show};
-use crate::api_client::ApiClient;
 use crate::operation::carry_out;
 use crate::terminal::size;
 use anyhow::bail;
+use client::ApiClient;
 use http::Method;
 use model::{MoveReplicated, Node, OperationSpec, REPLICATED};
 

@@ -31,7 +31,7 @@ pub fn remove(state: &Path) -> anyhow::Result<()> {
 }
 
 fn remove_dir(dir: &Path) -> anyhow::Result<()> {
-    ::files::remove_folder(dir).context("removing the old store")
+    atomicfile::remove_folder(dir).context("removing the old store")
 }
 
 #[cfg(test)]

@@ -1,9 +1,13 @@
-//! The Engine API, asked by HTTP.
+//! A client of the Engine API, for the commands of `bramble`, the web page and the health check after an update.
 
-use crate::host::{Connection, Host, connect_unix};
+mod host;
+
+pub use host::{Host, socket};
+
 use anyhow::Context as _;
 use bytes::Bytes;
 use futures::StreamExt as _;
+use host::{Connection, connect_unix};
 use http::{Method, Request, Response, header};
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Full, Limited, StreamBody};
@@ -30,7 +34,7 @@ pub struct ApiClient {
 
 /// A body to be sent.
 #[derive(Default)]
-pub(crate) struct Upload {
+pub struct Upload {
     size: u64,
     body: Body,
 }
@@ -63,7 +67,7 @@ impl Upload {
 
 /// The API says no.
 #[derive(Debug)]
-pub(crate) struct Refused {
+pub struct Refused {
     /// In HTTP's numbers.
     pub status: u16,
     /// In the API's words.
@@ -91,12 +95,12 @@ impl std::fmt::Display for Refused {
 impl std::error::Error for Refused {}
 
 /// The status with which the API has refused something; none if something else broke.
-pub(crate) fn status(error: &anyhow::Error) -> Option<u16> {
+pub fn status(error: &anyhow::Error) -> Option<u16> {
     error.downcast_ref::<Refused>().map(|refused| refused.status)
 }
 
 /// Adds the reason to an error if `who` has an older release, which does not know the route to `what`.
-pub(crate) fn explain_older_release(error: anyhow::Error, who: &str, what: &str) -> anyhow::Error {
+pub fn explain_older_release(error: anyhow::Error, who: &str, what: &str) -> anyhow::Error {
     match error.downcast_ref::<Refused>() {
         Some(refused) if refused.is_unknown() => error.context(format!(
             "{who} has an older release, which can't {what}: bramble update"
@@ -117,14 +121,15 @@ impl ApiClient {
     ///
     /// # Errors
     /// If the host in DOCKER_HOST can't be used.
-    pub(crate) fn find(socket: Option<PathBuf>) -> anyhow::Result<Self> {
+    pub fn find(socket: Option<PathBuf>) -> anyhow::Result<Self> {
         match socket {
             Some(socket) => Ok(Self::new(socket)),
             None => Ok(Self::at(Host::find(None, None)?)),
         }
     }
 
-    pub(crate) fn at(host: Host) -> Self {
+    /// A client of this host.
+    pub fn at(host: Host) -> Self {
         Self { host }
     }
 
@@ -188,12 +193,7 @@ impl ApiClient {
     ///
     /// # Errors
     /// [`Refused`] if the API says no; else whatever broke.
-    pub(crate) async fn post(
-        &self,
-        path: &str,
-        upload: Upload,
-        mut line: impl FnMut(&[u8]),
-    ) -> anyhow::Result<()> {
+    pub async fn post(&self, path: &str, upload: Upload, mut line: impl FnMut(&[u8])) -> anyhow::Result<()> {
         let mut kept = Vec::new();
         let on_data = |piece: &[u8]| {
             for byte in piece {
@@ -212,7 +212,7 @@ impl ApiClient {
     ///
     /// # Errors
     /// [`Refused`] if the API says no, also at the end of its work; else whatever broke.
-    pub(crate) async fn work<T: DeserializeOwned>(
+    pub async fn work<T: DeserializeOwned>(
         &self,
         path: &str,
         request: &serde_json::Value,
@@ -241,7 +241,7 @@ impl ApiClient {
     ///
     /// # Errors
     /// [`Refused`] if the API says no; else whatever broke, also in `on_data`.
-    pub(crate) async fn download(
+    pub async fn download(
         &self,
         path: &str,
         Upload { size, body }: Upload,

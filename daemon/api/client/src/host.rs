@@ -10,6 +10,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;
 
+/// The Engine API's default socket.
+const SOCKET: &str = "/run/docker.sock";
 /// Largest file in a bundle of `bramble context create`, in bytes.
 const MAX_FILE: u64 = 64 << 10;
 
@@ -19,7 +21,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// The address of the Engine API.
 #[derive(Clone)]
-pub(crate) enum Host {
+pub enum Host {
     /// On this machine.
     Unix(PathBuf),
     /// Elsewhere.
@@ -54,9 +56,9 @@ impl Host {
         }
         let said = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
         let Some(host) = host.map(str::to_owned).or(said) else {
-            return Ok(Self::Unix(crate::SOCKET.into()));
+            return Ok(Self::Unix(SOCKET.into()));
         };
-        match socket(&host)? {
+        match unix_path(&host)? {
             Some(socket) => Ok(Self::Unix(socket)),
             None => {
                 let folder = std::env::var("DOCKER_CERT_PATH").map_err(|_| {
@@ -103,7 +105,7 @@ impl Host {
     ///
     /// # Errors
     /// If nobody answers there, or another one than expected.
-    pub async fn connect(&self) -> anyhow::Result<Box<dyn Connection>> {
+    pub(crate) async fn connect(&self) -> anyhow::Result<Box<dyn Connection>> {
         match self {
             Self::Unix(socket) => Ok(Box::new(connect_unix(socket).await?)),
             Self::Tls {
@@ -144,7 +146,7 @@ fn advice(error: ErrorKind) -> &'static str {
 }
 
 /// The socket of this machine that a host names; none if it is reached by TCP.
-fn socket(host: &str) -> anyhow::Result<Option<PathBuf>> {
+fn unix_path(host: &str) -> anyhow::Result<Option<PathBuf>> {
     match host.split_once("://") {
         Some(("unix", path)) => Ok(Some(path.into())),
         Some(("tcp", _)) => Ok(None),
@@ -205,6 +207,13 @@ fn unpack(file: &Path) -> anyhow::Result<(String, TlsFiles)> {
     }
 }
 
+/// The Engine API's socket on this board: the unix socket in DOCKER_HOST, else the default.
+pub fn socket() -> PathBuf {
+    let host = std::env::var("DOCKER_HOST").unwrap_or_default();
+    host.strip_prefix("unix://")
+        .map_or_else(|| SOCKET.into(), PathBuf::from)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -222,12 +231,12 @@ mod tests {
     #[test]
     fn only_a_path_is_a_socket() {
         for path in ["/run/x.sock", "unix:///run/x.sock"] {
-            assert_eq!(socket(path).unwrap(), Some("/run/x.sock".into()));
+            assert_eq!(unix_path(path).unwrap(), Some("/run/x.sock".into()));
         }
         for host in ["tcp://10.0.0.1:2376", "home-1.local", "10.0.0.1:2376"] {
-            assert_eq!(socket(host).unwrap(), None, "{host}");
+            assert_eq!(unix_path(host).unwrap(), None, "{host}");
         }
-        let error = socket("ssh://root@home-1.local").unwrap_err().to_string();
+        let error = unix_path("ssh://root@home-1.local").unwrap_err().to_string();
         assert!(
             error.contains("ssh://.") && error.contains("--context"),
             "{error}"
