@@ -1,11 +1,11 @@
-//! Wires the daemon's parts together, and ends them in the right order.
+//! Wires the daemon's parts together, and shuts them down in order.
 //!
 //! ```text
 //!  sensors ─┐                     ┌─ servers: other boards, the Engine API
 //!  engine ──┼──→ the node's life ─┼─ hardware: LED and watchdog
 //!  mDNS ────┘                     └─ addresses, routes, mDNS
 //! ```
-//! The node's life decides when the daemon ends; all else are [`Tasks`], none of which may end before it.
+//! The node's lifecycle decides when the daemon exits. Everything else is in [`Tasks`], and must not end earlier.
 
 mod engine;
 mod hardware;
@@ -29,16 +29,16 @@ use servers::Sockets;
 use tokio_util::sync::CancellationToken;
 use web_page::WebPage;
 
-/// Runs this board until a signal stops it, or has it start anew.
+/// Runs this board until a signal stops or restarts the daemon.
 ///
 /// # Errors
-/// If the daemon can't start, or one of its parts has failed.
+/// If the daemon cannot start, or one of its parts has failed.
 pub async fn run(config: Config) -> anyhow::Result<Next> {
     let own = &config.node;
     let board = BoardIdentity::open(&own.state_dir, &own.run_dir, &own.board_root)?;
     tracing::info!(board = %board.key, version = env!("CARGO_PKG_VERSION"), "bramble");
     for problem in &own.problems {
-        tracing::warn!(%problem, "problem with the card");
+        tracing::warn!(%problem, "invalid setting on the card");
     }
     let shutdown = CancellationToken::new();
     let signalled = signals::follow(shutdown.clone())?;
@@ -87,16 +87,16 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     shutdown.cancel();
     ended.cancel();
     tasks.join().await;
-    tracing::info!("stopped; containers go on");
+    tracing::info!("stopped; containers keep running");
     Ok(match lived? {
         Next::Stop => *signalled.borrow(),
         next => next,
     })
 }
 
-/// Runs the node until it ends by itself, or is shut down because a task of the daemon has ended.
+/// Runs the node until it exits, or shuts it down when one of the daemon's tasks has ended.
 async fn run_node(life: Life, tasks: &mut Tasks, shutdown: &CancellationToken) -> anyhow::Result<Next> {
-    // Boxed: a whole life's state.
+    // Boxed, because the future is large.
     let mut living = Box::pin(life.run(shutdown.clone()));
     let name = tokio::select! {
         lived = &mut living => return lived,
@@ -104,5 +104,5 @@ async fn run_node(life: Life, tasks: &mut Tasks, shutdown: &CancellationToken) -
     };
     shutdown.cancel();
     living.await?;
-    anyhow::bail!("the task \"{name}\" has ended: see the log before this")
+    anyhow::bail!("the task \"{name}\" ended unexpectedly: see the preceding log entries")
 }

@@ -20,14 +20,14 @@ Examples:
   bramble daemon                           run this board with the settings of its card
   docker node ls                           list the boards of the cluster
   docker run -d -p 80:80 nginx             run a container on one of them
-  bramble context create --role deploy     let someone deploy from another computer
+  bramble context create --role deploy     create a certificate to deploy from another computer
   bramble password                         show the password of the web page, http://CLUSTER.local:2378
   bramble volume move db board-2           move a volume, and the containers that use it, to another board
-  bramble backup init /mnt/usb/backups     make a place for backups of all volumes
+  bramble backup init /mnt/usb/backups     create a repository for backups
   bramble update --bundle bramble.raucb    update the system of all boards
 
-Use a cluster with the docker command, on any of its boards; bramble has only what the docker command lacks.
-Examples and details of each command: bramble COMMAND --help";
+Manage the cluster with the docker command, on any board. bramble only adds the commands that docker lacks.
+Run bramble COMMAND --help for examples and details.";
 
 /// Use several boards as one computer, with the docker command.
 #[derive(Parser)]
@@ -39,76 +39,76 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run this board: form or join the cluster, run its tasks, answer the docker command.
+    /// Run the daemon: form or join the cluster, run tasks, and serve the Engine API.
     #[command(after_help = "\
 Examples:
-  bramble daemon                                   as bramble.service runs it at each start
+  bramble daemon                                   as bramble.service runs it at boot
   bramble daemon --card /media/card/bramble.toml   read another card
   bramble daemon --config /etc/bramble/bramble.toml --config /etc/bramble/more.toml
 
-Without options it reads /boot/firmware/bramble.toml, the card, and then /etc/bramble/bramble.toml.
+By default the daemon reads the card's file, /boot/firmware/bramble.toml, and then /etc/bramble/bramble.toml.
 
 Keys of the card and of settings files, all optional:
-  cluster = \"home\"                 cluster to found or join, together with a join-key; without one (or \"\") the
-                                   board waits for docker swarm init or join
-  join-key = \"…\"                   secret that boards prove themselves with, the same on all cards. Once the
-                                   board has joined, the key moves from the card to the state folder;
+  cluster = \"home\"                 cluster to create or join; needs a join-key. If unset (or \"\"), the board
+                                   waits for docker swarm init or join
+  join-key = \"…\"                   secret that authenticates boards, the same on all cards. Once the board
+                                   has joined, the key moves from the card to the state folder;
                                    bramble swarm join-key --rotate replaces it on all boards
-  boards = 3                       number of boards that found the cluster together
+  boards = 3                       number of boards that create the cluster together
   hostname = \"kitchen-{serial}\"    name in docker node ls; {serial}: six digits of the board's serial number
   api = \"/run/docker.sock\"         socket of the Engine API
-  api-tls = \"0.0.0.0:2376\"         the same for clients with a certificate (bramble context), or \"off\"
-  web = \"0.0.0.0:2378\"             address of the web page, or \"off\", as it is by default where api-tls is
+  api-tls = \"0.0.0.0:2376\"         address for clients with a certificate (bramble context), or \"off\"
+  web = \"0.0.0.0:2378\"             address of the web page, or \"off\" (the default if api-tls is \"off\")
   listen = \"0.0.0.0:2377\"          address for other boards
-  advertise = \"eth0\"               interface or address by which other boards reach this one
-  address-pool = \"10.20.0.0/16\"    range for the subnets of overlay networks, if this board founds the
-                                   cluster. Needed if other 10.x.y.z networks lie behind the router
+  advertise = \"eth0\"               interface or address at which other boards reach this board
+  address-pool = \"10.20.0.0/16\"    range for the subnets of overlay networks, if this board creates the
+                                   cluster. Needed if other 10.x.y.z networks are behind the router
   trusted-workers = \"join-key\"     workers on which docker commands work for the whole cluster, if this board
-                                   founds it: \"all\", \"join-key\" or \"none\". Change it later by bramble swarm
-                                   update --trusted-workers
-  volume-driver = \"local\"          driver of volumes for which none is named, if this board founds the
-                                   cluster: \"local\" or \"replicated\" (files on two boards). Change it later by
+                                   creates it: \"all\", \"join-key\" or \"none\". Change it later with
+                                   bramble swarm update --trusted-workers
+  volume-driver = \"local\"          default volume driver, if this board creates the cluster: \"local\" or
+                                   \"replicated\" (data on two boards). Change it later with
                                    bramble swarm update --volume-driver
-  state-dir = \"/var/lib/bramble\"   folder for what must survive a reboot
-  run-dir = \"/run/bramble\"         folder for the rest
+  state-dir = \"/var/lib/bramble\"   folder for persistent state
+  run-dir = \"/run/bramble\"         folder for runtime files
   containerd = \"/run/containerd/containerd.sock\"
-                                   containerd to use if it runs; else the daemon starts its own. A board stays
-                                   with the one that it has used first
+                                   containerd to use if it is running; otherwise the daemon starts its own.
+                                   A board keeps the containerd that it used first
   registry-mirror = \"http://10.0.0.2:5000\"
-                                   registry that is asked first for images of Docker Hub
+                                   registry that is tried first for Docker Hub images
   insecure-registries = [\"10.0.0.0/24\"]
                                    registries that may have any certificate, or no TLS. To trust a
-                                   certificate instead, put it into registries.pem beside this file
-  proxy = \"http://10.0.0.3:3128\"   HTTP proxy for registries; without it, HTTPS_PROXY, HTTP_PROXY and NO_PROXY
-  no-proxy = [\"lan\"]               hosts, domains and networks that are asked without that proxy
-  image-cleanup = 85               percentage of the data partition: when more of it is used, images that
-                                   nobody needs are removed; \"off\" or 0: never
+                                   certificate instead, put it in registries.pem next to this file
+  proxy = \"http://10.0.0.3:3128\"   HTTP proxy for registries; default: HTTPS_PROXY, HTTP_PROXY and NO_PROXY
+  no-proxy = [\"lan\"]               hosts, domains and networks that bypass the proxy
+  image-cleanup = 85               usage of the data partition, in percent, above which unused images are
+                                   removed; \"off\" or 0: never
   buildkit-image = \"moby/buildkit:buildx-stable-1\"
-                                   image of BuildKit, which docker build starts
+                                   BuildKit image that docker build starts
   generic-resources = [\"gpu=a\"]    resources that services can reserve, KIND=NAME or KIND=NUMBER
   log = \"info\"                     log level: error, warn, info, debug or trace
-  led = true                       show the board's state by its LED
-  watchdog = false                 restart the board if the daemon hangs, by /dev/watchdog0; true in the image
-  board-root = \"/\"                 where the kernel's files about the board are, for tests
+  led = true                       show the board's state on its LED
+  watchdog = false                 reboot the board if the daemon hangs (/dev/watchdog0); true in the image
+  board-root = \"/\"                 root of the kernel's files about the board, for tests
   [labels]                         labels for constraints: engine.labels.ssd == true
   ssd = \"true\"
 
-A card has more keys, for ssh, time zone and network: see bramble setup --help.")]
+A card has more keys, for SSH, time zone and network: see bramble setup --help.")]
     Daemon {
-        /// File of the card. Mistakes in it are reported, and the rest is used.
+        /// The card's settings file. Invalid settings are reported and skipped.
         #[arg(long, value_name = "FILE")]
         card: Option<PathBuf>,
-        /// Settings file. A mistake in it ends the daemon. Of several files, later ones win.
+        /// Settings file. An invalid setting stops the daemon. Later files override earlier ones.
         #[arg(long, value_name = "FILE")]
         config: Vec<PathBuf>,
     },
-    /// Show and choose which of the two systems on this board's card starts.
+    /// Show or choose which of the two systems on this board's card boots.
     #[command(after_help = slot::EXAMPLES)]
     Slot(slot::Arguments),
-    /// After an update: keep the new system once the board is healthy, else restart into the old one.
+    /// After an update: keep the new system once the board is healthy, or roll back to the old system.
     #[command(after_help = confirm::EXAMPLES)]
     Confirm(confirm::Arguments),
-    /// Apply the card's settings for host name, network, Wi-Fi, ssh and time zone.
+    /// Apply the card's settings for hostname, network, Wi-Fi, SSH and time zone.
     #[command(after_help = setup::EXAMPLES)]
     Setup(setup::Arguments),
     /// Show or change the password of the web page.
@@ -138,7 +138,7 @@ fn main() -> ExitCode {
         Command::Setup(arguments) => done(log("info").and_then(|()| setup::run(&arguments))),
         Command::Password(arguments) => done(password::run(&arguments)),
         Command::Restore(arguments) => done(restore::run(&arguments)),
-        Command::Names => done(dns::run().context("bramble names is started by the daemon")),
+        Command::Names => done(dns::run().context("bramble names is internal: the daemon starts it")),
         Command::BackupJob => done(backup::job::run().map_err(anyhow::Error::from)),
         Command::Ask(command) => done(cli::run(command, |api_client| {
             Box::pin(password::for_screen(api_client))
@@ -161,20 +161,19 @@ fn socket() -> PathBuf {
     Config::read(&Sources::default()).map_or_else(|_| client::socket(), |config| config.api)
 }
 
-/// Replaces this process by a new one with the same arguments and the same number, so that whoever keeps it running notices
-/// nothing. Returns only if that fails.
+/// Re-executes the daemon with the same arguments and process ID, so that its supervisor does not notice. Returns only on failure.
 fn start_anew() -> anyhow::Error {
     use std::os::unix::process::CommandExt as _;
     let mut arguments = std::env::args_os();
     let name = arguments.next().unwrap_or_else(|| "bramble".into());
     let arguments: Vec<_> = arguments.collect();
     let program = std::env::current_exe().unwrap_or_default();
-    // The second is there also when an update has replaced the first.
+    // `/proc/self/exe` still works after an update has replaced the binary.
     let [_, error] = [program.as_path(), Path::new("/proc/self/exe")].map(|program| {
         let mut command = std::process::Command::new(program);
         command.arg0(&name).args(&arguments).exec()
     });
-    anyhow::Error::new(error).context("starting the daemon anew")
+    anyhow::Error::new(error).context("restarting the daemon")
 }
 
 fn run(sources: &Sources) -> anyhow::Result<Next> {
@@ -183,12 +182,12 @@ fn run(sources: &Sources) -> anyhow::Result<Next> {
         if !sources.files.is_empty() {
             return Err(error);
         }
-        // Of a card: not worth a board.
+        // An invalid filter on the card must not stop the board.
         log("info")?;
         config.node.problems.push(format!("{error:#}"));
     }
     free_memory::keep_limits();
-    // Whatever the others have to do, other managers hear of their leader in time.
+    // Raft has its own runtime, so that other work cannot delay the leader's heartbeats.
     let raft = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .max_blocking_threads(4)
@@ -196,7 +195,7 @@ fn run(sources: &Sources) -> anyhow::Result<Next> {
         .enable_all()
         .build()?;
     node::set_store_runtime(raft.handle().clone());
-    // A board has 1 GB: two workers are enough for what is mostly waiting.
+    // A board has 1 GB of memory, and the work is mostly I/O: two workers are enough.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .max_blocking_threads(32)
@@ -210,9 +209,9 @@ fn run(sources: &Sources) -> anyhow::Result<Next> {
 }
 
 fn log(filter: &str) -> anyhow::Result<()> {
-    // Raft's own messages are for its authors; the store says what a user needs to know.
+    // openraft's log is for its developers; the store logs what users need.
     let filter = tracing_subscriber::EnvFilter::try_new(format!("{filter},openraft=off"))
-        .with_context(|| format!("log = \"{filter}\" is not a filter"))?;
+        .with_context(|| format!("log = \"{filter}\" is not a valid log filter"))?;
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_target(false)

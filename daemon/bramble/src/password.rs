@@ -1,5 +1,5 @@
-//! `bramble password`: the passwords of the web page. The cluster keeps a record of those that somebody chose; until then, that of
-//! administrators follows from the join key, which boards keep in their state folder.
+//! `bramble password`: the web page's passwords. The cluster stores a hash of each password that a user has set. Until then, the
+//! administrators' password is derived from the join key, which boards keep in their state folder.
 
 use anyhow::{bail, ensure};
 use clap::Args;
@@ -15,29 +15,28 @@ use web::{Credentials, password};
 pub const EXAMPLES: &str = "\
 Examples:
   bramble password                              show the password of the web page
-  bramble password --new                        replace it by a new one
+  bramble password --new                        generate a new password
   echo 'my own password' | bramble password --stdin
-  bramble password --role view --new            make a password for people who may only look
+  bramble password --role view --new            generate a password for read-only access
   bramble password --role view --off            remove that password
 
-The page is at http://CLUSTER.local:2378, and at that port of every board. Sign in only there: a service may
-answer at port 80. The password opens everything. With the password of the role view people can only look, and
-with that of the role deploy they can also start and change services. Whoever has signed in with an old
-password has to sign in again.";
+The page is at http://CLUSTER.local:2378, and on that port of every board. Sign in only there: port 80 may
+belong to a service. The admin password gives full access. The view role is read-only, and the deploy role
+can also start and change services. Changing a password signs out everyone who used the old password.";
 
 /// `bramble password`
 #[derive(Args)]
 pub struct Arguments {
-    /// Role that the password is for: view, deploy or admin.
+    /// Role of the password: view, deploy or admin.
     #[arg(long, value_parser = role, default_value = "admin")]
     role: AccessRole,
-    /// Make a new password, and show it.
+    /// Generate a new password and print it.
     #[arg(long, conflicts_with = "stdin")]
     new: bool,
-    /// Set the password that is the first line of the standard input.
+    /// Read the new password from the first line of standard input.
     #[arg(long)]
     stdin: bool,
-    /// Remove the password of the role view or deploy.
+    /// Remove the password of the view or deploy role.
     #[arg(long, conflicts_with_all = ["new", "stdin"])]
     off: bool,
 }
@@ -46,10 +45,10 @@ fn role(text: &str) -> Result<AccessRole, String> {
     AccessRole::parse(text).ok_or_else(|| "must be view, deploy or admin".to_owned())
 }
 
-/// Carries out the command.
+/// Runs the command.
 ///
 /// # Errors
-/// An explanation for the person who asked.
+/// A message for the user.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -59,10 +58,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.off {
         ensure!(
             role != AccessRole::Admin,
-            "administrators always have a password: --new changes it"
+            "the admin password cannot be removed: use --new to change it"
         );
         runtime.block_on(remove(&api_client, role))?;
-        println!("The role {role} has no password now.");
+        println!("Removed the password of the role {role}.");
         return Ok(());
     }
     if arguments.stdin {
@@ -80,7 +79,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The password that holds. A cluster without one gets one.
+/// The current password. Generates one if the cluster has none.
 async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidden<String>> {
     let new = match role {
         AccessRole::Admin => "bramble password --new".to_owned(),
@@ -88,11 +87,11 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
     };
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
     if labels.contains_key(&password::label(role)) {
-        bail!("the password was changed, and can't be read back: {new} makes another");
+        bail!("the password was changed and cannot be shown: run {new} to generate a new one");
     }
     ensure!(
         role == AccessRole::Admin,
-        "the role {role} has no password: {new} makes one"
+        "the role {role} has no password: run {new} to generate one"
     );
     match first(api_client).await? {
         Some(password) => Ok(password),
@@ -100,7 +99,7 @@ async fn current(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hid
     }
 }
 
-/// The password that follows from the join key, if this board has the key of its cluster.
+/// The initial password, derived from the join key, if this board has its cluster's key.
 async fn first(api_client: &ApiClient) -> anyhow::Result<Option<Hidden<String>>> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -114,7 +113,7 @@ async fn first(api_client: &ApiClient) -> anyhow::Result<Option<Hidden<String>>>
     Ok(key.map(|key| password::first(&key)))
 }
 
-/// The password for the board's own screen, which shows it until somebody changes it.
+/// The password for the console, which shows it until it is changed.
 pub async fn for_screen(api_client: &ApiClient) -> PagePassword {
     let Ok(cluster) = cluster(api_client).await else {
         return PagePassword::Unknown;
@@ -135,12 +134,12 @@ async fn renew(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidde
     Ok(password)
 }
 
-/// Sets a password that a person has chosen, unless another role has it.
+/// Sets a password chosen by the user, unless another role has it.
 async fn choose(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>) -> anyhow::Result<()> {
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
     let first = match labels.contains_key(password::LABEL) {
         true => None,
-        // Users of the socket who aren't root can't read the join key, and may choose a password too.
+        // Non-root users of the socket cannot read the join key, but may still set a password.
         false => first(api_client).await.unwrap_or_default(),
     };
     if let Some(other) = Credentials::new(&labels, first).other_role(password, role) {

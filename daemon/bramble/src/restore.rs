@@ -1,7 +1,8 @@
-//! `bramble restore`: what was set aside on this board, and how it comes back. With `--volume` or `--lost`, volumes come back from a backup.
+//! `bramble restore`: lists and restores the memberships that this board has set aside. With `--volume` or `--lost`, restores volumes from
+//! a backup.
 //!
-//! The first works on the state folder, so also while the daemon does not run. One that runs gets a signal to start anew; containers go on
-//! meanwhile.
+//! Memberships are restored in the state folder, so the daemon need not be running. A running daemon is signalled to restart; containers
+//! keep running.
 
 use crate::restore_cluster;
 use anyhow::Context as _;
@@ -17,47 +18,47 @@ use std::path::PathBuf;
 
 pub const EXAMPLES: &str = "\
 Examples:
-  bramble restore --volume db                  restore the last backup of a volume that is gone
-  bramble restore --volume db --as db-old      restore it beside the volume that is there
-  bramble restore --volume db --replace        restore it in place of the volume that is there
-  bramble restore --volume db --board home-2   its board is lost: its services go on from the backup
+  bramble restore --volume db                  restore the last backup of a removed volume
+  bramble restore --volume db --as db-old      restore it under another name
+  bramble restore --volume db --replace        replace the existing volume
+  bramble restore --volume db --board home-2   after its board is lost: resume its services from the backup
   bramble restore --volume db --as db-old --snapshot 1a2b3c4d
-                                               restore an older backup, which bramble backup ls lists
+                                               restore an older backup (see bramble backup ls)
   bramble restore --volume db --file data/app.conf > app.conf
                                                restore one file
   bramble restore --lost                       restore replicated volumes whose boards are all lost
-  bramble restore --cluster /mnt/usb/backups   all cards are lost: restore the cluster on the first new one
+  bramble restore --cluster /mnt/usb/backups   after all cards are lost: restore the cluster on a new card
   bramble restore --cluster sftp:me@nas:/home/backups
                                                the same from a server
   bramble restore                              list the memberships that this board has set aside
-  bramble restore 2026-12-21-copy              make this board that node again
-  bramble restore --delete 2026-12-21-copy     delete one for good
+  bramble restore 2026-12-21-copy              restore a membership: the board becomes that node again
+  bramble restore --delete 2026-12-21-copy     delete a membership permanently
 
-Use --cluster on a board with a new card, while the others are off. It becomes the first board of the cluster
-again, with all local volumes. Then switch on the others.
+Run --cluster on a board with a new card, while the other boards are off. That board becomes the cluster's
+first node, with all local volumes. Then switch on the other boards.
 
 A membership is a node's certificate and keys, and on a manager the cluster's services, secrets and configs,
-without volumes and images. A board sets it aside when its card is a copy of the card in another board that is
-on, when the node was removed from the cluster, and when it gives up an unused cluster for that of other
-boards. A node that was removed has to join again by docker swarm join. The last 5 are kept. Stores that a
-manager has set aside are listed too, and can only be deleted: the other managers have gone on without them.";
+but no volumes or images. A board sets its membership aside when its card is a clone of a running board's
+card, when the node is removed from the cluster, and when it leaves an unused cluster to join other boards.
+A removed node has to rejoin with docker swarm join. The last 5 memberships are kept. Stores that a manager
+has set aside are listed too, but can only be deleted: the other managers have newer state.";
 
 /// `bramble restore`
 #[derive(Args)]
 pub struct Arguments {
-    /// Membership to restore; without it, all are listed.
+    /// Membership to restore; if omitted, all memberships are listed.
     #[arg(conflicts_with = "volume")]
     name: Option<String>,
-    /// Delete it instead of restoring it.
+    /// Delete the membership instead of restoring it.
     #[arg(long, requires = "name")]
     delete: bool,
-    /// State folder of the daemon [default: that of the daemon that runs, else of the settings].
+    /// State folder of the daemon [default: that of the running daemon, or from the settings].
     #[arg(long, value_name = "FOLDER")]
     state_dir: Option<PathBuf>,
-    /// Place of the backups from which to restore the whole cluster, as for bramble backup init.
+    /// Repository from which to restore the whole cluster, as given to bramble backup init.
     #[arg(long, value_name = "PLACE", conflicts_with_all = ["name", "volume"])]
     cluster: Option<String>,
-    /// Volume to leave out, as this board has no room for it. May be given more than once.
+    /// Volume to skip, for example because this board has no room for it. Can be repeated.
     #[arg(long, value_name = "VOLUME", requires = "cluster")]
     without: Vec<String>,
     #[command(flatten)]
@@ -66,10 +67,10 @@ pub struct Arguments {
     volume: RestoreVolume,
 }
 
-/// Carries out the command.
+/// Runs the command.
 ///
 /// # Errors
-/// An explanation for the person who asked.
+/// A message for the user.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.volume.is_asked() {
         return backup::restore(&arguments.volume);
@@ -84,7 +85,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         (_, Some(place)) => {
             let daemon = daemon
                 .as_ref()
-                .context("the daemon does not answer: it has to run, as it restores the volumes")?;
+                .context("the daemon does not answer: it must be running to restore the volumes")?;
             &restore_cluster::prepare(place, &arguments.s3, &arguments.without, &state, &daemon.board)?
         }
         (Some(name), None) => name,
@@ -96,16 +97,16 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     if arguments.delete {
         set_aside::remove(&state, name)?;
-        println!("{name} is removed");
+        println!("{name} was deleted");
         return Ok(());
     }
     set_aside::request_restore(&state, name)?;
     match daemon.filter(|daemon| daemon.state == state) {
         Some(daemon) => {
-            kill(Pid::from_raw(daemon.process), Signal::SIGUSR1).context("telling the daemon")?;
-            println!("{name} comes back now: the daemon starts anew");
+            kill(Pid::from_raw(daemon.process), Signal::SIGUSR1).context("signalling the daemon")?;
+            println!("{name} comes back now: the daemon is restarting");
         }
-        None => println!("{name} comes back when the daemon starts"),
+        None => println!("{name} will be restored when the daemon starts"),
     }
     Ok(())
 }
@@ -119,7 +120,7 @@ struct Daemon {
 }
 
 impl Daemon {
-    /// Asks at the Engine API's socket.
+    /// Queries the Engine API's socket.
     fn find() -> Option<Self> {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]

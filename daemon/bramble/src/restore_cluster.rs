@@ -1,9 +1,9 @@
-//! `bramble restore --cluster`: the first board of new cards becomes the manager that a backup has, with all local volumes of the backup.
+//! `bramble restore --cluster`: makes the first board with a new card the manager from a backup, with all local volumes of that backup.
 //!
 //! ```text
-//!  the key ── the saved store ── volumes ── the store learns where they are, and is set aside ── the daemon starts anew with it
+//!  ask for the key ── restore the store ── restore volumes ── record their location, set the store aside ── restart the daemon
 //! ```
-//! Until the last step the board is what it was, and the same command may be given again.
+//! The board is unchanged until the last step, so the command can be retried.
 
 use anyhow::{Context as _, bail, ensure};
 use backend::{CLUSTER_BACKUP, FORMATS_IN_BACKUP, REPLICATED_IN_BACKUP};
@@ -18,11 +18,10 @@ use std::path::Path;
 /// The folder that the membership is restored to, below the state folder.
 const FOLDER: &str = "restored-cluster";
 
-/// Restores all but the last step: the name of the membership that is to come back. `without`: names of volumes that are left out.
-/// `board`: this board's name.
+/// Does all but the last step, and returns the name of the membership to restore. `without`: volumes to skip. `board`: this board's name.
 ///
 /// # Errors
-/// An explanation for the person who asked.
+/// A message for the user.
 pub fn prepare(
     text: &str,
     options: &S3Options,
@@ -34,7 +33,7 @@ pub fn prepare(
         Location::Board { board: None, folder } => Way::Folder(folder),
         Location::Server(way) => way,
         Location::Board { .. } => {
-            bail!("{text}: connect the disk to this board, mount it, and name its folder")
+            bail!("{text}: connect the disk to this board, mount it, and specify the folder")
         }
     };
     let access = ask_access(text, options)?;
@@ -51,15 +50,15 @@ pub fn prepare(
     let of_cluster = restore_newest_intact(&place, &key, &snapshots, &folder)?;
     let restored = replicated_volumes(&folder).and_then(|replicated| {
         let volumes = node::volumes_of_cluster_copy(&folder)?;
-        // Boards that had them may be there still, with newer files.
+        // The boards that held replicated volumes may still exist, with newer data.
         let restored = restore_all(text, &key, access, &volumes, &[without, &replicated[..]].concat())?;
-        // The saved cluster had the disk on a board that is lost.
+        // In the saved cluster, the disk was on a board that is now lost.
         if let Way::Folder(disk) = &place.way {
             node::note_backup_place(&folder, &format!("{board}:{}", disk.display()))?;
         }
         node::note_restored_volumes(&folder, &restored).map(|()| replicated)
     });
-    // It has the cluster's keys in plain.
+    // The folder contains the cluster's keys unencrypted.
     let replicated = restored.inspect_err(|_| drop(atomicfile::remove_folder(&folder)))?;
     let name = set_aside::put_restored(state, &folder)?;
     println!(
@@ -94,25 +93,22 @@ fn restore_newest_intact<'a>(
         let content = backup::open(place, key, report)?.content(&snapshot.id)?;
         let reason = match content.restore(CLUSTER_BACKUP, folder, false, &Report::default()) {
             Ok(restored) if restored.lost.is_empty() => return Ok(snapshot),
-            Ok(restored) => format!("it has lost {}", restored.lost.join(", ")),
+            Ok(restored) => format!("these files are lost: {}", restored.lost.join(", ")),
             Err(backup::Error::Failed(reason)) => reason,
             Err(error) => return Err(error.into()),
         };
-        eprintln!(
-            "The cluster's backup of {} can't be used: {reason}",
-            snapshot.time
-        );
+        eprintln!("Cannot use the cluster's backup from {}: {reason}", snapshot.time);
     }
     bail!("none of the cluster's backups can be restored")
 }
 
-/// The names of the cluster's replicated volumes. Refuses a cluster that this release can't read, before any volume is restored.
+/// The names of the cluster's replicated volumes. Refuses a cluster that this release cannot read, before any volume is restored.
 fn replicated_volumes(folder: &Path) -> anyhow::Result<Vec<String>> {
     // Backups of earlier releases lack both files.
     match std::fs::read(folder.join(FORMATS_IN_BACKUP)) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         formats => {
-            check_copied(&formats?).context("the backup is of a newer release, and nothing was restored")?
+            check_copied(&formats?).context("the backup is from a newer release; nothing was restored")?
         }
     }
     Ok(atomicfile::read_json(&folder.join(REPLICATED_IN_BACKUP))?.unwrap_or_default())

@@ -1,7 +1,6 @@
-//! The Engine API over TCP: a manager's board shows a certificate with its own names, made anew when those change.
+//! The Engine API over TCP. A manager presents a certificate for its own names and addresses, and reissues it when they change.
 //!
-//! Managers sign it themselves, so the API answers also without a quorum. A worker has no key to sign with and answers no one over
-//! TCP.
+//! Managers sign the certificate themselves, so the API works without a quorum. A worker has no signing key and does not serve TCP.
 
 use controlapi::access;
 use model::Timestamp;
@@ -19,17 +18,17 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The address of the API over TCP unless the settings say otherwise: Docker's port for TLS.
+/// The API's default TCP address: Docker's port for TLS.
 pub const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 2376);
-/// Between two looks at this board's own names.
+/// How often this board's names and addresses are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// The same while there is nothing to show yet.
+/// The interval while there is no certificate yet.
 const FIRST_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Opens the listener that a key of the settings asks for. A port that is taken is an error only if a person chose it.
+/// Opens the listener for the setting `key`. A port in use is an error only if the user configured it.
 ///
 /// # Errors
-/// If another program listens at the address that was set.
+/// If another program listens on the configured address.
 pub fn listen(key: &str, listen: Listen, usual: SocketAddr) -> anyhow::Result<Option<TcpListener>> {
     let (address, chosen) = match listen {
         Listen::Off => return Ok(None),
@@ -39,19 +38,19 @@ pub fn listen(key: &str, listen: Listen, usual: SocketAddr) -> anyhow::Result<Op
     match server::http::listen(address) {
         Ok(listener) => Ok(Some(listener)),
         Err(error) if chosen => {
-            Err(anyhow::Error::new(error).context(format!("{key}: listening at {address}")))
+            Err(anyhow::Error::new(error).context(format!("{key}: listening on {address}")))
         }
         Err(error) => {
-            tracing::warn!(%error, %address, key, "the usual port of a server is taken, so it is off");
+            tracing::warn!(%error, %address, key, "default port is in use; the server is disabled");
             Ok(None)
         }
     }
 }
 
-/// TLS settings with this board's certificate; none while it has no authority to sign that.
+/// TLS settings with this board's certificate; none while the board has no CA to sign it.
 #[derive(Default)]
 pub struct BoardTls {
-    /// For the Engine API, which asks for certificates of its own.
+    /// For the Engine API, which requires client certificates.
     pub api: watch::Sender<Option<Arc<ServerConfig>>>,
     /// For the web page.
     pub page: watch::Sender<Option<Arc<ServerConfig>>>,
@@ -84,7 +83,7 @@ struct CertificateNames {
     addresses: BTreeSet<IpAddr>,
 }
 
-/// Keeps the certificate of this board as it has to be, until shutdown.
+/// Keeps this board's certificate up to date until shutdown.
 pub async fn certify(node: Arc<Node>, tls: Arc<BoardTls>, shutdown: CancellationToken) {
     tokio::select! {
         () = shutdown.cancelled() => {}
@@ -121,7 +120,9 @@ async fn renew(node: &Node, tls: &BoardTls) -> std::convert::Infallible {
                 if !last.as_ref().is_some_and(fresh) {
                     match tls.make(node, &ca, &wanted) {
                         Ok(()) => last = Some((wanted, now)),
-                        Err(error) => tracing::warn!(%error, "no certificate for the Engine API over TCP"),
+                        Err(error) => {
+                            tracing::warn!(%error, "cannot issue a certificate for the Engine API over TCP")
+                        }
                     }
                 }
             }

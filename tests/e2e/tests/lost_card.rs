@@ -152,7 +152,7 @@ fn a_manager_is_locked_out(lab: &Lab, ask: &Board, lost: &Board, off: &Board) ->
         &said,
         &format!("{} lacks the join key and the root key: it is off", off.name()),
     )?;
-    contains(&said, "The old root key counts until")?;
+    contains(&said, "The old root key stays valid until")?;
     ensure!(
         docker(ask, "swarm join-token -q worker")? != token,
         "the token stays"

@@ -1,4 +1,4 @@
-//! `bramble context`: client certificates in bundles, listed, taken back.
+//! `bramble context`: creates, lists and revokes client certificates.
 
 use crate::bundle::Bundle;
 use anyhow::{Context as _, bail};
@@ -18,10 +18,10 @@ const PORT: u16 = 2376;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble context create                           write bramble.dockercontext: all rights, valid for a year
+  bramble context create                           write bramble.dockercontext: full access, valid for a year
   bramble context create --role deploy --name ci   write ci.dockercontext: start and change services
   bramble context ls                               list certificates
-  bramble context revoke 5c0ffee5                  revoke the one whose id begins so
+  bramble context revoke 5c0ffee5                  revoke the certificate with this ID prefix
 
 On your own computer:
   ssh root@home-1.local bramble context create --output - >home.dockercontext
@@ -30,14 +30,15 @@ On your own computer:
 
 pub(crate) const CREATE: &str = "\
 Examples:
-  bramble context create                             all rights, valid for a year, in bramble.dockercontext
-  bramble context create --role view --name ann      for ann, who may only look, in ann.dockercontext
+  bramble context create                             full access, valid for a year, in bramble.dockercontext
+  bramble context create --role view --name ann      read-only access for ann, in ann.dockercontext
   bramble context create --days 30                   valid for a month
   bramble context create --host home.example.org     for clients that reach this board by that name
   ssh root@home-1.local bramble context create --output - >home.dockercontext
-                                                     for your own computer, typed there
+                                                     run this on your own computer
 
-The file holds a private key: whoever has it has the role. Import it with docker context import NAME FILE.";
+The file contains a private key: anyone with the file has its role.
+Import it with docker context import NAME FILE.";
 
 const LS: &str = "\
 Example:
@@ -45,10 +46,10 @@ Example:
 
 const REVOKE: &str = "\
 Examples:
-  bramble context revoke 5c0ffee51e1eafa2   the whole id, as bramble context ls shows it
-  bramble context revoke 5c0                its beginning is enough if no other id begins so
+  bramble context revoke 5c0ffee51e1eafa2   the full ID, as shown by bramble context ls
+  bramble context revoke 5c0                a unique prefix of the ID
 
-All boards refuse the certificate from now on.";
+All boards reject the certificate from then on.";
 
 /// Subcommands of `bramble context`.
 #[derive(Subcommand)]
@@ -56,13 +57,13 @@ pub enum Context {
     /// Create a client certificate, in a file for `docker context import`.
     #[command(after_help = CREATE)]
     Create {
-        /// Rights of its holder.
+        /// Permissions of the certificate.
         #[arg(long, value_enum, default_value_t = Role::Admin)]
         role: Role,
-        /// Name of the person or program that it is for.
+        /// Name of the person or program that will use the certificate.
         #[arg(long, default_value = "bramble")]
         name: String,
-        /// Days until it expires.
+        /// Days until the certificate expires.
         #[arg(long, default_value_t = 365)]
         days: u64,
         /// Name or address by which the client reaches this board, HOST[:PORT] [default: the board's address].
@@ -78,19 +79,19 @@ pub enum Context {
     /// Revoke a certificate.
     #[command(after_help = REVOKE)]
     Revoke {
-        /// Id of the certificate, or its beginning.
+        /// ID of the certificate, or a unique prefix.
         id: String,
     },
 }
 
-/// Rights of a certificate's holder.
+/// Permissions of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Role {
-    /// See everything but secrets, tokens and keys.
+    /// Read everything except secrets, tokens and keys.
     View,
     /// Also create, change and remove services, networks, secrets and configs.
     Deploy,
-    /// All rights.
+    /// Full access.
     Admin,
 }
 
@@ -123,7 +124,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
             output,
         } => {
             let output = output.unwrap_or_else(|| format!("{}.dockercontext", plain(&name)).into());
-            // Before a certificate is made that nobody would have.
+            // Open the file first, so that no certificate is issued that cannot be saved.
             let mut file = open(&output)?;
             let wanted = json!({ "Name": name, "Role": AccessRole::from(role), "Days": days });
             let made = create(api_client, wanted, host.as_deref(), &mut file).await;
@@ -140,7 +141,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
                 grant.expires_at
             );
             eprintln!(
-                "Take it to your computer: docker context import NAME {}",
+                "Copy the file to your computer and run: docker context import NAME {}",
                 output.display()
             );
             Ok(())
@@ -149,7 +150,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
         Context::Revoke { id } => {
             let usable = !id.is_empty() && id.chars().all(|c| c.is_ascii_alphanumeric());
             if !usable {
-                bail!("\"{id}\" is not the id of a certificate: see bramble context ls");
+                bail!("\"{id}\" is not a certificate ID: see bramble context ls");
             }
             api_client
                 .ask(Method::DELETE, &format!("/bramble/contexts/{id}"), None)
@@ -169,11 +170,16 @@ fn open(output: &Path) -> anyhow::Result<Box<dyn std::io::Write>> {
         .create_new(true)
         .mode(0o600)
         .open(output)
-        .with_context(|| format!("writing {} (--output FILE names another file)", output.display()))?;
+        .with_context(|| {
+            format!(
+                "writing {} (use --output FILE to choose another file)",
+                output.display()
+            )
+        })?;
     Ok(Box::new(file))
 }
 
-/// Has a certificate made, and writes a bundle with it to `into`.
+/// Requests a certificate, and writes a bundle with it to `into`.
 async fn create(
     api_client: &ApiClient,
     wanted: Value,
@@ -200,13 +206,14 @@ async fn create(
     Ok(made.grant)
 }
 
-/// The address of this board, or of a manager if this is a worker: workers have no key to answer with over TCP.
+/// The address of this board, or of a manager if this is a worker: workers have no key to serve TCP with.
 async fn own(api_client: &ApiClient) -> anyhow::Result<String> {
     let info: Value = api_client.json(Method::GET, "/info", None).await?;
     match reached(&info["Swarm"]) {
         Some(address) => url(&address),
         None => bail!(
-            "this board is in no cluster yet: say where it is reached (--host), after docker swarm init or join"
+            "this board is not in a cluster yet: run docker swarm init or join first, and pass its address \
+             with --host"
         ),
     }
 }
@@ -233,7 +240,7 @@ fn url(host: &str) -> anyhow::Result<String> {
         "" => PORT,
         port => port
             .parse()
-            .with_context(|| format!("--host {host}: not a port"))?,
+            .with_context(|| format!("--host {host}: invalid port"))?,
     };
     let is_name = |c: char| c.is_ascii_alphanumeric() || "-._[]:".contains(c);
     if name.is_empty() || !name.chars().all(is_name) {
@@ -256,7 +263,7 @@ fn plain(name: &str) -> String {
 async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
     let grants: Vec<Grant> = api_client.json(Method::GET, "/bramble/contexts", None).await?;
     if grants.is_empty() {
-        eprintln!("There are no certificates yet: bramble context create makes one.");
+        eprintln!("There are no certificates yet: run bramble context create to create one.");
         return Ok(());
     }
     let width = grants.iter().map(|grant| grant.name.chars().count()).max();

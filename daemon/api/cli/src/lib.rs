@@ -24,7 +24,7 @@ use std::path::PathBuf;
 /// A command.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Let people use the cluster from their own computers, by client certificates.
+    /// Manage client certificates, for using the cluster from other computers.
     #[command(after_help = context::EXAMPLES)]
     Context {
         /// The subcommand.
@@ -44,10 +44,10 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
-    /// Save volumes and the cluster itself to a disk or a server, by hand or every night.
+    /// Back up volumes and the cluster itself to a disk or a server, on demand or nightly.
     #[command(after_help = backup::EXAMPLES)]
     Backup(backup::Backup),
-    /// Move volumes to another board, keep their files on two, or choose which copy counts.
+    /// Move volumes to another board, replicate them, or choose which copy to use.
     #[command(after_help = volume::EXAMPLES)]
     Volume {
         /// The subcommand.
@@ -57,7 +57,7 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
-    /// List, follow and cancel moves of volumes, backups and restores.
+    /// List, follow and cancel volume moves, backups and restores.
     #[command(after_help = operation::EXAMPLES)]
     Operation {
         /// The subcommand.
@@ -67,18 +67,18 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
-    /// Update the system of all boards in the cluster, one after the other.
+    /// Update the system of all boards in the cluster, one board at a time.
     #[command(after_help = update::EXAMPLES)]
     Update(update::Update),
-    /// Show this board on one screen: name, addresses, state, problems, and what to do next.
+    /// Show this board's status screen: name, addresses, state, problems and next steps.
     #[command(after_help = console::EXAMPLES)]
     Console(console::Console),
 }
 
-/// Runs a command. `password`: finds that of the web page, for the board's own screen.
+/// Runs a command. `password` looks up the web page's password for the console.
 ///
 /// # Errors
-/// The text for the person who asked.
+/// A message for the user.
 pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -104,13 +104,13 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Console(console) => {
             let done = runtime.block_on(console::run(console, password));
-            // A read of keys that never come must not keep the process alive.
+            // A blocked read of standard input must not keep the process alive.
             runtime.shutdown_background();
             done
         }
     };
     if done.is_err() {
-        // Else the error would be on the same line as the last progress.
+        // Clear the progress line before the error is printed.
         terminal::show_progress("");
     }
     done

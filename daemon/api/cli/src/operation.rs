@@ -13,16 +13,16 @@ use tokio::time::{Instant, sleep};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble operation ls             what is under way, and what has ended lately
-  bramble operation follow 4fq     shows its progress until it ends; the beginning of an id will do
-  bramble operation cancel 4fq     undoes it
+  bramble operation ls             list running and recent operations
+  bramble operation follow 4fq     show an operation's progress until it ends; an ID prefix is enough
+  bramble operation cancel 4fq     cancel an operation and roll it back
 
-The managers carry operations out, so these go on when the command that started them ends.";
+The managers run operations, so an operation continues when the command that started it exits.";
 
 const PATH: &str = "/bramble/operations";
-/// Between two looks at an operation.
+/// How often an operation is polled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// For the cluster to answer again: it may be electing a leader, or this board's daemon may be restarting.
+/// How long to retry while the cluster is unavailable, as during an election or a restart of this board's daemon.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// Characters of an id in a list.
 const SHORT_ID: usize = 12;
@@ -44,7 +44,7 @@ pub enum Command {
         #[arg(value_parser = id)]
         id: String,
     },
-    /// Undo an operation that is under way.
+    /// Cancel a running operation and roll it back.
     #[command(after_help = EXAMPLES)]
     Cancel {
         /// The operation's id.
@@ -101,7 +101,7 @@ pub(crate) async fn carry_out(api_client: &ApiClient, spec: &OperationSpec) -> a
     }
     show_progress("");
     match cancel(api_client, id.as_str()).await {
-        Ok(()) => eprintln!("cancelling; press Ctrl-C again to leave the rest to the managers"),
+        Ok(()) => eprintln!("cancelling; press Ctrl-C again to exit and let the managers finish"),
         Err(error) => eprintln!("{error:#}"),
     }
     tokio::select! {
@@ -136,7 +136,7 @@ async fn follow(api_client: &ApiClient, id: &str) -> anyhow::Result<Operation> {
             Err(error) if status(&error).is_some_and(|status| status < 500) => return Err(explain(error)),
             Err(error) if answered.elapsed() > TIMEOUT => {
                 return Err(error.context(format!(
-                    "the operation goes on once the cluster answers: bramble operation follow {id}"
+                    "the operation resumes when the cluster is available: see bramble operation follow {id}"
                 )));
             }
             Err(_) => {
@@ -171,7 +171,7 @@ fn stage(operation: &Operation) -> String {
     }
 }
 
-/// The stage with what is known of it: `copying (db: 40 % of 2 GB)`.
+/// The stage with its details: `copying (db: 40 % of 2 GB)`.
 fn progress(operation: &Operation) -> String {
     let of_step = operation
         .progress

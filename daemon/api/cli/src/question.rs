@@ -1,9 +1,9 @@
-//! Questions to whoever gave a command. All behave alike:
+//! Prompts for the user. All prompts behave alike:
 //!
-//! - They are on standard error: standard output may go to a file.
+//! - Prompts go to standard error, because standard output may be redirected.
 //! - Answers are read without a terminal too: scripts write them to standard input, and `ssh` does so without `-t`.
-//! - An empty answer, the end of the input and Ctrl-C end the command. So it asks before it changes anything.
-//! - What is typed is shown: people copy keys from paper.
+//! - An empty answer, the end of the input and Ctrl-C abort the command, so commands prompt before they change anything.
+//! - Input is echoed, because users copy keys from paper.
 
 use anyhow::{Context as _, bail};
 use std::io::{BufRead, IsTerminal as _};
@@ -11,18 +11,18 @@ use std::io::{BufRead, IsTerminal as _};
 /// Longest answer, in bytes.
 const MAX_ANSWER: u64 = 4096;
 
-/// Asks for a text. Returns it without spaces around it.
+/// Prompts for a text, and returns it trimmed.
 ///
 /// # Errors
 /// If there is no answer.
 pub fn ask(question: &str) -> anyhow::Result<String> {
     match read_answer(question)? {
         Some(answer) if !answer.is_empty() => Ok(answer),
-        _ => bail!("there was no answer: nothing was changed"),
+        _ => bail!("no answer given; nothing was changed"),
     }
 }
 
-/// Asks whether to go on.
+/// Asks for confirmation.
 ///
 /// # Errors
 /// Unless the answer is yes.
@@ -33,16 +33,16 @@ pub(crate) fn confirm(question: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Waits until somebody presses Enter. Returns true if that person can do so again.
+/// Waits for Enter. Returns true if the user can be prompted again.
 ///
 /// # Errors
-/// If the input can't be read.
+/// If the input cannot be read.
 pub(crate) fn wait_for_enter(question: &str) -> anyhow::Result<bool> {
     let answer = read_answer(question)?;
     Ok(can_press_again(answer.as_deref(), std::io::stdin().is_terminal()))
 }
 
-/// Nobody is there at the end of the input, nor where a pipe goes on with words: `yes` would do so for ever.
+/// False at the end of the input, and for a pipe that sends text: `yes` would cause an endless loop.
 fn can_press_again(answer: Option<&str>, is_terminal: bool) -> bool {
     answer.is_some_and(|answer| is_terminal || answer.is_empty())
 }
@@ -53,7 +53,7 @@ fn read_answer(question: &str) -> anyhow::Result<Option<String>> {
     let input = std::io::stdin();
     let answer = read_line(input.lock());
     if !input.is_terminal() {
-        // Nobody sees the Enter key that ends the line there.
+        // Without a terminal, the newline is not echoed.
         eprintln!();
     }
     answer

@@ -12,17 +12,17 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble swarm update --trusted-workers none   docker commands work on managers only
   bramble swarm join-key                        show the join key, and boards that lack it
-  bramble swarm lock-out home-3                 its card is lost: remove the board and replace all keys";
+  bramble swarm lock-out home-3                 after a card is lost: remove the board and replace all keys";
 
 const UPDATE_EXAMPLES: &str = "\
 Examples:
   bramble swarm update --trusted-workers none       docker commands work on managers only
   bramble swarm update --trusted-workers join-key   also on workers with the join key (the default)
   bramble swarm update --trusted-workers all        also on workers that joined with a token
-  bramble swarm update --volume-driver replicated   new volumes have their files on two boards
+  bramble swarm update --volume-driver replicated   new volumes are replicated to two boards
   bramble swarm update --volume-affinity false      tasks may start without their data, as in Swarm
 
-Whoever may use the docker command on a trusted worker has all rights in the cluster.";
+Anyone who can use the docker command on a trusted worker has full access to the cluster.";
 
 /// Subcommands of `bramble swarm`.
 #[derive(Subcommand)]
@@ -37,7 +37,7 @@ pub enum Swarm {
         /// Workers on which docker commands work for the whole cluster, as on managers.
         #[arg(long, value_enum, value_name = "WORKERS")]
         trusted_workers: Option<Trusted>,
-        /// Driver of new volumes for which none is named.
+        /// Default driver of new volumes.
         #[arg(long, value_enum, value_name = "DRIVER")]
         volume_driver: Option<Driver>,
         /// Whether tasks stay with their local volumes, for services without the label bramble.volume_affinity.
@@ -47,17 +47,17 @@ pub enum Swarm {
     /// Show or replace the join key, and list boards that lack the newest keys.
     #[command(after_help = keys::JOIN_KEY_EXAMPLES)]
     JoinKey(keys::JoinKey),
-    /// Lock out a lost card: remove its board, and replace all keys that let somebody in.
+    /// Lock out a lost card: remove its board, and replace all keys that give access to the cluster.
     #[command(after_help = keys::LOCK_OUT_EXAMPLES)]
     LockOut(keys::LockOut),
 }
 
-/// Workers that answer for the whole cluster.
+/// Workers that serve requests for the whole cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Trusted {
     /// All workers.
     All,
-    /// Workers that joined by the join key.
+    /// Workers that joined with the join key.
     JoinKey,
     /// No worker.
     None,

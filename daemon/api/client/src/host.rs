@@ -15,7 +15,7 @@ const SOCKET: &str = "/run/docker.sock";
 /// Largest file in a bundle of `bramble context create`, in bytes.
 const MAX_FILE: u64 = 64 << 10;
 
-/// A connection, of whatever kind.
+/// A connection over either transport.
 pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
@@ -24,13 +24,13 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 pub enum Host {
     /// On this machine.
     Unix(PathBuf),
-    /// Elsewhere.
+    /// On another machine.
     Tls {
         /// `host:port`.
         address: String,
-        /// The name that the certificate there must be for.
+        /// The name that the server's certificate must have.
         name: ServerName<'static>,
-        /// The authority to trust, and the certificate to show.
+        /// The CA to trust, and the client certificate.
         config: Arc<rustls::ClientConfig>,
     },
 }
@@ -44,11 +44,11 @@ struct TlsFiles {
 }
 
 impl Host {
-    /// The host of a person's words: `--context FILE`, else `--host`, else DOCKER_HOST, else the usual socket. TCP without a
-    /// context takes its certificates from the folder DOCKER_CERT_PATH, as the docker command does.
+    /// Resolves the host from `--context FILE`, `--host`, DOCKER_HOST or the default socket, in that order. TCP without a context reads its
+    /// certificates from the folder DOCKER_CERT_PATH, as the docker command does.
     ///
     /// # Errors
-    /// Tells what is missing, or can't be read.
+    /// If certificates are missing or unreadable.
     pub fn find(context: Option<&Path>, host: Option<&str>) -> anyhow::Result<Self> {
         if let Some(file) = context {
             let (said, proofs) = unpack(file).with_context(|| format!("reading {}", file.display()))?;
@@ -63,8 +63,8 @@ impl Host {
             None => {
                 let folder = std::env::var("DOCKER_CERT_PATH").map_err(|_| {
                     anyhow!(
-                        "{host}: TCP needs a client certificate (bramble context create): its files in the folder DOCKER_CERT_PATH, or for \
-                         bramble update --context FILE"
+                        "{host}: TCP needs a client certificate (see bramble context create): put its files \
+                         in the folder DOCKER_CERT_PATH, or use bramble update --context FILE"
                     )
                 })?;
                 let read = |name: &str| {
@@ -85,15 +85,15 @@ impl Host {
         let (address, name) = parts(host)?;
         let mut roots = rustls::RootCertStore::empty();
         for root in CertificateDer::pem_slice_iter(&proofs.root) {
-            roots.add(root?).context("the root certificate")?;
+            roots.add(root?).context("invalid root certificate")?;
         }
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&proofs.certificate).collect();
-        let key = PrivateKeyDer::from_pem_slice(&proofs.key).context("the client's key")?;
+        let key = PrivateKeyDer::from_pem_slice(&proofs.key).context("invalid client key")?;
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
-            .with_client_auth_cert(chain.context("the client's certificate")?, key)?;
+            .with_client_auth_cert(chain.context("invalid client certificate")?, key)?;
         Ok(Self::Tls {
             address,
             name,
@@ -104,7 +104,7 @@ impl Host {
     /// A new connection.
     ///
     /// # Errors
-    /// If nobody answers there, or another one than expected.
+    /// If the connection fails, or the server's certificate does not match.
     pub(crate) async fn connect(&self) -> anyhow::Result<Box<dyn Connection>> {
         match self {
             Self::Unix(socket) => Ok(Box::new(connect_unix(socket).await?)),
@@ -129,7 +129,7 @@ impl Host {
 /// Connects to a socket of this machine.
 ///
 /// # Errors
-/// If nobody serves it, or this user may not use it: with what to do.
+/// If the daemon is not listening, or permission is denied. The error says what to do.
 pub(crate) async fn connect_unix(socket: &Path) -> anyhow::Result<UnixStream> {
     let connected = UnixStream::connect(socket).await;
     connected.map_err(|error| {
@@ -140,7 +140,7 @@ pub(crate) async fn connect_unix(socket: &Path) -> anyhow::Result<UnixStream> {
 
 fn advice(error: ErrorKind) -> &'static str {
     match error {
-        ErrorKind::PermissionDenied => "give this command as root (sudo)",
+        ErrorKind::PermissionDenied => "run this command as root (sudo)",
         _ => "is bramble running here?",
     }
 }
@@ -151,18 +151,18 @@ fn unix_path(host: &str) -> anyhow::Result<Option<PathBuf>> {
         Some(("unix", path)) => Ok(Some(path.into())),
         Some(("tcp", _)) => Ok(None),
         Some((scheme, _)) => bail!(
-            "{host}: this command can't use {scheme}://. Give it on a board, without DOCKER_HOST. For bramble update there is also --context \
-             FILE (bramble context create makes one)"
+            "{host}: this command cannot use {scheme}://. Run it on a board, without DOCKER_HOST. bramble \
+             update also accepts --context FILE (see bramble context create)"
         ),
         None => Ok(host.contains('/').then(|| host.into())),
     }
 }
 
-/// The address to connect to, `host:port`, and the name that the certificate there must be for.
+/// The address to connect to, `host:port`, and the name that the server's certificate must have.
 fn parts(host: &str) -> anyhow::Result<(String, ServerName<'static>)> {
     let bare = host.strip_prefix("tcp://").unwrap_or(host);
     let address = match bare.rsplit_once(':') {
-        // The colons of an address in brackets are its own.
+        // Colons inside brackets belong to an IPv6 address.
         Some((name, port)) if port.parse::<u16>().is_ok() && !name.is_empty() => bare.to_owned(),
         _ => format!("{bare}:2376"),
     };
@@ -203,7 +203,7 @@ fn unpack(file: &Path) -> anyhow::Result<(String, TlsFiles)> {
     }
     match host {
         Some(host) if !proofs.key.is_empty() => Ok((host, proofs)),
-        _ => bail!("it was not written by bramble context create"),
+        _ => bail!("not a file written by bramble context create"),
     }
 }
 

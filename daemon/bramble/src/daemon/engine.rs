@@ -13,11 +13,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Takes up the containers, networks and copies of volumes that are there. `labels`: those of the board. `conditions` takes what is wrong
-/// with them.
+/// Recovers the existing containers, networks and volume replicas, and reports their problems to `conditions`. `labels` are the board's.
 ///
 /// # Errors
-/// If the kernel or containerd can't be used.
+/// If the kernel or containerd cannot be used.
 pub async fn open(
     config: &Config,
     labels: watch::Receiver<Labels>,
@@ -26,7 +25,7 @@ pub async fn open(
 ) -> anyhow::Result<(Network, Engine, Runtime)> {
     let network = Network::open(networking(config, page.port_80()))
         .await
-        .context("the board's network")?;
+        .context("setting up the board's network")?;
     let paths = appliance::slots::Paths::below(&config.node.board_root);
     let networking: Arc<dyn Networking> = Arc::new(PagesNetworking {
         networking: Arc::new(network.clone()),
@@ -34,11 +33,11 @@ pub async fn open(
     });
     let replicated = Replicated::open(&config.node.state_dir)
         .await
-        .context("copies of volumes")?;
+        .context("opening the volume replicas")?;
     let mounts = replicated.mounts();
     let runtime = Runtime::open(containers(config, paths, labels), networking.clone(), mounts)
         .await
-        .context("containers")?;
+        .context("starting the container runtime")?;
     let damage = replicated.problem();
     conditions.set(
         Source::Copies,
@@ -54,7 +53,7 @@ pub async fn open(
 
 fn networking(config: &Config, port_80: Option<u16>) -> dataplane::Config {
     dataplane::Config {
-        // It lasts, so that boards that all lost their power find each other again without a manager.
+        // Persistent, so that boards can reconnect without a manager after all of them lost power.
         wireguard_key: config.node.state_dir.join("wireguard.key"),
         port_80,
         ..dataplane::Config::in_run_dir(&config.node.run_dir)
@@ -66,7 +65,7 @@ fn containers(
     paths: appliance::slots::Paths,
     of_board: watch::Receiver<Labels>,
 ) -> runtime::Config {
-    // A slot that is confirmed, or that came to nothing, changes them; so does a cable.
+    // The labels change when a slot is confirmed or rolled back, and when a cable is plugged in.
     let labels = move || {
         let mut all = of_board.borrow().clone();
         all.extend(appliance::slots::facts(&paths).map_or_else(BTreeMap::new, |facts| facts.labels()));

@@ -21,10 +21,10 @@ use std::time::Duration;
 use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
 
-/// For streams that never end by themselves (sessions, logs) after the node's life.
+/// Grace period after the node has stopped, for streams that never end on their own (sessions, logs).
 const STREAMS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Sockets that the daemon listens at.
+/// The daemon's listening sockets.
 pub struct Sockets {
     boards: TcpListener,
     loopback: Option<TcpListener>,
@@ -36,16 +36,16 @@ pub struct Sockets {
 }
 
 impl Sockets {
-    /// Begins to listen.
+    /// Binds the sockets.
     ///
     /// # Errors
-    /// If one of them can't be used.
+    /// If a socket cannot be bound.
     pub fn bind(config: &Config, web: WebPage) -> anyhow::Result<Self> {
         let listen = config.node.listen;
         let boards = server::http::listen(listen);
         let buildkit = config.buildkit_image.clone();
         Ok(Self {
-            boards: boards.with_context(|| format!("listening at {listen}"))?,
+            boards: boards.with_context(|| format!("listening on {listen}"))?,
             loopback: listen_at_loopback(listen),
             api: listen_api(&config.api)?,
             api_tls: tcp::listen("api-tls", config.api_tls, tcp::DEFAULT_LISTEN)?,
@@ -54,7 +54,7 @@ impl Sockets {
         })
     }
 
-    /// Answers at all of them until `shutdown`; streams of other boards go on until a moment after `ended`.
+    /// Serves all sockets until `shutdown`. Streams from other boards stay open until shortly after `ended`.
     pub fn serve(
         self,
         backend: Arc<Backend>,
@@ -77,7 +77,7 @@ impl Sockets {
         };
         let boards = serve_boards(&node, listeners, router.clone(), backend.clone(), shutdown, ended);
         tasks.spawn("server for other boards", boards);
-        // Whoever may open the socket is an administrator.
+        // Every client that can open the socket is an administrator.
         let local = server::for_client(server::router_with(backend, Arc::new(builder)), Client::local());
         tasks.spawn(
             "Engine API",
@@ -97,7 +97,7 @@ impl Sockets {
     }
 }
 
-/// Serves other boards until `shutdown`, and streams that are open then until a moment after `ended`.
+/// Serves other boards until `shutdown`. Open streams continue until shortly after `ended`.
 fn serve_boards(
     node: &Arc<Node>,
     listeners: Listeners,
@@ -139,7 +139,7 @@ fn serve_boards(
     }
 }
 
-/// Listens at loopback, where this board calls itself, if it does not listen there already.
+/// Binds the loopback address, which the node uses to call itself, unless `listen` covers it.
 fn listen_at_loopback(listen: SocketAddr) -> Option<TcpListener> {
     let loopback = SocketAddr::from((Ipv4Addr::LOCALHOST, listen.port()));
     if listen.ip().is_unspecified() || listen == loopback {
@@ -147,19 +147,19 @@ fn listen_at_loopback(listen: SocketAddr) -> Option<TcpListener> {
     }
     let listener = server::http::listen(loopback);
     listener
-        .inspect_err(|error| tracing::warn!(%error, %loopback, "listening for this board's own calls failed"))
+        .inspect_err(|error| tracing::warn!(%error, %loopback, "cannot listen on the loopback address"))
         .ok()
 }
 
 fn listen_api(path: &Path) -> anyhow::Result<UnixListener> {
     use std::os::unix::fs::PermissionsExt as _;
     if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder).with_context(|| format!("making {}", folder.display()))?;
+        std::fs::create_dir_all(folder).with_context(|| format!("creating {}", folder.display()))?;
     }
-    // A socket that a dead daemon left behind.
+    // Remove a stale socket left by a crashed daemon.
     atomicfile::remove(path).with_context(|| format!("removing the old {}", path.display()))?;
-    let listener = UnixListener::bind(path).with_context(|| format!("listening at {}", path.display()))?;
-    // Whoever may talk to this socket rules the cluster: root and its group, as with Docker.
+    let listener = UnixListener::bind(path).with_context(|| format!("listening on {}", path.display()))?;
+    // The socket gives full control of the cluster, so only root and its group may use it, as with Docker.
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o660))?;
     Ok(listener)
 }

@@ -1,4 +1,4 @@
-//! The web page: the address that it listens at, and port 80, which leads to it.
+//! The web page's listener, and the redirect from port 80.
 
 use crate::tcp::{self, BoardTls};
 use anyhow::Context as _;
@@ -14,33 +14,33 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The page's address unless the settings say otherwise.
+/// The page's default address.
 const USUAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 2378);
 
 /// The web page of this board.
 pub struct WebPage {
     listen: Listen,
-    /// The Engine API's.
+    /// The Engine API's socket.
     socket: PathBuf,
-    /// The usual port, which is left to those who publish it.
+    /// The default port. The page releases it when a service or container publishes it.
     pub port: Arc<PagePort>,
-    /// The address while the page is shown on the LAN.
+    /// The page's address while it is reachable from the LAN.
     pub shown: watch::Sender<Option<SocketAddr>>,
-    /// The packet filter leads callers of port 80 here while nobody else has that.
+    /// The packet filter redirects port 80 to this listener while that port is not otherwise in use.
     port_80: Option<TcpListener>,
 }
 
 impl WebPage {
-    /// Gets ready. Port 80 leads to the page only if nobody chose another address for it.
+    /// Prepares the page. Port 80 redirects to it only if the page has its default address.
     ///
     /// # Errors
-    /// If the board has no port left.
+    /// If no port is free.
     pub async fn open(config: &Config) -> anyhow::Result<Self> {
         let port_80 = match config.web {
             Listen::Usual => Some(
                 TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0))
                     .await
-                    .context("listening for port 80")?,
+                    .context("listening for the redirect from port 80")?,
             ),
             Listen::Off | Listen::At(_) => None,
         };
@@ -53,13 +53,13 @@ impl WebPage {
         })
     }
 
-    /// The port that port 80 is to lead to.
+    /// The port that the packet filter redirects port 80 to.
     pub fn port_80(&self) -> Option<u16> {
         let address = self.port_80.as_ref()?.local_addr().ok()?;
         Some(address.port())
     }
 
-    /// Serves the page until `shutdown`: at an address that somebody chose, or at the usual port while nobody publishes it.
+    /// Serves the page until `shutdown`: at the configured address, or on the default port while that is not published.
     pub async fn serve(
         self,
         node: Arc<Node>,
@@ -79,7 +79,7 @@ impl WebPage {
         let page = match web::router(settings, engine_api) {
             Ok(page) => page,
             Err(error) => {
-                tracing::error!(error, "the web page is not served");
+                tracing::error!(error, "cannot serve the web page");
                 return shutdown.cancelled().await;
             }
         };
@@ -126,8 +126,7 @@ struct Page<'a> {
 }
 
 impl Page<'_> {
-    /// Serves the page until `stop`. A program of the board may have the port: it keeps the usual one, and the page waits for one that
-    /// somebody chose.
+    /// Serves the page until `stop`. If another program has the port, the page gives up the default port, but waits for a configured one.
     async fn serve_once(&self, listen: Listen, stop: CancellationToken) {
         let listener = match listen {
             Listen::At(address) => tokio::select! {

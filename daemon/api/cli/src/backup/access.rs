@@ -1,4 +1,4 @@
-//! Credentials for a repository's server: the keys of an S3 server, or a key for ssh. The cluster keeps them with the repository's key.
+//! Credentials for a repository's server: S3 keys, or an SSH key. The cluster stores them with the repository's key.
 
 use super::settings::Settings;
 use super::{Answer, request};
@@ -10,13 +10,13 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-/// Options that the address of an S3 server lacks.
+/// S3 options that are not part of the server's address.
 #[derive(Args, Debug, Default)]
 pub struct S3Options {
-    /// Region of the S3 server [default: the one that its name or its answers tell].
+    /// Region of the S3 server [default: detected from its name or its responses].
     #[arg(long, value_name = "REGION")]
     region: Option<String>,
-    /// Place of the bucket's name in the server's URLs [default: dns for Amazon's servers, else path].
+    /// Where the bucket name goes in URLs [default: dns for Amazon's servers, otherwise path].
     #[arg(long, value_name = "PLACE")]
     bucket_lookup: Option<BucketLookup>,
 }
@@ -30,7 +30,7 @@ enum BucketLookup {
 }
 
 impl S3Options {
-    /// Asks for the keys, unless the variables have them that restic reads too.
+    /// Prompts for the keys, unless they are in the environment variables that restic also reads.
     fn ask(&self) -> anyhow::Result<Value> {
         let key = |variable: &str, text: &str| match std::env::var(variable) {
             Ok(key) if !key.is_empty() => Ok(key),
@@ -49,7 +49,7 @@ impl S3Options {
     }
 }
 
-/// A server that the cluster did not know.
+/// The result of the first contact with a server.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Introduction {
@@ -57,10 +57,10 @@ struct Introduction {
     fingerprint: String,
 }
 
-/// Asks a person for what the server of a repository needs; nothing for a disk, and for a server of restic's REST protocol.
+/// Prompts for the credentials that a repository's server needs. A disk and a REST server need none.
 ///
 /// # Errors
-/// If there is no answer, or the server can't be reached.
+/// If there is no answer, or the server cannot be reached.
 pub fn ask_access(repository: &str, options: &S3Options) -> anyhow::Result<Value> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -72,7 +72,7 @@ pub fn ask_access(repository: &str, options: &S3Options) -> anyhow::Result<Value
     })
 }
 
-/// Asks for the same, and adds it to the settings.
+/// Prompts for the credentials, and adds them to the settings.
 pub(super) async fn ask(
     api_client: &ApiClient,
     settings: &mut Settings,
@@ -86,18 +86,19 @@ pub(super) async fn ask(
     Ok(())
 }
 
-/// Has a person compare the server's host key, and add the cluster's key to the server.
+/// Asks the user to verify the server's host key, and to authorize the cluster's key on the server.
 async fn log_in(api_client: &ApiClient, settings: &mut Settings) -> anyhow::Result<()> {
     let known: Introduction = try_access(api_client, settings).await?;
-    eprintln!("The server shows this host key: {}", known.fingerprint);
-    question::confirm("Is that its own?")?;
+    eprintln!("The server's host key is {}", known.fingerprint);
+    question::confirm("Is this the correct key?")?;
     settings.access = known.access;
     eprintln!(
-        "\nAdd this line to .ssh/authorized_keys of the user there, which lets the cluster in:\n\n{}\n",
+        "\nTo give the cluster access, add this line to .ssh/authorized_keys of the user on the \
+         server:\n\n{}\n",
         settings.access["PublicKey"].as_str().unwrap_or_default()
     );
     loop {
-        let may_try_again = question::wait_for_enter("Press Enter when it is there: ")?;
+        let may_try_again = question::wait_for_enter("Press Enter when you have added it: ")?;
         match try_access::<Value>(api_client, settings).await {
             Err(error) if may_try_again => eprintln!("{error:#}\n"),
             tried => return tried.map(drop),
@@ -105,7 +106,7 @@ async fn log_in(api_client: &ApiClient, settings: &mut Settings) -> anyhow::Resu
     }
 }
 
-/// Has this board ask the server.
+/// Makes this board connect to the server.
 async fn try_access<T: DeserializeOwned>(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<T> {
     let request = request(settings, "access", json!({}));
     let answer: Answer<T> = api_client.work("/bramble/board/backup", &request).await?;

@@ -1,4 +1,4 @@
-//! Which backup is restored. Several boards may have volumes of one name, so the last backup of that name may be that of a twin. Pure.
+//! Chooses the backup to restore. Several boards may have volumes of the same name, so the last backup of that name may be a twin's. Pure.
 
 use super::Snapshot;
 use anyhow::{Context as _, bail, ensure};
@@ -14,7 +14,7 @@ fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> anyhow::Result<Vec<&'a Snap
     Ok(found)
 }
 
-/// The backup whose id begins so.
+/// The backup whose ID has this prefix.
 pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Result<&'a Snapshot> {
     let mut fitting = of_volume(all, name)?
         .into_iter()
@@ -22,11 +22,11 @@ pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Re
     match (fitting.next(), fitting.next()) {
         (Some(one), None) => Ok(one),
         (None, _) => bail!("no backup of {name} has the id {id}: see bramble backup ls"),
-        (Some(_), Some(_)) => bail!("several backups of {name} have an id that begins with {id}"),
+        (Some(_), Some(_)) => bail!("the id {id} matches several backups of {name}"),
     }
 }
 
-/// The last whole backup, else the last one. `copy`: the copy of the local volume that is meant, if the cluster knows one.
+/// The last complete backup, or else the last backup. `copy`: the intended copy of the local volume, if the cluster knows one.
 pub(super) fn last<'a>(
     all: &'a [Snapshot],
     name: &str,
@@ -45,7 +45,10 @@ pub(super) fn last<'a>(
     }
     let whole = found.iter().rfind(|one| one.defect().is_none());
     whole.or(found.last()).copied().with_context(|| {
-        format!("all backups of {name} are of other boards' volumes of that name. To take one all the same (bramble backup ls): --snapshot ID")
+        format!(
+            "all backups of {name} are from other boards' volumes of that name. To use one anyway, pass \
+             --snapshot ID (see bramble backup ls)"
+        )
     })
 }
 
@@ -54,7 +57,7 @@ fn is_of_primary(snapshot: &Snapshot, volume: &LocalVolume, primary: &LocalCopy)
         .last_backup
         .as_ref()
         .is_some_and(|backup| backup.snapshot == snapshot.id);
-    // Earlier releases don't mark the backups of twins. If its board has no twin, the volume is there or has come from there.
+    // Earlier releases do not mark twins' backups. A backup from a board without a twin must be of the primary copy.
     let mut twins = volume
         .copies
         .iter()
@@ -76,8 +79,8 @@ pub(super) fn check_certain(
     let has_record = volume.last_backup.is_some();
     ensure!(
         host == board || has_record || !has_own,
-        "{name} is on {board}, and the last backup of a volume {name} was made on {host}: that may have been another one. Choose a backup \
-         (bramble backup ls): --snapshot ID"
+        "{name} is on {board}, but the last backup of that name was made on {host} and may be of a different \
+         volume. Choose a backup with --snapshot ID (see bramble backup ls)"
     );
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! `bramble backup init`: makes a repository, or takes one that is there.
+//! `bramble backup init`: creates a repository, or adopts an existing one.
 
 use super::access::{S3Options, ask};
 use super::settings::{self, Settings};
@@ -14,15 +14,15 @@ use serde_json::{Value, json};
 struct Made {
     created: bool,
     opens: bool,
-    /// True if it is a folder of the disk that the board's system is on.
+    /// True if the folder is on the board's system disk.
     #[serde(default)]
     on_system_disk: bool,
 }
 
-/// Has the cluster's backups go to a place.
+/// Sets the cluster's backup repository.
 ///
 /// # Errors
-/// If that can't be used: then nothing is changed.
+/// If the repository cannot be used. Nothing is changed then.
 pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) -> anyhow::Result<()> {
     let repository = match place.starts_with('/') {
         true => {
@@ -35,19 +35,19 @@ pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) ->
     if let Ok(before) = Settings::read(api_client).await
         && before.repository == settings.repository
     {
-        // Only what its server asks for may have changed.
+        // Same repository: only the server's credentials may have changed.
         settings.key = before.key;
     }
     ask(api_client, &mut settings, s3).await?;
     let made = make(api_client, &settings).await?;
     if !made.opens {
         let question = format!(
-            "There is a repository at {} already. Its key: ",
+            "There is already a repository at {}. Enter its key: ",
             settings.repository
         );
         settings.key = key::ask_key(&question)?;
         if !make(api_client, &settings).await?.opens {
-            bail!("this is not its key: nothing was changed");
+            bail!("wrong key for this repository; nothing was changed");
         }
     }
     settings::keep(api_client, &settings).await?;
@@ -59,17 +59,17 @@ pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) ->
             key::KEEP
         ),
         false => println!(
-            "Backups go to {}, which had some already: see bramble backup ls",
+            "Backups go to {}, which already contains backups: see bramble backup ls",
             settings.repository
         ),
     }
     if made.on_system_disk {
         println!(
-            "\nThis folder is on the board's own card: if that fails, the backups are lost with it. If a disk is to be mounted there, remove \
-             the folder, mount the disk, and give this command again."
+            "\nThis folder is on the board's own card: if the card fails, the backups are lost too. If you \
+             meant to mount a disk there, remove the folder, mount the disk, and run this command again."
         );
     }
-    println!("\nSave all volumes now: bramble backup. Every night: bramble backup --schedule 03:00");
+    println!("\nTo back up all volumes now: bramble backup. Every night: bramble backup --schedule 03:00");
     Ok(())
 }
 

@@ -1,10 +1,10 @@
-//! Keys of repositories, made to be written down by hand.
+//! Repository keys, in a form that is easy to write down.
 
 use crate::question::ask;
 use anyhow::Context as _;
 use std::io::Read as _;
 
-/// No letter or digit that looks like another.
+/// Excludes letters and digits that are easily confused.
 const LETTERS: &[u8; 32] = b"ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
 /// Letters of a key: 140 random bits.
 const LENGTH: usize = 28;
@@ -13,8 +13,8 @@ const GROUP: usize = 4;
 
 /// The advice that comes with a key.
 pub(super) const KEEP: &str = "\
-WRITE THIS KEY DOWN, and keep it where the boards are not. Without it nobody can read the backups: if all boards are lost,
-the paper is all that opens them.";
+WRITE THIS KEY DOWN, and keep it away from the boards. The backups cannot be read without it, and if all
+boards are lost, yours is the only copy.";
 
 /// A new key.
 ///
@@ -44,7 +44,7 @@ pub fn ask_key(question: &str) -> anyhow::Result<String> {
     Ok(typed(&ask(question)?))
 }
 
-/// A key as somebody typed it: one of ours in any letter case, with or without dashes; another as it is.
+/// Normalizes a typed key. Bramble's keys are accepted in any case, with or without dashes; other keys are left unchanged.
 fn typed(text: &str) -> String {
     let text = text.trim();
     let letters: Vec<char> = text
@@ -81,7 +81,7 @@ mod tests {
         for way in ways {
             assert_eq!(typed(&way), key);
         }
-        // Of a repository that restic made.
+        // The key of a repository created by restic.
         assert_eq!(typed("my Secret-1\n"), "my Secret-1");
     }
 }

@@ -1,5 +1,4 @@
-//! Lost replicated volumes: which ones these are, which boards may have newer files than their backups, and where the backups can be restored.
-//! Pure.
+//! Lost replicated volumes: finds them, the boards that may have newer data than the backups, and where to restore them. Pure.
 
 use model::{
     CopyState, Node, NodeId, NodeState, ReplicatedVolume, Service, VolumeCopy, VolumeReport, restored_for,
@@ -16,14 +15,14 @@ pub(super) struct Known {
     pub reports: Vec<(NodeId, VolumeReport)>,
 }
 
-/// Says where files may be that are newer than the backups: managers can't know whether a board is lost, or only off.
+/// Warns of boards that may have newer data than the backups: managers cannot tell a lost board from one that is switched off.
 pub(super) fn newer_files(lost: &[&ReplicatedVolume], nodes: &[Node]) -> String {
     let copies = lost.iter().flat_map(|volume| &volume.copies);
     let holders = copies
         .filter(|copy| !copy.has_nothing(None))
         .filter_map(|copy| nodes.iter().find(|node| node.id == copy.node));
     let is_silent = |node: &&Node| {
-        // One that is there under this name has got a new card.
+        // If another node has this name, the board has a new card.
         let meant = Node::named(nodes, &node.description.hostname);
         node.status.state == NodeState::Down && meant.is_some_and(|meant| meant.id == node.id)
     };
@@ -33,24 +32,25 @@ pub(super) fn newer_files(lost: &[&ReplicatedVolume], nodes: &[Node]) -> String 
     let mut text = String::new();
     if !silent.is_empty() {
         text += &format!(
-            "Boards that do not answer may have newer files: {}. If one can be switched on or mended, do that instead: later its files would \
-             only be kept there, for you to copy.\n",
+            "Offline boards may have newer files: {}. If one of them can be switched on or repaired, do that \
+             instead. After the restore, its files are only kept on that board, for you to copy by hand.\n",
             silent.join(", ")
         );
     }
     if lost.iter().any(|volume| volume.forked.is_some()) {
-        text += "The managers went on with an earlier state. Other boards may have kept newer files: docker info there names them.\n";
+        text += "The managers resumed from an earlier state. Other boards may have kept newer files: docker info \
+             on those boards lists them.\n";
     }
     text
 }
 
-/// The state of a board; none if it is out of the cluster.
+/// The state of a node; none if it is not in the cluster.
 pub(super) fn state(nodes: &[Node], id: &NodeId) -> Option<NodeState> {
     let node = nodes.iter().find(|node| node.id == *id);
     node.map(|node| node.status.state)
 }
 
-/// True if managers that have just started may still hear of a board with a copy.
+/// True if the managers have just started, and a board with a replica may still connect.
 pub(super) fn is_undecided(all: &[Known], nodes: &[Node]) -> bool {
     let mut copies = all.iter().flat_map(|one| &one.volume.copies);
     copies.any(|copy| state(nodes, &copy.node) == Some(NodeState::Unknown))
@@ -66,7 +66,7 @@ pub(super) fn can_be_opened<'a>(all: &'a [Known], nodes: &[Node]) -> BTreeSet<&'
     volumes.map(|volume| volume.spec.name.as_str()).collect()
 }
 
-/// The volumes of which no board that may be there has files.
+/// The volumes whose data is only on boards that are down or removed.
 pub(super) fn lost<'a>(all: &'a [Known], nodes: &[Node]) -> Vec<&'a ReplicatedVolume> {
     let is_gone = |id: &NodeId| state(nodes, id).is_none_or(|state| state == NodeState::Down);
     let is_lost = |known: &&Known| {
@@ -79,7 +79,7 @@ pub(super) fn lost<'a>(all: &'a [Known], nodes: &[Node]) -> Vec<&'a ReplicatedVo
     all.iter().filter(is_lost).map(|known| &known.volume).collect()
 }
 
-/// Names of new volumes that an earlier try has left and that can't be used any more: they are lost too, or the ones before them are not.
+/// Names of unusable volumes left by an earlier attempt: they are lost too, or the volumes that they were to replace are no longer lost.
 pub(super) fn useless<'a>(all: &'a [Known], lost: &[&ReplicatedVolume]) -> Vec<&'a str> {
     let is_lost = |id: &str| lost.iter().any(|volume| volume.id.as_str() == id);
     let left = all.iter().filter(|one| {
@@ -89,7 +89,8 @@ pub(super) fn useless<'a>(all: &'a [Known], lost: &[&ReplicatedVolume]) -> Vec<&
     left.map(|one| one.volume.spec.name.as_str()).collect()
 }
 
-/// The container that keeps the new volume open: on a board that can run all services which use the lost one, with their other volumes.
+/// The container that keeps the new volume open. It is placed on a board that can run all services that use the lost volume, with their
+/// other volumes.
 pub(super) fn container(new: &str, lost: &str, services: &[Service], there: &BTreeSet<&str>) -> Value {
     let (mut names, mut users) = (BTreeSet::from([lost]), Vec::new());
     let mut rest: Vec<&Service> = services.iter().collect();

@@ -1,4 +1,4 @@
-//! `bramble backup` and what it needs to restore: repositories of backups, saved to by all boards.
+//! `bramble backup`, and restores from its repositories.
 
 mod access;
 mod choice;
@@ -32,31 +32,32 @@ use std::time::Duration;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble backup init /mnt/usb/backups        first, name the place: a disk that is mounted on this board
-  bramble backup                              save all volumes of all boards, and the cluster itself
-  bramble backup db photos                    save two volumes
-  bramble backup --schedule 03:00 --keep 14   save all that every night, and keep the backups of 14 days
-  bramble backup --schedule off               end that
+  bramble backup init /mnt/usb/backups        first, create a repository on a disk mounted on this board
+  bramble backup                              back up all volumes of all boards, and the cluster itself
+  bramble backup db photos                    back up two volumes
+  bramble backup --schedule 03:00 --keep 14   back up everything nightly, and keep 14 days of backups
+  bramble backup --schedule off               turn the schedule off
   bramble backup ls                           list the backups
-  bramble backup check                        read all backups back, and name and repair damage
-  bramble backup key                          show their key again
+  bramble backup check                        verify all backups, and report and repair damage
+  bramble backup key                          show the repository's key
   bramble restore --volume db --as db-old     restore a volume (see bramble restore --help)
 
-Programs go on while their volume is saved. If they have changed files meanwhile, they stand still for seconds
-while that is saved: so the files in a backup are of one moment. Backups have restic's format: restic reads
-them with the same key. The managers carry a backup out, so it goes on if this command dies: see
-bramble operation ls. Ctrl-C cancels it.";
+Containers keep running while their volume is saved. If they changed files meanwhile, they are paused for a
+few seconds while the changes are saved, so each backup is consistent. Backups are in restic's format, and
+restic can read them with the same key. The managers run the backup, so it continues if this command is
+killed: see bramble operation ls. Ctrl-C cancels the backup.";
 
 const INIT: &str = "\
 Examples:
   bramble backup init /mnt/usb/backups            a folder on a disk that is mounted on this board
   bramble backup init home-2:/mnt/usb/backups     the same on another board
-  bramble backup init sftp:me@nas:/home/backups   a folder on a server that you log in to by ssh
+  bramble backup init sftp:me@nas:/home/backups   a folder on a server that you can log in to with SSH
   bramble backup init s3:https://s3.eu-central-1.amazonaws.com/BUCKET/home
-                                                  a folder in a bucket of an S3 server, which has to be there
-  bramble backup init rest:http://nas:8000/       a server of restic's REST protocol (rest-server)
+                                                  a folder in an existing bucket of an S3 server
+  bramble backup init rest:http://nas:8000/       a restic REST server (rest-server)
 
-It shows the repository's key. Write it down: once all boards are lost, nothing else opens the backups.";
+The command prints the repository's key. Write it down: if all boards are lost, the backups cannot be read
+without it.";
 
 const LS: &str = "\
 Example:
@@ -66,8 +67,8 @@ const CHECK: &str = "\
 Example:
   bramble backup check
 
-It reads the whole repository back. Damaged files of the repository are named and replaced, and the
-next backup saves again what was in them. Each scheduled backup does the same with a share of the data.";
+Reads the whole repository. Damaged files are reported and replaced, and the next backup saves their contents
+again. Each scheduled backup checks a part of the data in the same way.";
 
 const KEY: &str = "\
 Example:
@@ -79,21 +80,21 @@ Example:
 pub struct Backup {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Volumes to save; without any, all of them and the cluster itself.
+    /// Volumes to back up [default: all volumes and the cluster itself].
     volumes: Vec<String>,
-    /// Let programs go on all the while: files in a backup may be of different moments.
+    /// Never pause containers; the files in a backup may then be inconsistent.
     #[arg(long, conflicts_with = "pause")]
     live: bool,
-    /// Without effect: containers are paused anyway.
+    /// No effect: containers are paused by default.
     #[arg(long, hide = true)]
     pause: bool,
-    /// Save everything daily at this time of this board's time zone, or "off".
+    /// Back up everything daily at this time, in this board's time zone, or "off".
     #[arg(long, value_name = "HH:MM", conflicts_with_all = ["volumes", "live", "pause"])]
     schedule: Option<String>,
-    /// Days whose last backup stays. Older ones are removed [default: as before, else 14].
+    /// Days whose last backup is kept; older backups are removed [default: unchanged, or 14].
     #[arg(long, value_name = "DAYS", requires = "schedule")]
     keep: Option<usize>,
-    /// Check a share of the backups first, and remove old ones afterwards, as the schedule does.
+    /// Check a part of the backups first, and remove old backups afterwards, as the schedule does.
     #[arg(long, hide = true)]
     scheduled: bool,
     /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
@@ -104,10 +105,10 @@ pub struct Backup {
 /// Subcommands of `bramble backup`.
 #[derive(Subcommand)]
 enum Command {
-    /// Make a repository for the cluster's backups, or use one that is there.
+    /// Create a repository for the cluster's backups, or use an existing one.
     #[command(after_help = INIT)]
     Init {
-        /// Folder on this board, or one of the other places below.
+        /// Folder on this board, or another location (see the examples).
         place: String,
         #[command(flatten)]
         s3: S3Options,
@@ -115,7 +116,7 @@ enum Command {
     /// List the backups.
     #[command(after_help = LS)]
     Ls,
-    /// Read all backups back, and name and repair damage.
+    /// Verify all backups, and report and repair damage.
     #[command(after_help = CHECK)]
     Check,
     /// Show the repository's key.
@@ -123,10 +124,10 @@ enum Command {
     Key,
 }
 
-/// For the list of backups, which is read first: a disk that hangs never answers.
+/// Timeout for listing the backups, which is the first read: a hung disk never responds.
 const LIST_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The outcome of work on a repository that answers in one line.
+/// The result of a repository request that is answered with one line.
 #[derive(Deserialize)]
 struct Answer<T> {
     aux: T,
@@ -150,13 +151,13 @@ struct Snapshot {
 impl Snapshot {
     /// What the backup lacks, if anything.
     fn defect(&self) -> Option<&'static str> {
-        let damaged = self.damaged.then_some("damaged: files of it are lost");
+        let damaged = self.damaged.then_some("damaged: some files are lost");
         damaged.or(self
             .incomplete
-            .then_some("incomplete: files could not be read, or changed meanwhile"))
+            .then_some("incomplete: some files could not be read, or changed during the backup"))
     }
 
-    /// The volume's name; the cluster itself is none.
+    /// The volume's name, or a placeholder for the cluster itself.
     fn volume(&self) -> &str {
         self.path.strip_prefix("/volumes/").unwrap_or("(cluster)")
     }
@@ -197,14 +198,14 @@ async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Resul
     let listed = api_client.work("/bramble/board/backup", &request);
     let mut answer: Answer<Vec<Snapshot>> = tokio::time::timeout(LIST_TIMEOUT, listed)
         .await
-        .context("the disk or the server with the backups has not answered for ten minutes")??;
+        .context("the disk or the server with the backups did not respond within ten minutes")??;
     for bad in answer.aux.iter().filter(|one| one.unreadable) {
         eprintln!(
-            "snapshots/{} can't be read, and is skipped: bramble backup check removes it if it is damaged",
+            "skipping unreadable snapshots/{}: bramble backup check removes it if it is damaged",
             bad.id
         );
     }
-    // People may save other computers to the same repository.
+    // Users may back up other computers to the same repository.
     answer
         .aux
         .retain(|one| one.path == "/cluster" || one.path.starts_with("/volumes/"));
@@ -218,7 +219,7 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
     let volume = widest(Snapshot::volume).unwrap_or_default().max(6);
     let board = widest(|one| &one.host).unwrap_or_default().max(5);
     match all.is_empty() {
-        true => println!("There are no backups yet: bramble backup makes them."),
+        true => println!("There are no backups yet: run bramble backup to create them."),
         false => println!(
             "{:<8}  {:<20}  {:<volume$}  {:<board$}  SIZE",
             "ID", "TIME", "VOLUME", "BOARD"

@@ -1,4 +1,4 @@
-//! `bramble restore --volume`: a volume, or one file of it, comes back from a backup. With `--lost`, [`restore_lost`] does it.
+//! `bramble restore --volume`: restores a volume, or one of its files, from a backup. [`restore_lost`] handles `--lost`.
 
 use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
@@ -24,19 +24,19 @@ pub struct RestoreVolume {
     /// Restore the last backups of all replicated volumes whose boards are lost.
     #[arg(long, conflicts_with_all = ["volume", "name", "cluster"], group = "from-backup")]
     lost: bool,
-    /// Backup to take, by the beginning of its id [default: the last whole one].
+    /// Backup to restore, by ID or ID prefix [default: the last complete backup].
     #[arg(long, value_name = "ID", requires = "volume")]
     snapshot: Option<String>,
-    /// Name for the restored volume [default: the one that it had].
+    /// Name for the restored volume [default: its original name].
     #[arg(long = "as", value_name = "NAME", requires = "volume", value_parser = volume_name)]
     new_name: Option<String>,
-    /// Remove the volume that is there. No container may be running with it.
+    /// Replace the existing volume. No running container may be using it.
     #[arg(long, requires = "volume")]
     replace: bool,
-    /// Replace it even if the backup is damaged and lacks files.
+    /// Replace the volume even if the backup is damaged and lacks files.
     #[arg(long, requires = "replace")]
     partial: bool,
-    /// Board to restore it on; its services follow [default: the board that has or had the volume].
+    /// Board to restore the volume on; its services follow [default: the board that has or had it].
     #[arg(long, value_name = "BOARD", requires = "volume")]
     board: Option<String>,
     /// File of the volume to write to standard output, instead of restoring the volume.
@@ -64,7 +64,7 @@ impl RestoreVolume {
 /// Restores a volume, or all that are lost.
 ///
 /// # Errors
-/// The reason why one can't be; then there is no part of it.
+/// If a volume cannot be restored. No partial volume is left.
 pub fn restore(arguments: &RestoreVolume) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -112,7 +112,8 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
         // The store may still list a volume that was just removed.
         ensure!(
             show(&api_client, name).await?.is_none(),
-            "there is a volume {name} on {}: restore the backup under another name (--as NAME), or in its place (--replace)",
+            "volume {name} already exists on {}: restore the backup under another name (--as NAME), or in \
+             its place (--replace)",
             copy.board
         );
     }
@@ -132,7 +133,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
     );
     ensure!(
         is_whole,
-        "{name} lacks the files above. bramble backup ls lists other backups"
+        "{name} lacks the files listed above: see bramble backup ls for other backups"
     );
     Ok(())
 }
@@ -164,7 +165,7 @@ fn is_lost(copy: &LocalCopy, nodes: &[Node]) -> bool {
     copy.contents == Contents::Missing || node.is_none_or(|node| node.status.state == NodeState::Down)
 }
 
-/// The backup to restore, and the copy of the local volume that it is of.
+/// The backup to restore, and the copy of the local volume that it was made from.
 fn choose<'a>(
     arguments: &RestoreVolume,
     all: &'a [Snapshot],
@@ -184,7 +185,7 @@ fn choose<'a>(
             copies.find(|copy| copy.board == snapshot.host).or(primary),
         ));
     }
-    // Without other options, the command is the answer to a service that waits for a lost copy, which may be a twin.
+    // Without other options, the user is restoring for a service that waits for a lost copy, which may be a twin.
     let is_awaited =
         |copy: &&LocalCopy| is_lost(copy, nodes) && (!copy.users.is_empty() || primary == Some(copy));
     let is_plain = !arguments.replace && arguments.new_name.is_none() && arguments.file.is_none();
@@ -196,8 +197,8 @@ fn choose<'a>(
     Ok((snapshot, copy))
 }
 
-/// Refuses to restore a replicated volume on a board that does not have it open: that would get a local one of the same name. `asked`: the board that
-/// a person has named.
+/// Refuses to restore a replicated volume on a board that does not have it open: that board would get a local volume of the same name.
+/// `asked`: the board that the user named.
 fn check_open(volume: &Volume, replace: bool, asked: Option<&str>) -> anyhow::Result<()> {
     let (name, status) = (&volume.name, volume.status.as_ref());
     let board = status.map_or("", |status| status.board.as_str());
@@ -206,17 +207,19 @@ fn check_open(volume: &Volume, replace: bool, asked: Option<&str>) -> anyhow::Re
     }
     if !replace {
         bail!(
-            "there is a volume {name}: restore the backup under another name (--as NAME), or in its place (--replace)"
+            "volume {name} already exists: restore the backup under another name (--as NAME), or in its \
+             place (--replace)"
         );
     }
     if board.is_empty() {
         bail!(
-            "{name} is a replicated volume, which is closed while no container uses it. Make one that does (docker create --name hold -v \
-             {name}:/data busybox), try again, and remove it then (docker rm hold)"
+            "{name} is a replicated volume, which is closed while no container uses it. Create a container \
+             (docker create --name hold -v {name}:/data busybox), try again, and then remove the container \
+             (docker rm hold)"
         );
     }
     if asked.is_some_and(|asked| asked != board) {
-        bail!("{name} is a replicated volume, and open on {board}: leave out --board");
+        bail!("{name} is a replicated volume and is open on {board}: omit --board");
     }
     Ok(())
 }
@@ -244,17 +247,17 @@ async fn board<'a>(
     let info: Value = api_client.json(Method::GET, "/info", None).await?;
     let here = info["Name"].as_str().unwrap_or_default();
     let board = Node::named(nodes, home).or_else(|| Node::named(nodes, here));
-    let board = board.context("this board is in no cluster")?;
+    let board = board.context("this board is not in a cluster")?;
     check_answers(board).map(|()| board)
 }
 
-/// Refuses a board that is down and that nobody has named: if it is lost, it is of no use to wait for it.
+/// Refuses a default board that is down: if the board is lost, waiting for it is pointless.
 fn check_answers(board: &Node) -> anyhow::Result<()> {
     let name = &board.description.hostname;
     if board.status.state == NodeState::Down {
         bail!(
-            "the volume would come back to {name}, which does not answer: try again when it is on. If it is lost, name another board: --board \
-             BOARD"
+            "the volume would be restored on {name}, which does not answer: try again when that board is up. \
+             If it is lost, choose another board with --board BOARD"
         );
     }
     Ok(())
@@ -277,7 +280,7 @@ async fn write_file(api_client: &ApiClient, request: &Value, output: Option<&Pat
     write_whole(output, write, interrupt.recv()).await
 }
 
-/// Writes a file beside its place, and puts it there once it is whole. Nothing of it stays if it can't be written, or `interrupted` comes first.
+/// Writes to a temporary file, and renames it when complete. Removes the file if writing fails or `interrupted` completes first.
 async fn write_whole(
     output: &Path,
     write: impl AsyncFnOnce(File) -> anyhow::Result<()>,
@@ -289,7 +292,8 @@ async fn write_whole(
     let writing = || format!("writing {}", output.display());
     let file = File::create_new(&part).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => anyhow!(
-            "{} is there: an earlier try was broken off, or another one is under way. Remove it, and try again",
+            "{} already exists: an earlier attempt was interrupted, or another is under way. Remove the file \
+             and try again",
             part.display()
         ),
         _ => anyhow::Error::new(error).context(writing()),

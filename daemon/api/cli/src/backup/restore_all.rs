@@ -1,4 +1,4 @@
-//! All volumes of a board come back from their backups, after the cluster itself (`bramble restore --cluster`).
+//! Restores all volumes from their backups, after the cluster itself (`bramble restore --cluster`).
 
 use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
 use super::settings::Settings;
@@ -9,12 +9,12 @@ use model::{LocalVolume, VolumeBackup, is_being_filled};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Restores the last backup of each volume on this board, which may be in no cluster, and returns the volumes that it has then. Those that it has
-/// stay, and those in `without` are left out. `access`: what the repository's server asks for beside the key ([`super::ask_access`]). `volumes`:
-/// those that the saved cluster had.
+/// Restores the last backup of each volume on this board, which need not be in a cluster, and returns the volumes that the board then has.
+/// Skips existing volumes and those in `without`. `access`: the server's credentials ([`super::ask_access`]). `volumes`: the saved
+/// cluster's volumes.
 ///
 /// # Errors
-/// If one can't be restored.
+/// If a volume cannot be restored.
 pub fn restore_all(
     repository: &str,
     key: &str,
@@ -33,16 +33,21 @@ pub fn restore_all(
         let mut restored = BTreeMap::new();
         for (name, snapshot) in last_of_each(&all, volumes, without) {
             match show(&api_client, name).await? {
-                Some(_) => println!("{name} is there already, and stays as it is"),
+                Some(_) => println!("{name} already exists and is left unchanged"),
                 None => restore(&api_client, &settings, snapshot, &all).await?,
             }
             let (time, snapshot) = (snapshot.time.parse().unwrap_or_default(), snapshot.id.clone());
             restored.insert(name.to_owned(), VolumeBackup { time, snapshot });
         }
-        for volume in volumes.iter().filter(|volume| !volume.is_folder() && volume.primary().is_some()) {
+        for volume in volumes
+            .iter()
+            .filter(|volume| !volume.is_folder() && volume.primary().is_some())
+        {
             let name = &volume.name;
             if !restored.contains_key(name) {
-                println!("{name} is not restored, and its services wait for it: docker service ps says how they go on");
+                println!(
+                    "{name} is not restored, and its services wait for it: docker service ps shows what to do"
+                );
             }
         }
         Ok(restored)
@@ -67,7 +72,7 @@ async fn restore(
     .await;
     let problems = restored.map_err(|error| {
         anyhow::anyhow!(
-            "{error:#}. To leave it out and restore it on another board later, add --without {name}"
+            "{error:#}. To skip this volume and restore it on another board later, add --without {name}"
         )
     })?;
     println!("{name} is restored, as it was at {}", snapshot.time);
@@ -76,7 +81,7 @@ async fn restore(
         .any(|one| one.path == snapshot.path && one.host != snapshot.host)
     {
         println!(
-            "It is that of {}. Backups of other boards' {name}: bramble backup ls",
+            "This is the backup from {}. For backups of {name} from other boards, see bramble backup ls",
             snapshot.host
         );
     }
@@ -84,7 +89,7 @@ async fn restore(
     Ok(())
 }
 
-/// The snapshot to restore of each volume, by the volumes' names, but for those in `without`.
+/// The snapshot to restore for each volume, by name, except for the volumes in `without`.
 fn last_of_each<'a>(
     all: &'a [Snapshot],
     volumes: &[LocalVolume],
@@ -95,7 +100,7 @@ fn last_of_each<'a>(
         .filter(|one| one.path.starts_with("/volumes/"))
         .map(Snapshot::volume)
         .collect();
-    // Earlier releases saved those, too, that a command was just filling.
+    // Earlier releases also saved temporary volumes that a command was still filling.
     let wanted = names
         .into_iter()
         .filter(|name| !is_being_filled(name) && !without.iter().any(|other| other == name));
@@ -114,15 +119,16 @@ fn last_of_each<'a>(
     wanted.filter_map(last).collect()
 }
 
-/// Tells a person how replicated volumes come back after a restore of the cluster. Not by themselves: boards that had them may be there
-/// still, with newer files.
+/// Tells the user how to restore replicated volumes after the cluster. This is not automatic, because their boards may still exist, with
+/// newer data.
 pub fn replicated_steps(replicated: &[String]) -> String {
     if replicated.is_empty() {
         return String::new();
     }
     format!(
-        "\nReplicated volumes wait for the boards that had them: {}. Switch on those that are left. If all boards of a volume are lost, switch \
-         on the new ones, and have its last backup restored there. What uses it starts by itself then.\n\n    bramble restore --lost\n\n",
+        "\nReplicated volumes wait for the boards that had them: {}. Switch on the remaining boards. If all \
+         boards of a volume are lost, switch on the new boards and restore its last backup with this \
+         command. Its services and containers then start automatically.\n\n    bramble restore --lost\n\n",
         replicated.join(", ")
     )
 }

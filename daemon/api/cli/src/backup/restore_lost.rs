@@ -1,10 +1,10 @@
-//! `bramble restore --lost`: replicated volumes come back from their last backups, since all boards that had them are lost.
+//! `bramble restore --lost`: restores replicated volumes from their last backups, after all their boards are lost.
 //!
 //! ```text
-//!  a new volume ── a container that never runs keeps it open ── the backup is restored to it ── it takes the place of the lost one
+//!  create a new volume ── keep it open with a container that never runs ── restore the backup ── replace the lost volume
 //! ```
-//! Until the last step what uses the lost volume waits, and the same command may be given again. After that the volume is not lost any more, and
-//! the command leaves it alone. Of two commands at a time the second one fails: the board with the new volume restores one backup at a time.
+//! Until the last step, the users of the lost volume wait and the command can be retried. After that step the volume is no longer lost, and
+//! the command skips it. Of two concurrent commands the second fails, because a board restores one backup at a time.
 
 use super::lost::{Known, can_be_opened, container, is_undecided, lost, newer_files, state, useless};
 use super::restore_steps::{restore_at, tell_problems};
@@ -22,8 +22,8 @@ use model::{
 use serde_json::json;
 use std::collections::BTreeSet;
 
-/// The error for a volume that is not there any more.
-const GONE: &str = "somebody else has restored or removed it meanwhile";
+/// The error for a volume that no longer exists.
+const GONE: &str = "another client has restored or removed the volume in the meantime";
 
 /// All replicated volumes, as the leader knows them.
 pub(super) async fn known(api_client: &ApiClient) -> anyhow::Result<Vec<Known>> {
@@ -35,7 +35,7 @@ pub(super) async fn run(api_client: &ApiClient) -> anyhow::Result<()> {
     let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
     let all = known(api_client).await?;
     if is_undecided(&all, &nodes) {
-        bail!("the managers have just started, and wait for the boards: try again in half a minute");
+        bail!("the managers have just started and are still waiting for the boards: try again in 30 seconds");
     }
     let mut lost = lost(&all, &nodes);
     for left in useless(&all, &lost) {
@@ -44,8 +44,8 @@ pub(super) async fn run(api_client: &ApiClient) -> anyhow::Result<()> {
     lost.retain(|volume| !is_being_filled(&volume.spec.name));
     if lost.is_empty() {
         println!(
-            "No replicated volume is lost: boards that are there have files of each. If one stays closed all the same, see docker volume inspect \
-             and bramble volume accept-outdated --help."
+            "No replicated volume is lost: each has data on a reachable board. If a volume still does not \
+             open, see docker volume inspect and bramble volume accept-outdated --help."
         );
         return Ok(());
     }
@@ -57,7 +57,7 @@ pub(super) async fn run(api_client: &ApiClient) -> anyhow::Result<()> {
     }
     let volumes: Vec<&ReplicatedVolume> = found.iter().map(|(volume, _)| *volume).collect();
     print!("{}", newer_files(&volumes, &nodes));
-    confirm("Go on with the backups?")?;
+    confirm("Restore these backups?")?;
     let mut there = can_be_opened(&all, &nodes);
     let mut failed = Vec::new();
     for (volume, backup) in found {
@@ -76,11 +76,11 @@ pub(super) async fn run(api_client: &ApiClient) -> anyhow::Result<()> {
     }
     match failed.is_empty() {
         true => Ok(()),
-        false => bail!("give the same command again for {}", failed.join(", ")),
+        false => bail!("run the same command again to retry {}", failed.join(", ")),
     }
 }
 
-/// Finds the last backup of each volume, and tells a person which one that is.
+/// Finds the last backup of each volume, and prints which backup will be used.
 fn last_backups<'a>(
     lost: &[&'a ReplicatedVolume],
     backups: &'a [Snapshot],
@@ -93,7 +93,7 @@ fn last_backups<'a>(
                 println!("{}", announcement(name, backup));
                 found.push((*volume, backup));
             }
-            Err(error) => println!("{name} goes on waiting for its boards: {error:#}"),
+            Err(error) => println!("{name} keeps waiting for its boards: {error:#}"),
         }
     }
     found
@@ -102,13 +102,13 @@ fn last_backups<'a>(
 /// Says which backup of a volume is restored, and what that lacks.
 fn announcement(name: &str, backup: &Snapshot) -> String {
     let text = format!(
-        "{name} comes back as it was at {} on {}",
+        "{name} will be restored as it was at {} on {}",
         backup.time, backup.host
     );
     match backup.defect() {
         Some(defect) => format!(
-            "{text}. That backup is {defect}. Another one can take its place afterwards: bramble restore --volume {name} --replace \
-             --snapshot ID"
+            "{text}. That backup is {defect}. To use another backup afterwards: bramble restore --volume \
+             {name} --replace --snapshot ID"
         ),
         None => text,
     }
@@ -126,7 +126,7 @@ async fn restore(
     show_progress(&format!("{name}: opening a new volume"));
     let all = known(api_client).await?;
     ensure!(all.iter().any(|one| one.volume.id == lost.id), GONE);
-    // The one that an earlier try has left is used again: what is in it is replaced as a whole.
+    // A volume left by an earlier attempt is reused: its contents are replaced completely.
     let volume = json!({ "Name": new, "Driver": REPLICATED, "DriverOpts": lost.spec.options });
     api_client
         .ask(Method::POST, "/volumes/create", Some(volume))
@@ -136,7 +136,7 @@ async fn restore(
         None => {
             open(api_client, &new, name, there).await?;
             let found = opened(api_client, &new).await?;
-            found.context("somebody has removed the new volume, or closed it")?
+            found.context("the new volume was removed or closed by another client")?
         }
     };
     let more = json!({ "Snapshot": backup.id, "Path": backup.path, "Volume": new, "Replace": true, "Partial": true });
@@ -153,7 +153,7 @@ async fn restore(
         Some(refused) if refused.is_missing() => error.context(GONE),
         _ => explain_older_release(error, "the leader", "do this"),
     })?;
-    println!("{name} is restored, and what uses it starts now");
+    println!("{name} is restored, and its services and containers are starting");
     tell_problems(&problems);
     Ok(())
 }
@@ -169,9 +169,9 @@ async fn opened(api_client: &ApiClient, new: &str) -> anyhow::Result<Option<(Vol
     }))
 }
 
-/// Opens a new volume on a board that can run all that uses the lost one.
+/// Opens a new volume on a board that can run all users of the lost volume.
 async fn open(api_client: &ApiClient, new: &str, lost: &str, there: &BTreeSet<&str>) -> anyhow::Result<()> {
-    // The container of an earlier try may be on a board that is gone.
+    // The container of an earlier attempt may be on a lost board.
     let _ = remove(api_client, new).await;
     let services: Vec<Service> = api_client.json(Method::GET, "/services", None).await?;
     keep_open(api_client, new, container(new, lost, &services, there)).await

@@ -1,4 +1,4 @@
-//! Steps that all ways to restore volumes share: warnings, and having a board restore a backup without an operation.
+//! Steps shared by all kinds of volume restore: warnings, and restoring on a board without an operation.
 
 use super::Snapshot;
 use crate::terminal::{percent, show_progress};
@@ -8,7 +8,7 @@ use http::Method;
 use model::Volume;
 use serde_json::Value;
 
-/// Says what the chosen backup lacks, and which later ones were passed over.
+/// Warns of defects in the chosen backup, and in later backups that were skipped.
 pub(super) fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
     let of_volume = all
         .iter()
@@ -17,15 +17,15 @@ pub(super) fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
         let Some(defect) = one.defect() else { continue };
         let (id, time) = (one.id.get(..8).unwrap_or_default(), &one.time);
         match one.id == snapshot.id {
-            true => eprintln!("The backup of {time} is {defect}. bramble backup ls lists others"),
+            true => eprintln!("The backup from {time} is {defect}. See bramble backup ls for other backups"),
             false => {
-                eprintln!("A later backup, of {time}, is {defect}. To take it all the same: --snapshot {id}")
+                eprintln!("A later backup, from {time}, is {defect}. To use it anyway, pass --snapshot {id}")
             }
         }
     }
 }
 
-/// Lists what is not as it was. Returns false if files are lost.
+/// Prints what could not be restored exactly. Returns false if files are lost.
 pub(super) fn tell_problems(restored: &Value) -> bool {
     let list = |name: &str| {
         restored[name]
@@ -39,7 +39,7 @@ pub(super) fn tell_problems(restored: &Value) -> bool {
     list("Lost").next().is_none()
 }
 
-/// Has a board restore a volume. Returns its report.
+/// Makes a board restore a volume, and returns the board's report.
 pub(super) async fn restore_at(
     api_client: &ApiClient,
     path: &str,
@@ -63,16 +63,16 @@ pub(super) async fn restore_at(
     if let Some(failure) = failure.filter(|_| restored.is_none()) {
         bail!("{name} was not restored: {failure}");
     }
-    restored.context("the board ended before the volume was restored")
+    restored.context("the board's response ended before the volume was restored")
 }
 
-/// A volume, if it is there. While nobody can say that, one of the same name must not be made on another board.
+/// The volume, if it exists. Fails if that is unknown, so that no volume of the same name is created on another board.
 pub(super) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<Volume>> {
     let path = format!("/volumes/{name}");
     unless_missing(api_client.json(Method::GET, &path, None).await)
 }
 
-/// None only if the API says that there is no such thing.
+/// None only if the API reports that the object does not exist.
 fn unless_missing<T>(asked: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
     asked
         .map(Some)

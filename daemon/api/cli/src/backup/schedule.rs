@@ -1,4 +1,4 @@
-//! The time at which the cluster saves all volumes: a schedule as cron has it, which the leader follows.
+//! The backup schedule: a cron expression that the leader follows.
 
 use super::settings::Settings;
 use anyhow::{Context as _, bail};
@@ -7,11 +7,11 @@ use model::Labels;
 use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
 use std::path::Path;
 
-/// Days that a first schedule keeps.
+/// Default retention, in days.
 const DEFAULT_DAYS: usize = 14;
 /// The link to the board's time zone.
 const LOCALTIME: &str = "/etc/localtime";
-/// Links that are followed to it.
+/// Most symbolic links to follow.
 const MAX_LINKS: usize = 8;
 
 /// `bramble backup --schedule`
@@ -28,9 +28,9 @@ pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<usize>)
     Ok(())
 }
 
-/// Sets a schedule, or ends it if there is none. Without the time of a last backup, the leader counts from this change on.
+/// Sets or removes the schedule. The time of the last backup is cleared, so the leader counts from this change.
 ///
-/// Without `keep`, it keeps as many days as the schedule before: with fewer, the next backup would remove old ones that nobody has given up.
+/// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
 fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
     for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED] {
         labels.remove(label);
@@ -46,7 +46,7 @@ fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usi
     }
 }
 
-/// The name of the time zone that a link leads to. That of the image leads to another link.
+/// The name of the time zone that a link points to. In the image, the link points to another link.
 fn zone(link: &Path) -> Option<String> {
     let mut link = link.to_owned();
     for _ in 0..MAX_LINKS {
@@ -59,7 +59,7 @@ fn zone(link: &Path) -> Option<String> {
     None
 }
 
-/// `HH:MM` as cron has it.
+/// Converts `HH:MM` to a cron expression.
 fn cron(time: &str, zone: Option<&str>) -> anyhow::Result<String> {
     let wrong = || format!("--schedule {time}: expected a time such as 03:00, or off");
     let (hour, minute) = time.split_once(':').with_context(wrong)?;
@@ -74,7 +74,7 @@ fn cron(time: &str, zone: Option<&str>) -> anyhow::Result<String> {
     Ok(format!("CRON_TZ={zone} {minute} {hour} * * *"))
 }
 
-/// For a person.
+/// Describes the schedule for the user.
 pub(super) fn describe(settings: &Settings) -> String {
     let label = |name: &str| settings.labels.get(name).map(String::as_str);
     let Some(schedule) = label(SCHEDULE) else {
@@ -91,9 +91,9 @@ pub(super) fn describe(settings: &Settings) -> String {
         text += &format!(", kept for {days} days");
     }
     match (label(LAST), label(FAILED)) {
-        (Some(last), Some(reason)) => text + &format!("\nThe last one, at {last}, failed: {reason}"),
+        (Some(last), Some(reason)) => text + &format!("\nThe last backup, at {last}, failed: {reason}"),
         (Some(last), None) if label(UNFINISHED).is_some() => {
-            text + &format!("\nThe last one, at {last}, is under way: see bramble operation ls")
+            text + &format!("\nThe backup started at {last} is under way: see bramble operation ls")
         }
         (Some(last), None) => text + &format!("; the last one was at {last}"),
         (None, _) => text,
@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(kept(Some("@daily"), None), Some(14));
         assert_eq!(kept(Some("@daily"), Some(60)), Some(60));
         assert_eq!(kept(Some("@hourly"), None), Some(60));
-        // It was off for a while.
+        // The schedule was off for a while.
         assert_eq!(kept(None, None), None);
         assert_eq!(kept(Some("@daily"), None), Some(60));
     }

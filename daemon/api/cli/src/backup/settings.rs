@@ -9,7 +9,7 @@ use model::{Hidden, Labels, Secret};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Before each try to give the cluster its old secret back: the managers may be choosing another leader.
+/// Delays before each attempt to restore the old secret: the managers may be electing a leader.
 const RETRY_SECONDS: [u64; 4] = [0, 2, 5, 10];
 
 /// The cluster's repository.
@@ -23,7 +23,7 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Those of a repository that the cluster may not know.
+    /// Settings for a repository that the cluster may not know yet.
     pub fn new(repository: String, key: String) -> Self {
         Self {
             repository,
@@ -37,13 +37,13 @@ impl Settings {
     /// Asks the leader.
     ///
     /// # Errors
-    /// If there are none: with what to do.
+    /// If backups are not set up. The error says what to do.
     pub async fn read(api_client: &ApiClient) -> anyhow::Result<Self> {
         let secret: Secret = api_client.json(Method::GET, "/bramble/backup", None).await?;
         let labels = secret.spec.labels.clone().unwrap_or_default();
         let data = secret.spec.data.as_ref().map(Hidden::reveal);
         let data = data.and_then(|data| String::from_utf8(BASE64_STANDARD.decode(data).ok()?).ok());
-        let (key, access) = parted(&data.context("the secret of backups has no key")?);
+        let (key, access) = parted(&data.context("the backup secret contains no key")?);
         Ok(Self {
             repository: labels.get(REPOSITORY).cloned().unwrap_or_default(),
             key,
@@ -56,7 +56,7 @@ impl Settings {
     /// Changes the labels.
     ///
     /// # Errors
-    /// If the leader does not take them.
+    /// If the leader rejects the change.
     pub async fn write_labels(&self, api_client: &ApiClient) -> anyhow::Result<()> {
         let Secret { id, meta, .. } = &self.secret;
         let path = format!("/secrets/{id}/update?version={}", meta.version.index);
@@ -65,7 +65,7 @@ impl Settings {
     }
 }
 
-/// The secret's text: the key and, on a second line, what the repository's server asks for.
+/// The secret's data: the key and, on a second line, the server's credentials.
 fn joined(key: &str, access: &Value) -> String {
     match access {
         Value::Null => key.to_owned(),
@@ -78,10 +78,10 @@ fn parted(text: &str) -> (String, Value) {
     (key.to_owned(), serde_json::from_str(access).unwrap_or_default())
 }
 
-/// Puts them in the place of those that the cluster had; a schedule stays.
+/// Replaces the cluster's settings, and keeps its schedule.
 ///
 /// # Errors
-/// If the cluster does not take them: then it has the old ones again.
+/// If the cluster rejects the new settings. The old settings are restored then.
 pub(super) async fn keep(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<()> {
     let before = Settings::read(api_client).await.ok();
     let mut labels = before
@@ -106,11 +106,11 @@ pub(super) async fn keep(api_client: &ApiClient, settings: &Settings) -> anyhow:
     };
     let replaced = replace(old, spec(settings, &labels), remove, create).await;
     replaced.map_err(|failed| {
-        let text = format!("the cluster does not keep the key {}: try again", settings.key);
+        let text = format!("cannot store the key {} in the cluster: try again", settings.key);
         match before.filter(|_| failed.is_lost) {
             None => failed.error.context(text),
             Some(before) => failed.error.context(format!(
-                "{text}. It has lost the key {} of {} too, and the schedule of backups",
+                "{text}. The cluster has also lost the key {} of {}, and the backup schedule",
                 before.key, before.repository
             )),
         }
@@ -126,12 +126,11 @@ fn spec(settings: &Settings, labels: &Labels) -> Value {
 #[derive(Debug)]
 struct Failed {
     error: anyhow::Error,
-    /// True if the old one is gone, and could not be made again.
+    /// True if the old secret was removed and could not be recreated.
     is_lost: bool,
 }
 
-/// Puts a secret in the place of another one. Both have the same name, so the old one has to go first. If the new one can't be made, the old one is
-/// made again.
+/// Replaces a secret. Both secrets have the same name, so the old secret is removed first, and recreated if creating the new one fails.
 async fn replace(
     old: Option<Value>,
     new: Value,
@@ -146,7 +145,7 @@ async fn replace(
                 is_lost: false,
             });
         }
-        // It may be gone all the same.
+        // The secret may have been removed anyway.
         Err(error) => Err(error),
     };
     let Err(error) = replaced else { return Ok(()) };
@@ -157,7 +156,7 @@ async fn replace(
         };
         tokio::time::sleep(Duration::from_secs(seconds)).await;
         let again = create(old).await;
-        // If the name is taken, one of them is there, and only the answer was lost.
+        // A name conflict means that one of the two secrets exists, and only the response was lost.
         is_lost = again.is_err_and(|error| status(&error) != Some(409));
     }
     Err(Failed { error, is_lost })
@@ -176,7 +175,7 @@ mod tests {
             let text = joined("A-KEY", &access);
             assert_eq!(parted(&text), ("A-KEY".to_owned(), access));
         }
-        // As earlier releases have it.
+        // The format of earlier releases.
         assert_eq!(joined("A-KEY", &Value::Null), "A-KEY");
     }
 

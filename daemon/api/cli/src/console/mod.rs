@@ -1,9 +1,9 @@
-//! `bramble console`: the one screen of a board, on HDMI and on the serial line.
+//! `bramble console`: a board's status screen, on HDMI and on the serial line.
 //!
 //! ```text
 //! GET /bramble/board ──→ view ──render (pure)──→ lines ──update (pure): what has changed──→ the terminal
 //! ```
-//! It only shows. A key draws the screen anew; without the daemon it says so and goes on.
+//! The screen is read-only, and any key redraws it. If the daemon is down, the screen says so and keeps polling.
 
 mod page;
 mod render;
@@ -25,18 +25,18 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::MissedTickBehavior;
 use view::View;
 
-/// Between two questions to the board.
+/// How often the daemon is polled.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// For an answer, before the daemon counts as not answering.
+/// After this time without a response, the daemon counts as down.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble console           show the screen until Ctrl-C; any key draws it anew
+  bramble console           show the screen until Ctrl-C; any key redraws it
   bramble console --once    print it once, for a log or a script
 
-The image shows this screen on HDMI and on the serial line. Nothing can be changed here. The screen shows the
-password of the web page until somebody changes it.";
+The image shows this screen on HDMI and on the serial line. The screen is read-only. It shows the password of
+the web page until that password is changed.";
 
 /// Arguments of `bramble console`.
 #[derive(Args)]
@@ -99,7 +99,7 @@ async fn show(api_client: &ApiClient, mut page: PageWatch) -> anyhow::Result<()>
     terminal.close(kind)
 }
 
-/// A terminal that can only go on prints all of it again for every change: not for a degree.
+/// A dumb terminal reprints the whole screen on every change, so omit the temperature there.
 fn steady(mut view: View, kind: Kind) -> View {
     if kind == Kind::Dumb
         && let Some(report) = &mut view.report
@@ -109,7 +109,7 @@ fn steady(mut view: View, kind: Kind) -> View {
     view
 }
 
-/// Waits for a key; false when there is nothing to read from any more.
+/// Waits for a key. Returns false at the end of the input.
 async fn key(keys: &mut Option<tokio::io::Stdin>) -> bool {
     let mut some = [0; 64];
     match keys {

@@ -4,7 +4,7 @@ use super::page::{PORT, PagePassword};
 use super::view::View;
 use model::{BoardReport, BoardSeen, BoardState};
 
-/// Boards in sight that are named.
+/// Most discovered boards to list by name.
 const NAMED: usize = 8;
 /// The column at which values begin.
 const COLUMN: usize = 13;
@@ -14,7 +14,7 @@ const COLUMN: usize = 13;
 pub(crate) struct Line {
     /// No longer than the screen is wide; no control characters.
     pub text: String,
-    /// To be seen first.
+    /// Shown in bold.
     pub strong: bool,
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn render(view: &View, width: usize, height: usize) -> Vec<Line> {
         lines: Vec::new(),
     };
     advice.blank();
-    advice.strong("What next");
+    advice.strong("Next steps");
     for text in next(view) {
         advice.wrapped("  ", &text, false);
     }
@@ -56,7 +56,7 @@ impl Page {
         self.blank();
         self.row("State", &state(view));
         let addresses = match view.addresses.is_empty() {
-            true => "none yet: no cable, no Wi-Fi, or no answer from the network".to_owned(),
+            true => "none yet: no cable, no Wi-Fi, or no response from the network".to_owned(),
             false => view.addresses.join("  "),
         };
         self.row("Address", &addresses);
@@ -64,7 +64,7 @@ impl Page {
             self.row("Web page", &format!("http://{address}:{PORT}"));
             let password = match &page.password {
                 PagePassword::First(password) => password.reveal().as_str(),
-                PagePassword::Changed => "changed (bramble password --new makes another)",
+                PagePassword::Changed => "changed (reset it with bramble password --new)",
                 PagePassword::Unknown => "see bramble password",
             };
             self.row("Password", password);
@@ -74,10 +74,10 @@ impl Page {
             self.row("Cluster", &format!("{cluster}{}", counts(report)));
         }
         if !report.seen.is_empty() {
-            self.row("In sight", &describe_seen(&report.seen));
+            self.row("Discovered", &describe_seen(&report.seen));
         }
         if let Some(tasks) = &report.tasks {
-            self.row("Tasks", &format!("{} of {} run", tasks.running, tasks.wanted));
+            self.row("Tasks", &format!("{} of {} running", tasks.running, tasks.wanted));
         }
         let temperature = report
             .readings
@@ -110,7 +110,7 @@ impl Page {
             if self.lines.len() > most || (self.lines.len() == most && !last) {
                 self.lines.truncate(before.min(most - 1));
                 let more = problems.len() - number;
-                self.line(&format!("  and {more} more: docker info lists them"), false);
+                self.line(&format!("  and {more} more: see docker info"), false);
                 return;
             }
         }
@@ -125,7 +125,7 @@ impl Page {
         }
     }
 
-    /// Words on as many lines as they take, all after an indent; a word longer than a line is cut.
+    /// Wraps indented text at spaces. A word longer than a line is truncated.
     fn wrapped(&mut self, indent: &str, text: &str, strong: bool) {
         let room = self.width.saturating_sub(indent.len()).max(1);
         let mut line = String::new();
@@ -160,7 +160,7 @@ impl Page {
     }
 }
 
-/// Names and mistakes come from outside: nothing in them may steer the terminal.
+/// Names and error messages are untrusted: control characters must not reach the terminal.
 fn plain(text: &str) -> String {
     text.chars()
         .map(|c| if c.is_control() { ' ' } else { c })
@@ -172,23 +172,23 @@ fn state(view: &View) -> String {
         return format!("the daemon does not answer ({})", view.silence);
     };
     match report.state {
-        BoardState::Idle => "in no cluster".to_owned(),
+        BoardState::Idle => "not in a cluster".to_owned(),
         BoardState::Searching => match report.expected {
             Some(expected) => format!(
-                "forming: {} of {expected} boards are here",
+                "forming: found {} of {expected} boards",
                 here(report).min(expected)
             ),
-            None => format!("looking for its cluster; boards here: {}", here(report)),
+            None => format!("looking for its cluster; boards found: {}", here(report)),
         },
         BoardState::Worker => "worker: runs tasks".to_owned(),
         BoardState::Manager => "manager".to_owned(),
-        BoardState::Leader => "leader: decides for the cluster".to_owned(),
+        BoardState::Leader => "leader: manages the cluster".to_owned(),
         BoardState::Trouble => "TROUBLE: see below".to_owned(),
-        BoardState::Locked => "locked: keys are sealed, tasks run".to_owned(),
+        BoardState::Locked => "locked: keys are sealed, tasks keep running".to_owned(),
     }
 }
 
-/// This board and those in sight that are of its cluster or want to be.
+/// Counts this board and the discovered boards that are in its cluster or want to join it.
 fn here(report: &BoardReport) -> usize {
     let ours = |seen: &&BoardSeen| seen.cluster == report.cluster && seen.role != "left";
     1 + report.seen.iter().filter(ours).count()
@@ -215,7 +215,7 @@ fn describe_seen(seen: &[BoardSeen]) -> String {
     text
 }
 
-/// Advice for a person before the board.
+/// Next steps for the user at the console.
 fn next(view: &View) -> Vec<String> {
     let address = view.addresses.first().map_or("ADDRESS", String::as_str);
     let docker = |words: &str| format!("docker -H ssh://root@{address} {words}");
@@ -223,7 +223,7 @@ fn next(view: &View) -> Vec<String> {
     let mut login = true;
     match view.report.as_ref().map(|report| report.state) {
         None => {
-            all.push("It is started again by itself. If it stays so: journalctl -u bramble".to_owned());
+            all.push("The daemon restarts automatically. If this persists: journalctl -u bramble".to_owned());
         }
         Some(BoardState::Idle) => {
             all.push("Put cluster = \"NAME\" and join-key = \"...\" into bramble.toml on the card, the same on all cards,".to_owned());
@@ -231,7 +231,7 @@ fn next(view: &View) -> Vec<String> {
         }
         Some(BoardState::Searching) => {
             all.push(
-                "Switch on the other boards. Their cards have the same cluster and join-key.".to_owned(),
+                "Switch on the other boards. Their cards need the same cluster and join-key.".to_owned(),
             );
             login = false;
         }
@@ -241,15 +241,15 @@ fn next(view: &View) -> Vec<String> {
             all.push(docker("service create --name web --publish 80:80 nginx"));
         }
         Some(BoardState::Locked) => all.push(docker("swarm unlock")),
-        Some(BoardState::Trouble) => all.push(
-            "The problems say what is missing; the board goes on by itself once it is there.".to_owned(),
-        ),
+        Some(BoardState::Trouble) => {
+            all.push("Fix the problems listed above; the board then continues automatically.".to_owned())
+        }
     }
     if login && view.ssh {
         all.push(format!("ssh root@{address}"));
     } else if login {
         all.push(
-            "To log in, put ssh-keys = [\"ssh-ed25519 ...\"] into bramble.toml on the card and start again."
+            "To log in, put ssh-keys = [\"ssh-ed25519 ...\"] into bramble.toml on the card and reboot."
                 .to_owned(),
         );
     }
@@ -260,10 +260,10 @@ fn ask_a_manager(view: &View) -> String {
     let seen = view.report.iter().flat_map(|report| &report.seen);
     match seen.into_iter().find(|seen| seen.role == "manager") {
         Some(manager) => format!(
-            "Ask a manager, such as {}: docker -H ssh://root@{} node ls",
+            "Use a manager, such as {}: docker -H ssh://root@{} node ls",
             manager.name, manager.name
         ),
-        None => "Ask a manager: docker -H ssh://root@MANAGER node ls".to_owned(),
+        None => "Use a manager: docker -H ssh://root@MANAGER node ls".to_owned(),
     }
 }
 

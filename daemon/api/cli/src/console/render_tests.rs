@@ -57,15 +57,15 @@ fn a_leader() {
     let expected = "\
 *kitchen  -  Raspberry Pi 4 Model B Rev 1.4
 
- State        leader: decides for the cluster
+ State        leader: manages the cluster
  Address      192.168.1.10
  Cluster      home (3 boards, 1 manager)
- In sight     attic (worker), cellar (worker)
- Tasks        3 of 4 run
+ Discovered   attic (worker), cellar (worker)
+ Tasks        3 of 4 running
  Temperature  52 C
  System       bramble 0.1.0, image 2026.11
 
-*What next
+*Next steps
    docker -H ssh://root@192.168.1.10 node ls
    docker -H ssh://root@192.168.1.10 service create --name web --publish 80:80
    nginx
@@ -92,10 +92,10 @@ fn forming_with_a_mistake_on_the_card() {
     let expected = "\
 *kitchen  -  Raspberry Pi 4 Model B Rev 1.4
 
- State        forming: 2 of 4 boards are here
+ State        forming: found 2 of 4 boards
  Address      192.168.1.10
  Cluster      home
- In sight     attic (worker, trouble), cellar (left)
+ Discovered   attic (worker, trouble), cellar (left)
  Temperature  52 C
  System       bramble 0.1.0, image 2026.11
 
@@ -103,15 +103,15 @@ fn forming_with_a_mistake_on_the_card() {
 *  bramble.toml, line 3: bords = 3: unknown key bords (did you mean
 *  boards?)
 
-*What next
-   Switch on the other boards. Their cards have the same cluster and
+*Next steps
+   Switch on the other boards. Their cards need the same cluster and
    join-key.
 ";
     assert_eq!(text(&view, 70, 24), expected);
     view.report.as_mut().unwrap().expected = None;
     let shown = text(&view, 70, 24);
     assert!(
-        shown.contains("looking for its cluster; boards here: 2\n"),
+        shown.contains("looking for its cluster; boards found: 2\n"),
         "{shown}"
     );
 }
@@ -128,12 +128,12 @@ fn the_daemon_is_down() {
 
  State        the daemon does not answer (/run/docker.sock: is bramble running
               here?)
- Address      none yet: no cable, no Wi-Fi, or no answer from the network
+ Address      none yet: no cable, no Wi-Fi, or no response from the network
 
-*What next
-   It is started again by itself. If it stays so: journalctl -u bramble
+*Next steps
+   The daemon restarts automatically. If this persists: journalctl -u bramble
    To log in, put ssh-keys = [\"ssh-ed25519 ...\"] into bramble.toml on the card
-   and start again.
+   and reboot.
 ";
     assert_eq!(text(&view, 80, 24), expected);
 }
@@ -146,7 +146,7 @@ fn many_problems_leave_room_for_what_to_do() {
         .collect();
     let shown = text(&view, 80, 24);
     assert!(
-        shown.contains("line 6: wrong [2J\n   and 33 more: docker info"),
+        shown.contains("line 6: wrong [2J\n   and 33 more: see docker info"),
         "{shown}"
     );
     assert!(shown.ends_with("ssh root@192.168.1.10\n"), "{shown}");
@@ -170,7 +170,7 @@ fn every_state_says_what_to_do() {
         let mut view = leader();
         view.report.as_mut().unwrap().state = state;
         assert!(!next(&view).is_empty(), "{state:?}");
-        assert!(text(&view, 80, 24).contains("What next"));
+        assert!(text(&view, 80, 24).contains("Next steps"));
     }
 }
 
@@ -183,7 +183,7 @@ fn the_web_page_with_its_password() {
         ),
         (
             PagePassword::Changed,
-            " Password     changed (bramble password --new makes another)\n",
+            " Password     changed (reset it with bramble password --new)\n",
         ),
         // Nobody has changed it on a board that is in no cluster.
         (PagePassword::Unknown, " Password     see bramble password\n"),

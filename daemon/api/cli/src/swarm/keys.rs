@@ -13,26 +13,27 @@ use serde_json::Value;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// For a demoted manager to be out of the quorum, and for boards that are on to take new keys.
+/// Timeout for a demoted manager to leave the quorum, and for online boards to receive new keys.
 const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 pub(super) const JOIN_KEY_EXAMPLES: &str = "\
 Examples:
   bramble swarm join-key                 show the key, and boards that lack the newest keys
-  bramble swarm join-key --rotate        replace it; boards that are off get it when they are back
+  bramble swarm join-key --rotate        replace the key; offline boards get it when they return
   bramble swarm join-key -q > home.key   for hardware/flash --join-key-file
 
-The web page's first password and its sessions end with the key. If a card is lost that a board has run with,
-use bramble swarm lock-out: that card has more keys.";
+Rotating the key also invalidates the web page's initial password and its sessions. If you have lost a card
+that a board has booted from, use bramble swarm lock-out instead: that card holds more keys.";
 
 pub(super) const LOCK_OUT_EXAMPLES: &str = "\
 Examples:
   bramble swarm lock-out home-3    remove the board whose card is lost, and replace the keys
-  bramble swarm lock-out           only replace the keys: the board is removed already
+  bramble swarm lock-out           only replace the keys, if the board is already removed
 
-It replaces the join key, the join tokens, the root key, the unlock key and the authority of bramble context,
-whose certificates all end. Containers on the other boards keep running. It asks before it changes anything.";
+Replaces the join key, the join tokens, the root key, the unlock key and the CA of bramble context, which
+invalidates all client certificates. Containers on the other boards keep running. The command asks for
+confirmation before it changes anything.";
 
 /// `bramble swarm join-key`
 #[derive(Args)]
@@ -51,7 +52,7 @@ pub struct LockOut {
     /// Boards whose cards are lost, by host name or node ID.
     #[arg(value_name = "BOARD")]
     boards: Vec<String>,
-    /// Do not ask.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
 }
@@ -89,9 +90,9 @@ pub(super) async fn lock_out(api_client: &ApiClient, asked: &LockOut) -> anyhow:
     )?;
     println!("{}", report::consequences(&before, &lost));
     if !asked.yes {
-        confirm("Go on?")?;
+        confirm("Continue?")?;
     }
-    // First: a member would get the new keys.
+    // Remove the boards first, or they would receive the new keys.
     for node in lost {
         let removed = remove(api_client, node).await;
         removed.with_context(|| format!("removing {} failed, and no key was replaced", node.hostname))?;
@@ -99,7 +100,7 @@ pub(super) async fn lock_out(api_client: &ApiClient, asked: &LockOut) -> anyhow:
     }
     let keys = ask(api_client, Method::POST, "/bramble/keys/rotate?all=1").await;
     let keys =
-        keys.context("replacing the keys failed: type bramble swarm lock-out again, without a board")?;
+        keys.context("replacing the keys failed: run bramble swarm lock-out again, without a board")?;
     println!(
         "Replaced the keys.\n\n{}\n\n{}",
         report::join_key(&keys),
@@ -118,7 +119,7 @@ async fn status(api_client: &ApiClient) -> anyhow::Result<KeyStatus> {
     ask(api_client, Method::GET, "/bramble/keys").await
 }
 
-/// The nodes that a user names, if the others can take new keys without them. `own`: the node that answers.
+/// The nodes that the user named, provided that the other nodes can rotate keys without them. `own`: the node that serves the request.
 fn lost_nodes<'a>(
     keys: &'a KeyStatus,
     names: &[String],
@@ -130,13 +131,16 @@ fn lost_nodes<'a>(
         let node = match keys.nodes.iter().filter(is_named).collect::<Vec<_>>()[..] {
             [node] => node,
             [] => bail!(
-                "no node has the name or ID {name} (docker node ls). If it is removed already, type bramble swarm lock-out without it"
+                "no node has the name or ID {name} (see docker node ls). If the node is already removed, run \
+                 bramble swarm lock-out without it"
             ),
-            _ => bail!("several nodes have the name {name}: give the ID of the lost one (docker node ls)"),
+            _ => {
+                bail!("several nodes have the name {name}: use the ID of the lost node (see docker node ls)")
+            }
         };
         ensure!(
             node.id.as_str() != own,
-            "{name} is the board that answers this command: type it on another board"
+            "{name} is the board that serves this command: run it on another board"
         );
         if !lost.contains(&node) {
             lost.push(node);
@@ -150,8 +154,9 @@ fn lost_nodes<'a>(
         .filter(|_| keys.join_key.is_some())
     {
         bail!(
-            "nothing was changed: manager {0} runs an older release, or has a new one on trial, and would go on using the old join \
-             key. Update it (bramble update) or demote it (docker node demote {0}) first",
+            "nothing was changed: manager {0} runs an older release, or has a new one on trial, and would \
+             keep using the old join key. Update it (bramble update) or demote it (docker node demote {0}) \
+             first",
             node.hostname
         );
     }
@@ -169,7 +174,10 @@ async fn remove(api_client: &ApiClient, node: &NodeKeyStatus) -> anyhow::Result<
     }
     let is_in_quorum = |now: &NodeKeyStatus| now.id == node.id && now.is_manager;
     while status(api_client).await?.nodes.iter().any(is_in_quorum) {
-        ensure!(Instant::now() < until, "it is still a manager (docker node ls)");
+        ensure!(
+            Instant::now() < until,
+            "the node is still a manager (see docker node ls)"
+        );
         show_progress(&format!("waiting for {} to leave the quorum", node.hostname));
         sleep(POLL_INTERVAL).await;
     }
@@ -180,7 +188,7 @@ async fn remove(api_client: &ApiClient, node: &NodeKeyStatus) -> anyhow::Result<
     Ok(())
 }
 
-/// Waits until the boards that are on have the new keys.
+/// Waits until all online boards have the new keys.
 async fn follow(api_client: &ApiClient, mut keys: KeyStatus) -> anyhow::Result<KeyStatus> {
     let until = Instant::now() + TIMEOUT;
     while let Some(awaited) = report::awaited(&keys).filter(|_| Instant::now() < until) {
@@ -191,7 +199,10 @@ async fn follow(api_client: &ApiClient, mut keys: KeyStatus) -> anyhow::Result<K
             // Managers are electing a leader.
             Err(error) if client::status(&error).is_some_and(|status| status >= 500) => keys,
             Err(error) => {
-                return Err(error.context("the keys are replaced, but following that failed: type bramble swarm join-key on a board"));
+                return Err(error.context(
+                    "the keys were replaced, but checking their distribution failed: run bramble swarm \
+                     join-key on a board",
+                ));
             }
         };
     }

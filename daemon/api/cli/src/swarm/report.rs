@@ -1,14 +1,14 @@
-//! What `bramble swarm join-key` and `lock-out` tell a person; pure.
+//! The output of `bramble swarm join-key` and `lock-out`. Pure.
 
 use model::{KeyStatus, NodeKeyStatus, NodeState, first_names};
 
-pub(super) const NO_JOIN_KEY: &str = "This cluster was founded by hand and has no join key.";
+pub(super) const NO_JOIN_KEY: &str = "This cluster was created with docker swarm init and has no join key.";
 
-const PAGE_WARNING: &str = "\
-Until a board has the join key, its web page may take the old first password. bramble password --new ends that.";
+const PAGE_WARNING: &str = "Until a board has the new join key, its web page may accept the old initial password. To prevent that, \
+     run bramble password --new.";
 const ROOT_WARNING: &str = "\
-The old root key counts until every board has followed, and a lost card of a manager has that key. Switch these
-boards on, or remove them (docker node rm).";
+The old root key stays valid until every board has the new one, and a lost manager's card has the old key.
+Switch these boards on, or remove them (docker node rm).";
 
 /// The join key, and how cards get it.
 pub(super) fn join_key(keys: &KeyStatus) -> String {
@@ -16,9 +16,9 @@ pub(super) fn join_key(keys: &KeyStatus) -> String {
         return NO_JOIN_KEY.to_owned();
     };
     format!(
-        "New cards need this line in bramble.toml:\n\n    join-key = {:?}\n\n\
-         hardware/flash takes the key from ~/.config/bramble/{}.conf: put it there in place of the old one, without the\n\
-         quotes. On a computer without that file, give it by --join-key-file. bramble password shows the page's password.",
+        "New cards need this line in bramble.toml:\n\n    join-key = {:?}\n\nhardware/flash reads the key \
+         from ~/.config/bramble/{}.conf: replace the old key there, without the quotes.\nOn a computer \
+         without that file, use --join-key-file. bramble password shows the web page's password.",
         key.reveal(),
         keys.cluster
     )
@@ -36,36 +36,37 @@ pub(super) fn consequences(keys: &KeyStatus, lost: &[&NodeKeyStatus]) -> String 
     let removal = match lost {
         [] => String::new(),
         _ => format!(
-            "This removes {}, with the containers and volumes there.\n",
+            "This removes {}, with all containers and volumes there.\n",
             names(true)
         ),
     };
     format!(
-        "{removal}These nodes get new keys: {}. If one of them is not yours, lock it out too.\n\
-         Join tokens, sessions of the web page and all certificates of bramble context end.",
+        "{removal}These nodes get new keys: {}. If one of them is not yours, lock it out too.\nJoin tokens, \
+         web page sessions and all certificates of bramble context become invalid.",
         names(false)
     )
 }
 
-/// What is left to a person after a lock-out.
+/// The steps that remain for the user after a lock-out.
 pub(super) fn next_steps(keys: &KeyStatus) -> String {
     let unlock = keys.unlock_key.as_ref().map(|key| {
         format!(
-            "The new unlock key; a manager that is off or locked now needs the old one once more:\n\n    {}\n\n",
+            "This is the new unlock key. A manager that is now off or locked needs the old key once \
+             more.\n\n    {}\n\n",
             key.reveal()
         )
     });
     format!(
-        "{}Left to you (\"A card is lost\" in daemon/cluster/pki/KEYS.md):\n\
-         - A manager's card has the backup key. Begin a new repository before the next backup: bramble backup init\n\
-         - Make a backup, as older ones bring the old keys back: bramble backup\n\
-         - Make new certificates for other computers: bramble context create\n\
-         - Change the secrets and passwords that the card had.",
+        "{}Next steps (\"A card is lost\" in daemon/cluster/pki/KEYS.md):\n\
+         - A manager's card has the backup key. Create a new repository before the next backup: bramble backup init\n\
+         - Make a backup, because older backups contain the old keys: bramble backup\n\
+         - Create new certificates for other computers: bramble context create\n\
+         - Change the secrets and passwords that were on the card.",
         unlock.unwrap_or_default()
     )
 }
 
-/// What the command still waits for; none if only boards are left that are off or can't take the key.
+/// What the command is still waiting for; none if all remaining boards are offline or cannot accept the key.
 pub(super) fn awaited(keys: &KeyStatus) -> Option<String> {
     let is_awaited = |node: &&NodeKeyStatus| {
         node.state != NodeState::Down && (node.lacks_root || node.lacks_join_key && !node.is_outdated)
@@ -80,7 +81,7 @@ pub(super) fn awaited(keys: &KeyStatus) -> Option<String> {
         return Some(first_names(&names));
     }
     let is_due = keys.root_rotation_in_progress && !keys.nodes.iter().any(|node| node.lacks_root);
-    is_due.then(|| "the new root key to take over".to_owned())
+    is_due.then(|| "the root key rotation to finish".to_owned())
 }
 
 /// The boards that lack new keys, and what that means.
@@ -95,7 +96,7 @@ pub(super) fn progress(keys: &KeyStatus) -> String {
     if keys.root_rotation_in_progress {
         lines.push(ROOT_WARNING.to_owned());
     }
-    lines.push("bramble swarm join-key shows this list again.".to_owned());
+    lines.push("Run bramble swarm join-key to see this list again.".to_owned());
     lines.join("\n")
 }
 

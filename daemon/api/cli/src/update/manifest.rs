@@ -1,6 +1,6 @@
-//! A bundle's manifest. A RAUC bundle of the format "verity" ends in its signature, which holds the manifest as plain
-//! text, and in the signature's length, eight bytes, the highest first (RAUC's reference, "Bundle Formats"). Nothing is believed
-//! here: every board checks the signature itself.
+//! A bundle's manifest. A RAUC bundle in the "verity" format ends with its signature, which contains the manifest as plain text, and the
+//! signature's length as eight big-endian bytes (RAUC's reference, "Bundle Formats"). Nothing is verified here: every board checks the
+//! signature itself.
 
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-/// Largest signature that is looked into, in bytes: RAUC's own bound.
+/// Largest signature that is read, in bytes: RAUC's own limit.
 const MAX_SIGNATURE: u64 = 64 << 10;
 
 /// A bundle's manifest.
@@ -23,20 +23,20 @@ pub(crate) struct Manifest {
 /// Reads it from a file.
 ///
 /// # Errors
-/// If the file can't be read, or is no such bundle.
+/// If the file cannot be read, or is not such a bundle.
 pub(crate) fn read(path: &Path) -> anyhow::Result<Manifest> {
     let reading = || format!("reading {}", path.display());
     let mut file = File::open(path).with_context(reading)?;
     let size = file.metadata().with_context(reading)?.len();
     let mut length = [0; 8];
     if size < 8 {
-        bail!("{} is no bundle: it is too short", path.display());
+        bail!("{} is not a RAUC bundle: the file is too short", path.display());
     }
     file.seek(SeekFrom::Start(size - 8)).with_context(reading)?;
     file.read_exact(&mut length).with_context(reading)?;
     let length = u64::from_be_bytes(length);
     if length == 0 || length > MAX_SIGNATURE || length > size - 8 {
-        bail!("{} is no RAUC bundle", path.display());
+        bail!("{} is not a RAUC bundle", path.display());
     }
     file.seek(SeekFrom::Start(size - 8 - length))
         .with_context(reading)?;
@@ -46,7 +46,8 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Manifest> {
         .with_context(reading)?;
     let (compatible, version) = find(&signature).with_context(|| {
         format!(
-            "{}: no manifest with a version in its signature: make it with the format verity and a version (image/bundle does)",
+            "{}: its signature contains no manifest with a version: build the bundle in the verity format \
+             and with a version, as image/bundle does",
             path.display()
         )
     })?;
@@ -103,7 +104,7 @@ mod tests {
     #[test]
     fn other_files_are_refused_with_an_explanation() {
         for (signature, says) in [
-            (&b""[..], "no RAUC bundle"),
+            (&b""[..], "not a RAUC bundle"),
             (b"\x30\x82 plain format", "verity"),
             (b"[update]\ncompatible=x\n[bundle]\nversion=1\n", "version"),
         ] {

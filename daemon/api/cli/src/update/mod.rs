@@ -1,5 +1,5 @@
-//! `bramble update`: installs an image on all boards of the cluster, one after the other. What comes next is decided by [`step`];
-//! [`rollout`] carries it out, by the Engine API. The web page does the same with it.
+//! `bramble update`: installs an image on all boards of the cluster, one at a time. [`step`] decides the next step, and [`rollout`]
+//! performs it through the Engine API. The web page uses the same code.
 
 mod cluster_info;
 mod manifest;
@@ -25,16 +25,17 @@ Examples:
   bramble update --bundle bramble.raucb                    update the cluster that this board is in
   bramble update --bundle bramble.raucb --context home.dockercontext
                                                            the same from your own computer
-  bramble update --url https://example.org/bramble.raucb   boards read the bundle there
+  bramble update --url https://example.org/bramble.raucb   boards download the bundle from the URL
 
-A bundle is a new system for the boards: image/bundle makes it. Servers for --url must support range requests.
+A bundle is a system image for the boards, built by image/bundle. The server for --url must support range
+requests.
 
-Boards are updated one after the other: first workers, then managers, the leader last. The services of a board
-move away, if they can. Then it installs the bundle beside the system that runs, and restarts into it. It runs
-services again once it is in the cluster and healthy. If it is not, it goes back to its old system by itself.
+Boards are updated one at a time: first workers, then managers, the leader last. Each board is drained,
+installs the bundle next to its running system, and reboots into the new system. It runs services again once
+it has rejoined the cluster and is healthy. Otherwise it rolls back to its old system automatically.
 
-The first failure ends the update; boards that are done keep the new system. To go on after a failure or an
-interruption, run the same command again. A board that was drained before the update stays drained.";
+The first failure stops the update; boards that are already updated keep the new system. To resume after a
+failure or an interruption, run the same command again. A board that was drained before stays drained.";
 
 /// `bramble update`
 #[derive(Args)]
@@ -47,19 +48,19 @@ pub struct Update {
         conflicts_with = "url"
     )]
     bundle: Option<PathBuf>,
-    /// Bundle to install, at an http:// or https:// URL that every board reaches.
+    /// Bundle to install, at an http:// or https:// URL that every board can reach.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
-    /// Cluster to update: a file that `bramble context create` wrote, with the role admin.
+    /// Cluster to update: a file from `bramble context create`, with the admin role.
     #[arg(long, value_name = "FILE")]
     context: Option<PathBuf>,
     /// Engine API of a manager [default: the one in DOCKER_HOST, else /run/docker.sock].
     #[arg(long, value_name = "HOST")]
     host: Option<String>,
-    /// Minutes that each step may take on one board.
+    /// Timeout for each step on one board, in minutes.
     #[arg(long, value_name = "MINUTES", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
     timeout: u64,
-    /// Show what would be done, and do nothing.
+    /// Show what would be done, without changing anything.
     #[arg(long)]
     dry_run: bool,
 }
@@ -75,13 +76,14 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
     let source = match (&arguments.url, &arguments.bundle) {
         (Some(url), _) => Source::Url(url.clone()),
         (None, Some(file)) => Source::File(file.clone()),
-        (None, None) => bail!("name the bundle: --bundle FILE or --url URL"),
+        (None, None) => bail!("specify the bundle with --bundle FILE or --url URL"),
     };
     let (rollout, plan) = Rollout::prepare(&api_client, source.clone(), arguments.timeout).await?;
     println!("{source}: version {} for {}", plan.version, plan.compatible);
     if is_here {
         println!(
-            "This command ends when this board itself restarts: give it again then, or the board takes no tasks."
+            "This command exits when this board reboots. Run it again then, or the board stays drained and \
+             takes no tasks."
         );
     }
     for warning in &plan.warnings {

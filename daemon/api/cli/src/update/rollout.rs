@@ -1,4 +1,4 @@
-//! An update on its way through a cluster.
+//! A rolling update of a cluster's boards.
 
 use super::cluster_info;
 use super::manifest::Manifest;
@@ -14,31 +14,31 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two looks at the cluster.
+/// How often the cluster is polled.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// An update on its way through a cluster. Whoever keeps it can go on with it in another process.
+/// A rolling update in progress. It can be saved, and resumed in another process.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Rollout {
     pub(super) source: Source,
     pub(super) manifest: Manifest,
-    /// Services that lacked tasks when it began, by id.
+    /// IDs of the services that already lacked tasks when the update started.
     before: BTreeSet<String>,
     /// Minutes that each step may take on one board.
     pub(super) minutes: u64,
     pub(super) progress: Progress,
 }
 
-/// The effects of an update that has not begun.
+/// What an update would do.
 #[derive(Clone, Debug, Default)]
 pub struct Plan {
     /// The version that boards get.
     pub version: String,
     /// The boards that the bundle is for.
     pub compatible: String,
-    /// Boards that get it, in turn, with the versions that they have.
+    /// The boards to update, in order, with their current versions.
     pub boards: Vec<(String, String)>,
-    /// Warnings for a person, before it begins.
+    /// Warnings to show before the update starts.
     pub warnings: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ pub struct Plan {
 pub struct BoardProgress {
     /// Its host name.
     pub name: String,
-    /// Its part in the cluster.
+    /// Its role in the cluster.
     pub role: &'static str,
     /// The version that it runs.
     pub version: String,
@@ -55,21 +55,21 @@ pub struct BoardProgress {
     pub state: String,
 }
 
-/// Follows an update.
+/// Observes an update.
 pub trait Follower {
-    /// Takes the boards as they are now, in the order in which they are updated.
+    /// Receives the current state of the boards, in update order.
     fn boards(&mut self, boards: &[BoardProgress]);
-    /// Takes something that is no board's.
+    /// Receives a message that is not about one board.
     fn note(&mut self, text: &str);
-    /// Keeps the update as it is now, for another process to go on with.
+    /// Saves the update's state, so that another process can resume it.
     fn keep(&mut self, _: &Rollout) {}
 }
 
 impl Rollout {
-    /// Looks at the bundle, and whether the cluster can take it. `minutes`: the longest that each step may take on one board.
+    /// Checks the bundle, and that the cluster can be updated. `minutes`: the timeout for each step on one board.
     ///
     /// # Errors
-    /// Tells what is in the way.
+    /// If something blocks the update.
     pub async fn prepare(
         api_client: &ApiClient,
         source: Source,
@@ -106,14 +106,14 @@ impl Rollout {
         &self.manifest.version
     }
 
-    /// The same after its process was cut off: boards that have the bundle may have lost it with that.
+    /// Prepares a saved update for resuming: boards that had received the bundle may have lost it in the interruption.
     #[must_use]
     pub fn interrupted(mut self) -> Self {
         self.progress.interrupt();
         self
     }
 
-    /// Carries it out.
+    /// Runs the update to its end.
     ///
     /// # Errors
     /// A board that could not be updated, and the reason.
@@ -129,7 +129,7 @@ impl Rollout {
     }
 }
 
-/// Warnings for a person before it begins.
+/// Warnings to show before the update starts.
 async fn warnings(api_client: &ApiClient, cluster: &Cluster) -> anyhow::Result<Vec<String>> {
     let swarm: Value = api_client.json(Method::GET, "/swarm", None).await?;
     let locked = swarm["Spec"]["EncryptionConfig"]["AutoLockManagers"].as_bool() == Some(true);
@@ -138,15 +138,18 @@ async fn warnings(api_client: &ApiClient, cluster: &Cluster) -> anyhow::Result<V
     let all = [
         (
             begun,
-            "Another update has begun and not ended: start this one only if nobody carries that out any more.",
+            "Another update has started and not finished: start this update only if the other is no longer \
+             running.",
         ),
         (
             locked,
-            "The managers are locked: unlock each after its restart (docker swarm unlock), or it goes back to its old system.",
+            "The managers use autolock: unlock each manager after it reboots (docker swarm unlock), or it \
+             rolls back to its old system.",
         ),
         (
             alone,
-            "There is one manager: while it restarts, nobody answers. What runs on other boards goes on.",
+            "The cluster has only one manager, so it cannot be managed while that board reboots. Containers \
+             on other boards keep running.",
         ),
     ];
     let said = all.into_iter().filter(|(is_so, _)| *is_so);
@@ -165,12 +168,12 @@ fn version(board: &ClusterNode) -> String {
     board.version.clone().unwrap_or_else(|| "-".to_owned())
 }
 
-/// The state of a board that nothing is being done to.
+/// The state of a board that is not being updated right now.
 fn rest(board: &ClusterNode, wanted: &str) -> String {
     let mut words = match (board.is_at(wanted), board.ready) {
         (true, _) => "up to date".to_owned(),
-        (false, true) => "waits".to_owned(),
-        (false, false) => "does not answer".to_owned(),
+        (false, true) => "pending".to_owned(),
+        (false, false) => "offline".to_owned(),
     };
     if board.mark.is_none() && board.availability != Availability::Active {
         words.push_str(match board.availability {
@@ -181,7 +184,7 @@ fn rest(board: &ClusterNode, wanted: &str) -> String {
     words
 }
 
-/// All boards, in the order in which they are updated; `now`: what is being done to one of them, by its id.
+/// All boards, in update order. `now`: the ID of the board being updated, and its current step.
 pub(super) fn boards(cluster: &Cluster, wanted: &str, now: Option<(&str, &str)>) -> Vec<BoardProgress> {
     let boards = cluster.in_update_order().into_iter();
     let progress = |board: &ClusterNode| BoardProgress {
@@ -196,14 +199,14 @@ pub(super) fn boards(cluster: &Cluster, wanted: &str, now: Option<(&str, &str)>)
     boards.map(progress).collect()
 }
 
-/// An update that is being carried out.
+/// A running update.
 pub(super) struct Run<'a> {
     pub api_client: &'a ApiClient,
     pub rollout: Rollout,
     pub follower: &'a mut dyn Follower,
-    /// The progress that the follower has kept.
+    /// The progress that the follower last saved.
     kept: Option<Progress>,
-    /// The change that is waited for, and since when.
+    /// The step being waited for, and since when.
     waiting: Option<(Step, Instant)>,
 }
 
@@ -213,14 +216,14 @@ impl Run<'_> {
         loop {
             let cluster = match cluster_info::look(self.api_client, &self.rollout.before).await {
                 Ok(cluster) => cluster,
-                // The manager that is asked may be the very board that restarts.
+                // The manager that serves the request may be the board that is rebooting.
                 Err(error) if silent.get_or_insert_with(Instant::now).elapsed() < self.timeout() => {
-                    self.follower.note(&format!("waiting for an answer: {error:#}"));
+                    self.follower.note(&format!("waiting for the cluster: {error:#}"));
                     tokio::time::sleep(CHECK_INTERVAL).await;
                     continue;
                 }
                 Err(error) => {
-                    return Err(error.context("no manager answers any more; run this again to go on"));
+                    return Err(error.context("no manager is responding; run this command again to resume"));
                 }
             };
             silent = None;
@@ -273,7 +276,7 @@ impl Run<'_> {
                 self.wait(cluster, id, "restarting, and waiting to be confirmed", &step)
                     .await
             }
-            Step::AwaitAnswer(id) => self.wait(cluster, id, "waiting for its answer", &step).await,
+            Step::AwaitAnswer(id) => self.wait(cluster, id, "waiting for it to connect", &step).await,
             Step::AwaitManagers(id) => {
                 self.wait(cluster, id, "waiting for the other managers", &step)
                     .await
@@ -283,7 +286,7 @@ impl Run<'_> {
                 self.follower.note(&format!("waiting for services: {lacking}"));
                 if self.over_time(&step) {
                     bail!(
-                        "stopped: services do not have all their tasks ({lacking}); run this again to go on"
+                        "stopped: services are missing tasks ({lacking}); run this command again to resume"
                     );
                 }
                 tokio::time::sleep(CHECK_INTERVAL).await;
@@ -293,13 +296,13 @@ impl Run<'_> {
         }
     }
 
-    /// Reports the state of all boards; `now`: the id of one, and what is being done to it.
+    /// Reports the state of all boards. `now`: the ID of the board being updated, and its current step.
     fn print_status(&mut self, cluster: &Cluster, now: Option<(&str, &str)>) {
         let boards = boards(cluster, &self.rollout.manifest.version, now);
         self.follower.boards(&boards);
     }
 
-    /// Has the follower keep what has changed.
+    /// Makes the follower save the progress if it has changed.
     pub(super) fn keep(&mut self) {
         if self.kept.as_ref() != Some(&self.rollout.progress) {
             self.kept = Some(self.rollout.progress.clone());
@@ -307,7 +310,7 @@ impl Run<'_> {
         }
     }
 
-    /// A change that nobody could take is tried again, as long as a look at the cluster is.
+    /// Retries a change that failed for a temporary reason, with the same timeout as polling the cluster.
     async fn try_change(&mut self, changed: anyhow::Result<()>) -> anyhow::Result<()> {
         match changed {
             Err(error)
@@ -315,7 +318,7 @@ impl Run<'_> {
                     .downcast_ref::<Refused>()
                     .is_none_or(|refused| refused.status >= 500) =>
             {
-                self.follower.note(&format!("waiting for an answer: {error:#}"));
+                self.follower.note(&format!("waiting for the cluster: {error:#}"));
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 Ok(())
             }
@@ -329,14 +332,14 @@ impl Run<'_> {
             let board = cluster.boards.iter().find(|board| board.id == id);
             let name = board.map_or(id, |board| &board.name);
             let minutes = self.rollout.minutes;
-            let why = format!("{name}: {doing}, for more than {minutes} minutes");
+            let why = format!("{name}: timed out after {minutes} minutes while {doing}");
             self.rollout.progress.failed = Some((id.to_owned(), why));
         }
         tokio::time::sleep(CHECK_INTERVAL).await;
         Ok(())
     }
 
-    /// True if this very step has been waited for too long.
+    /// True if this step has timed out.
     pub(super) fn over_time(&mut self, step: &Step) -> bool {
         match &self.waiting {
             Some((for_what, since)) if for_what == step => since.elapsed() >= self.timeout(),

@@ -1,4 +1,4 @@
-//! Giving the bundle to one board, and what comes of it.
+//! Sends the bundle to one board, and records the result.
 
 use super::rollout::{CHECK_INTERVAL, Run, boards};
 use super::step::{Cluster, Step};
@@ -8,24 +8,24 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The outcome of sending it.
+/// The result of sending the bundle.
 struct Given {
     ended: Result<anyhow::Result<()>, tokio::time::error::Elapsed>,
-    /// The board's answer.
+    /// The board's error, if any.
     trouble: Option<String>,
-    /// True if it took the bundle, and began.
+    /// True if the board accepted the bundle and started installing.
     installing: bool,
 }
 
 impl Run<'_> {
-    /// Has a board install the bundle, until it restarts or says why not.
+    /// Makes a board install the bundle, and returns when the board reboots or reports an error.
     ///
     /// # Errors
-    /// If the bundle's file can't be read any more.
+    /// If the bundle's file can no longer be read.
     pub(super) async fn send(&mut self, cluster: &Cluster, id: &str) -> anyhow::Result<()> {
         let before = cluster.boards.iter().find(|board| board.id == id);
         let (name, failed_before) = before.map_or((id, None), |board| (&board.name, board.failed.clone()));
-        // Before it has it: this process may run on that very board, and end with its restart.
+        // Save before sending: this process may be running on that board, and exit when it reboots.
         let sent_to = &mut self.rollout.progress.sent;
         sent_to.insert(id.to_owned(), failed_before);
         self.keep();
@@ -72,28 +72,29 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Notes what came of it.
+    /// Records the result.
     async fn took(&mut self, id: &str, name: &str, given: Given) {
         let failed = |why: String| Some((id.to_owned(), format!("{name}: {why}")));
         match (given.ended, given.trouble) {
             (_, Some(trouble)) => self.rollout.progress.failed = failed(trouble),
-            // The connection ends with the board's restart, well or not; past the time limit the board goes on by itself.
+            // The board's reboot ends the connection, cleanly or not. After a timeout, the board continues on its own.
             (Ok(Ok(())), _) => {}
             _ if given.installing => {}
             (Err(_), _) => {
                 let minutes = self.rollout.minutes;
-                self.rollout.progress.failed =
-                    failed(format!("the bundle was not taken within {minutes} minutes"));
+                self.rollout.progress.failed = failed(format!(
+                    "the board did not accept the bundle within {minutes} minutes"
+                ));
             }
             (Ok(Err(error)), _) => {
                 let refused = error.downcast_ref::<Refused>();
-                // Another run's bundle is being installed, or the way to the board is not there now: look again.
+                // Another run's bundle is being installed, or the board is unreachable: retry.
                 if refused.is_none_or(|refused| matches!(refused.status, 409 | 503))
                     && !self.over_time(&Step::Send(id.to_owned()))
                 {
                     self.rollout.progress.sent.remove(id);
                     self.follower
-                        .note(&format!("{name} does not take the bundle now: {error:#}"));
+                        .note(&format!("{name} cannot accept the bundle now: {error:#}"));
                     tokio::time::sleep(CHECK_INTERVAL).await;
                 } else {
                     self.rollout.progress.failed = failed(format!("{error:#}"));

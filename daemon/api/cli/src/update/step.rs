@@ -1,10 +1,10 @@
-//! The next step of a cluster's update. Pure: from what the nodes say, and what this run has done, to one step.
+//! Decides the next step of a cluster's update from the nodes' state and this run's progress. Pure.
 //!
 //! ```text
 //!  a board:   Begin (drain, mark) → AwaitEmpty → Send → AwaitReturn → Restore → AwaitWhole → the next board
 //! ```
-//! The mark is a label of the node, so that another run finishes what this one began. Workers go first, managers after
-//! them, the leader last. At most one board is away at any time; the first failure ends everything.
+//! The mark is a node label, so that another run can finish what this run started. Workers go first, then managers, the leader last. At
+//! most one board is down at a time, and the first failure stops the update.
 
 use model::Availability;
 use serde::{Deserialize, Serialize};
@@ -25,15 +25,15 @@ pub(crate) struct ClusterNode {
     pub ready: bool,
     /// True if tasks may run on it.
     pub availability: Availability,
-    /// The version of its image; none if it has no image of ours.
+    /// The version of its image; none if it does not run Bramble's image.
     pub version: Option<String>,
     /// True if its slot is on trial.
     pub trial: bool,
-    /// The reason why it can't be updated at all.
+    /// The reason why it cannot be updated at all.
     pub impossible: Option<String>,
-    /// The reason why its last update came to nothing.
+    /// The reason why its last update failed.
     pub failed: Option<String>,
-    /// An update is under way on it: its availability before.
+    /// Set while the board is being updated: its previous availability.
     pub mark: Option<Availability>,
     /// Tasks that are still on it.
     pub tasks: usize,
@@ -44,31 +44,31 @@ pub(crate) struct ClusterNode {
 pub(crate) struct Cluster {
     /// Its boards.
     pub boards: Vec<ClusterNode>,
-    /// Services that lack tasks, in words; but those that lacked some before.
+    /// Descriptions of services that lack tasks, except those that already did before the update.
     pub lacking: Vec<String>,
 }
 
 /// Boards that this run has dealt with.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// Boards that took the bundle, or are about to, with what they said of an earlier failure then.
+    /// Boards that were sent the bundle, or are about to be, with the earlier failure that each reported at that time.
     pub sent: BTreeMap<String, Option<String>>,
-    /// A board that is given up, and why.
+    /// The board that failed, and why.
     pub failed: Option<(String, String)>,
-    /// Boards that were away since they took it.
+    /// Boards that have been offline since they were sent the bundle.
     away: BTreeSet<String>,
-    /// Boards that are to take it, or took it, a second time.
+    /// Boards that were, or will be, sent the bundle a second time.
     again: BTreeSet<String>,
 }
 
 impl Progress {
-    /// Notes that nobody has looked for a while: any board may have been away.
+    /// Records a gap in polling, during which any board may have been offline.
     pub fn interrupt(&mut self) {
         self.away.extend(self.sent.keys().cloned());
     }
 
-    /// Learns from a look at the cluster. A board that was away and is back as it was, and reports no trial, lost its
-    /// power while it wrote the bundle: it is sent once more. A board that only has not reported its trial yet refuses that.
+    /// Updates the progress from the cluster's state. A board that was offline, and is back unchanged with no trial, lost power while
+    /// writing the bundle, so the bundle is sent again. A board that has merely not reported its trial yet rejects the second copy.
     pub fn observe(&mut self, cluster: &Cluster, wanted: &str) {
         for board in &cluster.boards {
             let Some(before) = self.sent.get(&board.id) else {
@@ -95,15 +95,15 @@ pub(crate) enum Step {
     AwaitEmpty(String),
     /// Wait until it has a session with the leader: a new leader has none at first.
     AwaitAnswer(String),
-    /// Wait until so many managers are there that one may go.
+    /// Wait until enough managers are up to keep the quorum without this board.
     AwaitManagers(String),
     /// Send it the bundle.
     Send(String),
     /// Wait until it is back and confirmed.
     AwaitReturn(String),
-    /// Take the mark away and let tasks run on it as before.
+    /// Remove the mark and restore the board's availability.
     Restore(String),
-    /// It came back as it was, or was given up: note it.
+    /// Record that the board rolled back or failed.
     Fail(String, String),
     /// Wait until services have all their tasks again.
     AwaitWhole,
@@ -114,7 +114,7 @@ pub(crate) enum Step {
 }
 
 impl ClusterNode {
-    /// True if it runs that version for good.
+    /// True if the board runs this version and has confirmed it.
     pub fn is_at(&self, wanted: &str) -> bool {
         self.ready && !self.trial && self.version.as_deref() == Some(wanted)
     }
@@ -126,7 +126,7 @@ impl ClusterNode {
 }
 
 impl Cluster {
-    /// True if the cluster keeps its quorum while this board is away. A single manager has nobody to wait for.
+    /// True if the cluster keeps its quorum while this board is down. Always true with a single manager.
     fn can_spare(&self, board: &ClusterNode) -> bool {
         let managers = self.boards.iter().filter(|one| one.manager);
         let others = managers
@@ -159,13 +159,13 @@ pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
             ));
         } else if board.version.is_none() {
             all.push(format!(
-                "{name} does not run Bramble's image: its system is updated by other means"
+                "{name} does not run Bramble's image, so bramble update cannot update it"
             ));
         } else if let Some(why) = &board.impossible {
             all.push(format!("{name}: {why}"));
         } else if board.trial {
             all.push(format!(
-                "{name} is trying a new system: wait until that is confirmed or given up"
+                "{name} has a new system on trial: wait until it is confirmed or rolled back"
             ));
         }
     }
@@ -191,7 +191,7 @@ pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
     all
 }
 
-/// Says why an update has ended early, and what to do about a board that it leaves without tasks.
+/// Explains why an update stopped, and what to do about boards that it left drained.
 pub(crate) fn explain_stop(cluster: &Cluster, why: &str) -> String {
     let mut text = format!("the update was stopped, and the remaining boards were not changed: {why}");
     let boards = cluster.in_update_order().into_iter();
@@ -202,18 +202,19 @@ pub(crate) fn explain_stop(cluster: &Cluster, why: &str) -> String {
     text
 }
 
-/// Advice on a board that an update has left without tasks, until another run finishes it.
+/// Advice for a board that an interrupted update left drained.
 fn drained_by_update(board: &ClusterNode) -> Option<String> {
     let worked = board.mark.filter(|before| *before != Availability::Drain);
     (worked.is_some() && board.availability == Availability::Drain).then(|| {
         let name = &board.name;
         format!(
-            "{name} takes no tasks since its update was interrupted. The next update finishes it. To let it take tasks before: docker node update --availability active {name}"
+            "{name} takes no tasks because its update was interrupted. The next update will finish it. To \
+             use the board before then: docker node update --availability active {name}"
         )
     })
 }
 
-/// The next step. Doing it may take a while or fail; then this is asked again with what is known then.
+/// The next step. The caller performs it, and asks again with the new state, whether the step succeeded or not.
 pub(crate) fn next_step(cluster: &Cluster, progress: &Progress, wanted: &str) -> Step {
     let boards = cluster.in_update_order();
     if let Some(board) = boards.iter().find(|board| board.mark.is_some()) {
@@ -250,7 +251,7 @@ fn continue_update(cluster: &Cluster, board: &ClusterNode, progress: &Progress, 
     }
     let given_up = progress.failed.as_ref().filter(|(failed, _)| *failed == id);
     if let Some((_, why)) = given_up {
-        // As it was before it runs tasks again; one that is away, or tries an image, is left to a person.
+        // A board that has rolled back runs tasks again. A board that is offline or on trial is left to the user.
         return match board.ready && !board.trial {
             true => Step::Restore(id),
             false => Step::Stop(why.clone()),

@@ -1,4 +1,4 @@
-//! `bramble volume accept-outdated`: goes on with a copy that lacks something, since the one with everything is lost.
+//! `bramble volume accept-outdated`: continues with an outdated copy, because the up-to-date copy is lost.
 
 use crate::question::confirm;
 use anyhow::{Context as _, bail};
@@ -11,7 +11,7 @@ pub(super) const EXAMPLES: &str = "\
 Example:
   bramble volume accept-outdated db --board board-2
 
-It says what is lost, and asks before it changes anything.";
+The command shows what will be lost, and asks for confirmation before it changes anything.";
 
 /// `bramble volume accept-outdated`
 #[derive(Args)]
@@ -22,7 +22,7 @@ pub struct AcceptOutdated {
     /// Board whose copy is to be used.
     #[arg(long, value_name = "BOARD")]
     board: String,
-    /// Do not ask.
+    /// Do not ask for confirmation.
     #[arg(long)]
     yes: bool,
 }
@@ -38,15 +38,15 @@ pub(super) async fn run(api_client: &ApiClient, asked: &AcceptOutdated) -> anyho
         .await?;
     println!("{}", consequence(&volume, board)?);
     if !yes {
-        confirm(&format!("Go on with the files of {board}?"))?;
+        confirm(&format!("Continue with the copy on {board}?"))?;
     }
     let path = format!("/bramble/volumes/{name}/accept-outdated?board={board}");
     api_client.ask(Method::POST, &path, None).await?;
-    println!("Volume {name} is opened on {board} as soon as a container uses it.");
+    println!("Volume {name} will be opened on {board} as soon as a container uses it.");
     Ok(())
 }
 
-/// The text that says what is lost.
+/// Describes the data that will be lost.
 fn consequence(volume: &Volume, board: &str) -> anyhow::Result<String> {
     let name = &volume.name;
     if volume.driver != REPLICATED {
@@ -60,19 +60,20 @@ fn consequence(volume: &Volume, board: &str) -> anyhow::Result<String> {
     let mut text = match copy.since {
         Some(since) => {
             let since = since.strftime("%Y-%m-%d %H:%M UTC");
-            format!("{board} lacks what was written to {name} since {since}: that is lost.")
+            format!("{board} lacks what was written to {name} since {since}: that data will be lost.")
         }
-        None => format!("{board} may lack what was written to {name} last: that is lost."),
+        None => format!("{board} may lack the most recent writes to {name}: that data will be lost."),
     };
     if copy.mixed {
-        text += "\nIt was getting what it lacks when the other board was lost: some files may be damaged.";
+        text += "\nThis copy was resynchronizing when the other board was lost: some files may be damaged.";
     }
     for other in copies
         .iter()
         .filter(|other| other.is_in_step() && other.board != copy.board)
     {
         text += &format!(
-            "\n{0} has everything. If {0} can be mended, wait for it: later its files would only be kept there, for you to copy.",
+            "\n{0} has all the data. If {0} can be repaired, wait for it: otherwise its files are only kept \
+             on that board, for you to copy by hand.",
             other.board
         );
     }
@@ -99,15 +100,16 @@ mod tests {
                 copies: vec![
                     copy("board-1", "in step", None),
                     copy("board-2", "behind", Some("2026-05-01T10:20:30Z")),
-                    // It has never had everything.
+                    // The copy has never been up to date.
                     copy("board-4", "behind", None),
                 ],
                 ..VolumeStatus::default()
             }),
             ..Volume::default()
         };
-        let expected = "board-2 lacks what was written to db since 2026-05-01 10:20 UTC: that is lost.\n\
-                        board-1 has everything. If board-1 can be mended, wait for it: later its files would only be kept there, for you to copy.";
+        let expected = "board-2 lacks what was written to db since 2026-05-01 10:20 UTC: that data will be lost.\n\
+                        board-1 has all the data. If board-1 can be repaired, wait for it: otherwise its files are only kept on that \
+                        board, for you to copy by hand.";
         assert_eq!(consequence(&volume, "board-2").unwrap(), expected);
         assert!(consequence(&volume, "board-3").is_err());
         volume.driver = "local".to_owned();

@@ -1,4 +1,4 @@
-//! `bramble volume use` and `bramble volume start-empty`: which copy of a local volume counts.
+//! `bramble volume use` and `bramble volume start-empty`: choose which copy of a local volume is used.
 
 use super::board;
 use clap::Args;
@@ -8,19 +8,19 @@ use model::Node;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
-  bramble volume use db board-2            of several boards' volumes db, that of board-2 is the volume
-  bramble volume use /srv/media board-2    services and containers find that folder on board-2 from now on
-  bramble volume start-empty db            the board with db is lost: its services start with an empty volume
+  bramble volume use db board-2            if several boards have a volume db, use the copy on board-2
+  bramble volume use /srv/media board-2    services and containers use that folder on board-2 from now on
+  bramble volume start-empty db            if the board with db is lost: start its services with no data
 
-Neither command removes files. The copy that does not count any more stays listed as BOARD/NAME, and
-\"bramble volume use\" goes back to it. To go on with a backup: bramble restore --volume db --board board-2";
+Neither command removes files. The copy that is no longer used stays listed as BOARD/NAME, and
+\"bramble volume use\" switches back to it. To use a backup: bramble restore --volume db --board board-2";
 
 /// `bramble volume use`
 #[derive(Args)]
 pub struct Use {
     /// Volume, or absolute path of a folder.
     name: String,
-    /// Board whose files count.
+    /// Board whose copy to use.
     board: String,
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn use_copy(api_client: &ApiClient, asked: &Use) -> anyhow::Res
     )
     .await?;
     println!(
-        "{name}: the files on {} count from now on, and its services go there",
+        "{name}: now using the copy on {}; its services move there",
         node.description.hostname
     );
     Ok(())
@@ -54,7 +54,8 @@ pub(super) async fn start_empty(
 ) -> anyhow::Result<()> {
     ask(api_client, Method::POST, "start-empty", &[("name", name)]).await?;
     println!(
-        "{name}: its services start without its files. If the board returns, the files are kept: bramble volume use {name} BOARD"
+        "{name}: its services start without its data. If the board returns, the data is kept; to use it \
+         again: bramble volume use {name} BOARD"
     );
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! New replicated volumes that get their files before anything else uses them. A container of the same name keeps each of them open. It never runs.
+//! New replicated volumes that are filled before anything else uses them. Each is kept open by a container of the same name, which never
+//! runs.
 
 use anyhow::Context as _;
 use client::{ApiClient, Refused, status};
@@ -7,12 +8,12 @@ use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For a volume to be closed.
+/// Timeout for a volume to close.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Between two tries.
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Makes the container that keeps a volume open. If it names no image, or one that no board has, it gets another one.
+/// Creates the container that keeps a volume open. If its image is unset or on no board, any available image is used.
 pub(crate) async fn keep_open(
     api_client: &ApiClient,
     name: &str,
@@ -21,7 +22,7 @@ pub(crate) async fn keep_open(
     let path = format!("/containers/create?name={name}");
     if !container["Image"].is_null() {
         match api_client.work::<Value>(&path, &container).await {
-            // It was built here, and only lost boards had it.
+            // The image was built locally, and only lost boards had it.
             Err(error) if status(&error) == Some(404) => {}
             made => return made.map(drop),
         }
@@ -40,12 +41,12 @@ async fn any_image(api_client: &ApiClient) -> anyhow::Result<String> {
         .filter_map(|image| image["RepoTags"][0].as_str());
     let image = tags
         .next()
-        .context("a board without any image can't do this: docker pull busybox")?;
+        .context("this needs at least one image on the board: run docker pull busybox")?;
     Ok(image.to_owned())
 }
 
-/// Asks the managers for a change of a volume's name as soon as the volume is closed. `check` is called before each try, with true if a leader that did
-/// not answer may have made the change.
+/// Asks the managers to rename a volume as soon as it is closed. `check` is called before each attempt, with true if an earlier attempt may
+/// have succeeded without a response.
 pub(crate) async fn when_closed(
     api_client: &ApiClient,
     path: &str,
@@ -59,10 +60,10 @@ pub(crate) async fn when_closed(
         };
         let refused = error.downcast_ref::<Refused>();
         match status(&error) {
-            // The managers are choosing another leader: the last one may have made it.
+            // The managers are electing a leader, and the previous leader may have made the change.
             Some(503) => may_be_done = true,
             Some(404) if may_be_done && refused.is_some_and(Refused::is_missing) => return Ok(()),
-            // It is open still.
+            // The volume is still open.
             Some(409) => {}
             _ => return Err(error),
         }

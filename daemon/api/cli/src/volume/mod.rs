@@ -1,4 +1,4 @@
-//! `bramble volume`: the files of a volume go to another board, and the containers that use it follow them.
+//! `bramble volume`: moves a volume's data to another board, together with the containers that use it.
 
 mod accept_outdated;
 mod choose;
@@ -15,37 +15,37 @@ use model::{Node, REPLICATED, Volume};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
-  bramble volume move db board-2                  db, and the containers that use it, go to board-2
-  bramble volume move app db board-2              two volumes that one container uses
-  bramble volume move db board-2 --from board-1   the one of board-1, if other boards have a volume db too
-  bramble volume replicate db                     db has its files on two boards from now on
-  bramble volume replicate db --size 8g           the same, with more room
+  bramble volume move db board-2                  move db, and the containers that use it, to board-2
+  bramble volume move app db board-2              move two volumes that one container uses
+  bramble volume move db board-2 --from board-1   move board-1's db, if several boards have a volume db
+  bramble volume replicate db                     keep the data of db on two boards from now on
+  bramble volume replicate db --size 8g           the same, with a larger size
 
-Services, containers of docker run and those of compose projects go with their volume. They run while its
-files are copied, and stop for as long as it takes to copy what they have changed meanwhile. If anything
-fails, or you press Ctrl-C, all is as it was. The managers carry the move out, also if this command is
-killed (bramble operation ls). The old files stay on their board for a day, in /var/lib/bramble/moved-volumes.
+Services, standalone containers and Compose projects move with their volume. They keep running while its
+files are copied, and stop only while their latest changes are copied. Any failure, or Ctrl-C, rolls the move
+back. The managers run the move, so it continues if this command is killed (see bramble operation ls). The
+old files stay on their board for a day, in /var/lib/bramble/moved-volumes.
 
-A replicated volume is moved by the managers: the board gets a copy, then the services that use the volume go
-there. If the volume has two copies, the other one stays on the board that ran the services before. With
-Ctrl-C they stay where they are.";
+To move a replicated volume, the managers put a copy on the target board, and then move the services that use
+it. If the volume has two copies, the other copy stays on the board that ran the services before. After
+Ctrl-C, the services stay where they are.";
 
 /// Subcommands of `bramble volume`.
 #[derive(Subcommand)]
 pub enum Command {
-    /// Use the outdated copy of a replicated volume, as the board with the good one is lost.
+    /// Use an outdated copy of a replicated volume, after the up-to-date copy is lost.
     #[command(after_help = accept_outdated::EXAMPLES, display_order = 9)]
     AcceptOutdated(accept_outdated::AcceptOutdated),
-    /// Move volumes to another board, and the containers that use them.
+    /// Move volumes, and the containers that use them, to another board.
     #[command(after_help = EXAMPLES)]
     Move(Move),
-    /// Keep the files of a volume on two boards from now on.
+    /// Convert a local volume to a replicated volume, with its data on two boards.
     #[command(after_help = EXAMPLES)]
     Replicate(Replicate),
     /// Let services start without a volume whose board is lost.
     #[command(after_help = choose::EXAMPLES, display_order = 8)]
     StartEmpty(choose::StartEmpty),
-    /// Choose the board whose files are the volume, or the folder.
+    /// Choose which board's copy of a volume or folder to use.
     #[command(after_help = choose::EXAMPLES, display_order = 7)]
     Use(choose::Use),
 }
@@ -56,12 +56,12 @@ pub struct Move {
     /// Volumes to move.
     #[arg(required = true, value_name = "VOLUME", value_parser = volume_name)]
     volumes: Vec<String>,
-    /// Board that gets them.
+    /// Destination board.
     board: String,
-    /// Board that has them, if several boards have volumes of these names.
+    /// Source board, if several boards have volumes with these names.
     #[arg(long, value_name = "BOARD")]
     from: Option<String>,
-    /// The other board has the same files in all folders that the containers mount.
+    /// Confirm that the destination has the same files in all folders that the containers mount.
     #[arg(long)]
     same_folders: bool,
 }
@@ -69,10 +69,10 @@ pub struct Move {
 /// `bramble volume replicate`
 #[derive(Args)]
 pub struct Replicate {
-    /// Local volume that becomes a replicated one.
+    /// Local volume to convert.
     #[arg(value_parser = volume_name)]
     volume: String,
-    /// Size of the new volume [default: half as much again as its files take, 1g at least].
+    /// Size of the new volume [default: 1.5 times the size of its files, at least 1g].
     #[arg(long)]
     size: Option<String>,
 }
@@ -98,7 +98,7 @@ fn board<'a>(nodes: &'a [Node], name: &str) -> anyhow::Result<&'a Node> {
     Node::named(nodes, name).with_context(|| format!("the cluster has no board {name}: see docker node ls"))
 }
 
-/// Finds volumes that a person means: their names on their board, and its name.
+/// Resolves the volumes that the user named. Returns their names, and the name of their board.
 async fn find(
     api_client: &ApiClient,
     names: &[String],
@@ -121,7 +121,7 @@ async fn find(
         let (plain, its_board) = meant(&volume, &name)?;
         if let Some(other) = board.as_ref().filter(|other| **other != its_board) {
             bail!(
-                "{plain} is on {its_board}, and {} on {other}: move them one after the other",
+                "{plain} is on {its_board}, but {} is on {other}: move them separately",
                 found[0]
             );
         }
@@ -130,7 +130,7 @@ async fn find(
             found.push(plain);
         }
     }
-    Ok((found, board.context("no volume was named")?))
+    Ok((found, board.context("no volume was specified")?))
 }
 
 async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Volume> {
@@ -142,27 +142,28 @@ async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Volume> {
 fn not_of_board(error: anyhow::Error, named: Option<&Volume>, board: &str) -> anyhow::Error {
     match named.filter(|volume| volume.driver == REPLICATED) {
         Some(Volume { name, .. }) => anyhow::anyhow!(
-            "{name} is a replicated volume: the managers know which boards have its files, so leave out --from {board}"
+            "{name} is a replicated volume: the managers know which boards have its data, so leave out \
+             --from {board}"
         ),
         None => error,
     }
 }
 
-/// The name and the board of a volume that was asked for by `name`, if it is clear which one is meant, and it can be moved.
+/// The name and board of the volume that was requested as `name`, if the name is unambiguous and the volume can be moved.
 fn meant(volume: &Volume, name: &str) -> anyhow::Result<(String, String)> {
     let status = volume.status.clone().unwrap_or_default();
     if volume.driver != "local" {
-        bail!("{name} is a {} volume already", volume.driver);
+        bail!("{name} is already a {} volume", volume.driver);
     }
     if status.away {
         bail!(
-            "{name} is on {}, which does not answer: try again when it is on",
+            "{name} is on {}, which does not answer: try again when that board is up",
             status.board
         );
     }
     if !status.also_on.is_empty() && !name.contains('/') {
         bail!(
-            "several boards have a volume {name}: {}, {}. Name the one that you mean: --from {}",
+            "several boards have a volume {name}: {}, {}. Choose one, for example with --from {}",
             status.board,
             status.also_on.join(", "),
             status.board
@@ -225,7 +226,7 @@ mod tests {
         });
         assert!(
             said(twins.clone(), "db")
-                .ends_with("board-1, board-3. Name the one that you mean: --from board-1")
+                .ends_with("board-1, board-3. Choose one, for example with --from board-1")
         );
         assert_eq!(said(twins, "board-1/db"), "db on board-1");
         let away = volume(VolumeStatus { away: true, ..status });
@@ -234,6 +235,6 @@ mod tests {
             driver: "replicated".to_owned(),
             ..away
         };
-        assert!(said(replicated, "db").contains("is a replicated volume already"));
+        assert!(said(replicated, "db").contains("is already a replicated volume"));
     }
 }

@@ -20,7 +20,7 @@ pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<
     let from = board(&nodes, &old)?;
     let (all, new) = (volumes.join(", "), &to.description.hostname);
     if from.id == to.id {
-        println!("{all}: on {new} already");
+        println!("{all}: already on {new}");
         return Ok(());
     }
     let spec = OperationSpec::Move(model::Move {
@@ -56,7 +56,7 @@ async fn move_replicated(api_client: &ApiClient, asked: &Move, to: &Node) -> any
     Ok(())
 }
 
-/// True if these are replicated volumes.
+/// True if all these volumes are replicated.
 ///
 /// # Errors
 /// If only some of them are.
@@ -69,7 +69,7 @@ async fn are_replicated(api_client: &ApiClient, names: &[String]) -> anyhow::Res
         }
     }
     if let (Some(one), Some(other)) = (replicated.first(), others.first()) {
-        bail!("{one} is a replicated volume, and {other} is not: move them one after the other");
+        bail!("{one} is a replicated volume and {other} is not: move them separately");
     }
     Ok(!replicated.is_empty())
 }
