@@ -81,7 +81,7 @@ fn every_board_shows_the_same_conditions() -> Result<()> {
     let (manager, worker) = manager_and_worker(lab);
     let (manager, worker) = (lab.board(manager), lab.board(worker));
     let browser = &mut page::open(lab, worker)?;
-    browser.sees("2 boards, all is well")?;
+    browser.sees("2 boards, all healthy")?;
     part("a hot board", || {
         a_hot_board_is_shown_and_not_stored(lab, manager, worker, browser)
     })?;
@@ -137,7 +137,7 @@ fn a_hot_board_is_shown_and_not_stored(
     browser.sees(&format!("{} needs attention", hot.name()))?;
     browser.sees("What to do: give it more air, or a fan")?;
     put(hot, TEMPERATURE, "44650\n")?;
-    browser.sees("2 boards, all is well")?;
+    browser.sees("2 boards, all healthy")?;
     assert_eq!(applied_index(manager)?, before, "conditions cost no writes");
     Ok(())
 }
@@ -160,7 +160,7 @@ fn files_without_a_backup_get_a_hint(lab: &Lab, board: &Board, browser: &mut Bro
     assert_eq!(listed(lab, board, "no-backup", TIMEOUT)?["Severity"], "hint");
     contains(&board.docker(&["info"]).stderr, "HINT: backups: ")?;
     browser.sees("bramble backup init")?;
-    browser.sees("2 boards, all is well")
+    browser.sees("2 boards, all healthy")
 }
 
 fn sign_in_anew(lab: &Lab, browser: &mut Browser, password: &str) -> Result<()> {
@@ -220,7 +220,7 @@ fn the_page_follows_and_cancels_a_move(
         "the command reports that the move was cancelled"
     );
     ensure!(rows.exists(), "the volume stays");
-    browser.sees("2 boards, all is well")
+    browser.sees("2 boards, all healthy")
 }
 
 fn a_service_waits_for_its_lost_board(

@@ -46,15 +46,12 @@ fn the_cluster_at_a_glance() -> Result<()> {
     // A worker that has just started does not know yet who may come in.
     lab.wait_for("the refusal of a wrong password", TIMEOUT, || {
         sign_in(&mut browser, "let me in")?;
-        Ok(browser
-            .text()?
-            .contains("This is not the password.")
-            .then_some(()))
+        Ok(browser.text()?.contains("Wrong password.").then_some(()))
     })?;
 
     sign_in(&mut browser, &password(board, &[])?)?;
     for text in [
-        "2 boards, all is well",
+        "2 boards, all healthy",
         "Raspberry Pi 4 Model B",
         "48 °C",
         "board-2",
@@ -85,7 +82,7 @@ fn the_cluster_at_a_glance() -> Result<()> {
     board.cut()?;
     // Also in front of the page, where somebody is typing.
     browser.until("!document.querySelector('#panel .lost').hidden")?;
-    browser.sees("This board does not answer. No news since")?;
+    browser.sees("This board does not answer. Last updated")?;
     browser.sees("State unknown")?;
     board.heal()?;
     browser.until("document.querySelector('#lost').hidden")?;
@@ -137,12 +134,15 @@ fn manage_it(browser: &mut Browser, lab: &Lab) -> Result<()> {
     browser.click("[data-open^='/panel/services/']")?;
     browser.fill("#sheet [type=number]", "2")?;
     browser.click("#sheet [value=scale]")?;
-    browser.sees("web is set to 2 copies.")?;
+    browser.sees("web is set to 2 replicas.")?;
     // A button that is pressed keeps the focus, also once it does the opposite: people go on by keyboard from there.
     browser.until("document.activeElement.value === 'scale'")?;
     settled(lab, board, "web", 2)?;
     browser.sees("2 of 2 run")?;
-    for (said, next) in [("web is stopped.", "Start"), ("web is set to 2 copies.", "Stop")] {
+    for (said, next) in [
+        ("web is stopped.", "Start"),
+        ("web is set to 2 replicas.", "Stop"),
+    ] {
         browser.click("#sheet .buttons [value=scale]")?;
         browser.sees(said)?;
         let button = "document.querySelector('#sheet .buttons [value=scale]')?.innerText";
@@ -209,7 +209,7 @@ fn change_the_password(browser: &mut Browser, board: &Board) -> Result<()> {
     }
     browser.click("#sheet button.first")?;
     let said = "document.querySelector('#sheet [name=password] + .bad')?.innerText";
-    browser.until(&format!("{said} === 'This is not the password.'"))?;
+    browser.until(&format!("{said} === 'Wrong password.'"))?;
     browser.pictures("page-5-password")?;
     browser.fill("#sheet [name=password]", &old)?;
     browser.click("#sheet button.first")?;

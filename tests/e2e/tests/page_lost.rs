@@ -27,7 +27,7 @@ pub fn a_page_without_its_board_is_not_green(lab: &Lab) -> Result<()> {
 }
 
 fn is_current(browser: &mut Browser) -> Result<()> {
-    browser.sees("all is well")?;
+    browser.sees("all healthy")?;
     browser.until(&format!("document.querySelector('#lost').hidden && {IS_GREEN}"))
 }
 
@@ -35,7 +35,7 @@ fn is_stale(browser: &mut Browser) -> Result<()> {
     browser.sees("This board does not answer.")?;
     let text = browser.text()?;
     ensure!(
-        text.contains("No news since") && !text.contains("all is well"),
+        text.contains("Last updated") && !text.contains("all healthy"),
         "{text}"
     );
     ensure!(browser.value(IS_GREEN)? == false, "the page is still green");

@@ -71,7 +71,7 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     let mut friend = page::open_with(lab, board, &deploy)?;
     friend.sees("Start a service")?;
     friend.click("[data-open^='/panel/services/']")?;
-    friend.sees("Copies")?;
+    friend.sees("Replicas")?;
     ensure!(
         friend.value("document.querySelector('#sheet .small')")?.is_null(),
         "a shell takes an administrator"
@@ -99,11 +99,11 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     notice_soon(board)?;
     other.cut()?;
     for window in [&mut guest, &mut friend] {
-        window.sees("Silent")?;
+        window.sees("Offline")?;
     }
     guest.pictures("roles-2-a-board-is-silent")?;
     other.heal()?;
-    guest.sees("2 boards, all is well")?;
+    guest.sees("2 boards, all healthy")?;
     ensure!(guest.complaints().is_empty(), "{:?}", guest.complaints());
     Ok(())
 }

@@ -60,9 +60,9 @@ pub fn a_stack_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
                 environment: ['COLOUR=$COLOUR']\nvolumes: {data: {}}\n";
     check(&mut browser, file)?;
     for text in [
-        "Makes the network shop_default",
-        "Makes the service shop_web",
-        "2 copies · port 8082",
+        "Creates the network shop_default",
+        "Creates the service shop_web",
+        "2 replicas · port 8082",
         "These variables have no value here: COLOUR.",
     ] {
         browser.sees(text)?;
@@ -86,7 +86,7 @@ pub fn a_stack_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
     notice_soon(board)?;
     docker(lab.board(worker), "swarm leave")?;
     remove(&mut browser, ".board:has(.state.bad)", &format!("board-{worker}"))?;
-    browser.sees("1 board, all is well")?;
+    browser.sees("1 board, all healthy")?;
     ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
     Ok(())
 }
@@ -301,7 +301,7 @@ pub fn each_ready_service_is_a_stack_file(lab: &Lab) -> Result<()> {
             "document.querySelector('#sheet [data-plan] button, #sheet .bad, #said:not([hidden])') !== null",
         )?;
         let text = browser.text()?;
-        ensure!(text.contains("Makes the service"), "{path}: {text}");
+        ensure!(text.contains("Creates the service"), "{path}: {text}");
         browser.picture(&format!("ready-{}", path.rsplit('/').next().unwrap_or_default()))?;
         browser.click("#sheet [data-act=close]")?;
         browser.click("[data-open='/panel/new/service']")?;
@@ -311,6 +311,6 @@ pub fn each_ready_service_is_a_stack_file(lab: &Lab) -> Result<()> {
     browser.click("#sheet button.first")?;
     let said = "document.querySelector('#sheet [name=TZ] + .bad')?.innerText";
     browser.until(&format!(
-        "{said} === \"'Europe/Lodnon' is no time zone such as Europe/London\""
+        "{said} === \"'Europe/Lodnon' is not a time zone such as Europe/London\""
     ))
 }

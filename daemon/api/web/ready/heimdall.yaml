@@ -1,14 +1,12 @@
-# Heimdall: a start page with links to all your pages
-# BOARD: Board that keeps its data
-# PORT: Port of its page = 8081
-# TZ: Time zone = Europe/London
+# # Heimdall: a start page with links to all your web apps # BOARD: Board that stores its data # PORT: Web port = 8081 # TZ: Time zone =
+# Europe/London
 version: "3.8"
 services:
   heimdall:
     image: lscr.io/linuxserver/heimdall:latest
     environment:
       TZ: ${TZ}
-      # It asks the pages that it links to, which are on the LAN.
+      # Heimdall queries the pages that it links to, which are on the LAN.
       ALLOW_INTERNAL_REQUESTS: "true"
     ports:
       - "${PORT}:80"

@@ -1,6 +1,4 @@
-# Home Assistant: lights, heating and sensors
-# BOARD: Board that keeps its data
-# TZ: Time zone = Europe/London
+# # Home Assistant: lights, heating and sensors # BOARD: Board that stores its data # TZ: Time zone = Europe/London
 version: "3.8"
 services:
   home-assistant:
@@ -9,7 +7,7 @@ services:
       TZ: ${TZ}
     volumes:
       - config:/config
-    # Devices are found by what they announce on the LAN, which only the board itself hears.
+    # Device discovery uses multicast on the LAN, which needs the host network.
     networks:
       - host
     stop_grace_period: 60s

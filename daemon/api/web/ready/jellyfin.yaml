@@ -1,7 +1,5 @@
-# Jellyfin: films and music for every screen
-# BOARD: Board that keeps its data
-# PORT: Port of its page = 8096
-# It plays the files of Samba on the same board: choose the folder /media when it asks for one.
+# # Jellyfin: films and music for every screen # BOARD: Board that stores its data # PORT: Web port = 8096 # Jellyfin plays the files shared
+# by Samba on the same board: choose /media when it asks for a folder.
 version: "3.8"
 services:
   jellyfin:
@@ -12,7 +10,7 @@ services:
       - config:/config
       - cache:/cache
       - media:/media:ro
-    # The first start makes a database, which takes a while on a card.
+    # The first start creates a database, which is slow on an SD card.
     healthcheck:
       start_period: 10m
     deploy:
@@ -21,7 +19,7 @@ services:
 volumes:
   config:
   cache:
-  # That of samba.yaml.
+  # The volume of samba.yaml.
   media:
     external: true
     name: samba_files

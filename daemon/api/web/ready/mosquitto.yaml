@@ -1,8 +1,5 @@
-# Mosquitto: MQTT, for messages between devices
-# BOARD: Board that keeps its data
-# PORT: Port for devices = 1883
-# USERNAME: User name for devices = devices
-# PASSWORD: Password for devices
+# # Mosquitto: an MQTT broker, for messages between devices # BOARD: Board that stores its data # PORT: MQTT port = 1883 # USERNAME: User
+# name for devices = devices # PASSWORD: Password for devices
 version: "3.8"
 services:
   mosquitto:

@@ -1,7 +1,5 @@
-# PhotoPrism: your photos, sorted
-# BOARD: Board that keeps your photos; it should have 4 GB of memory
-# PORT: Port of its page = 2342
-# PASSWORD: Password of the user admin, 8 characters or more
+# # PhotoPrism: a photo library # BOARD: Board that stores your photos; it should have 4 GB of memory # PORT: Web port = 2342 # PASSWORD:
+# Password of the user admin, 8 characters or more
 version: "3.8"
 services:
   photoprism:
@@ -11,7 +9,7 @@ services:
       PHOTOPRISM_ADMIN_PASSWORD: ${PASSWORD}
       PHOTOPRISM_SITE_URL: http://${BOARD}.local:${PORT}/
       PHOTOPRISM_DATABASE_DRIVER: sqlite
-      # Each looks at new photos, and takes much memory for that.
+      # Each worker indexes new photos, which takes a lot of memory.
       PHOTOPRISM_WORKERS: "1"
     ports:
       - "${PORT}:2342"

@@ -1,9 +1,5 @@
-# Pi-hole: blocks advertisements on the whole network
-# BOARD: Board that keeps its data
-# PORT: Port of its page = 8053
-# PASSWORD: Password of its page
-# TZ: Time zone = Europe/London
-# Afterwards, name this board's address as the DNS server in your router.
+# # Pi-hole: blocks advertisements on the whole network # BOARD: Board that stores its data # PORT: Web port = 8053 # PASSWORD: Password of
+# the admin page # TZ: Time zone = Europe/London # Afterwards, set this board's address as the DNS server in your router.
 version: "3.8"
 services:
   pihole:
@@ -12,7 +8,7 @@ services:
       TZ: ${TZ}
       FTLCONF_webserver_api_password: ${PASSWORD}
       FTLCONF_dns_listeningMode: ALL
-      # The board's clock is none of its business: it would warn that it can't set it.
+      # Otherwise Pi-hole tries to set the board's clock, and warns that it cannot.
       FTLCONF_ntp_sync_active: "false"
     ports:
       - "53:53/tcp"
@@ -20,7 +16,7 @@ services:
       - "${PORT}:80"
     volumes:
       - data:/etc/pihole
-    # Before its first answer it fetches the lists of advertisers.
+    # Pi-hole downloads its block lists before it starts answering.
     healthcheck:
       start_period: 10m
     deploy:

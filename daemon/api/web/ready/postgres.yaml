@@ -1,7 +1,4 @@
-# PostgreSQL: a database
-# BOARD: Board that keeps the data
-# PORT: Port for programs = 5432
-# PASSWORD: Password of the user postgres
+# # PostgreSQL: a database # BOARD: Board that stores the data # PORT: Port for clients = 5432 # PASSWORD: Password of the user postgres
 version: "3.8"
 services:
   postgres:
@@ -12,7 +9,7 @@ services:
       - "${PORT}:5432"
     volumes:
       - data:/var/lib/postgresql/data
-    # It writes all that is in memory before it ends, which takes a while on a card.
+    # The shutdown checkpoint is slow on an SD card.
     stop_grace_period: 90s
     deploy:
       placement:

@@ -1,7 +1,5 @@
-# Samba: a folder for Windows, Mac and Linux
-# BOARD: Board that keeps the files
-# PASSWORD: Password of the user pi
-# Afterwards, open \\BOARD.local\Files on Windows, smb://BOARD.local/Files on a Mac.
+# # Samba: a shared folder for Windows, Mac and Linux # BOARD: Board that stores the files # PASSWORD: Password of the user pi # Afterwards,
+# open \\BOARD.local\Files on Windows, smb://BOARD.local/Files on a Mac.
 version: "3.8"
 services:
   samba:
@@ -10,7 +8,7 @@ services:
       ACCOUNT_pi: ${PASSWORD}
       UID_pi: "1000"
       SAMBA_VOLUME_CONFIG_files: "[Files]; path=/shares/files; valid users = pi; guest ok = no; read only = no; browseable = yes; force user = root"
-      # Nobody hears announcements from inside a container.
+      # Announcements from inside a container do not reach the LAN.
       AVAHI_DISABLE: "1"
       WSDD2_DISABLE: "1"
       NETBIOS_DISABLE: "1"

@@ -1,7 +1,5 @@
-# Uptime Kuma: tells you when something stops answering
-# BOARD: Board that keeps its data
-# PORT: Port of its page = 3001
-# Its page asks for a database first: choose SQLite.
+# # Uptime Kuma: alerts you when a service goes down # BOARD: Board that stores its data # PORT: Web port = 3001 # Uptime Kuma first asks
+# for a database: choose SQLite.
 version: "3.8"
 services:
   uptime-kuma:

@@ -1,7 +1,5 @@
-# Vaultwarden: passwords, for the Bitwarden apps
-# BOARD: Board that keeps your passwords
-# PORT: Port of its page = 8443
-# It makes its certificate by itself: your browser warns of that once, and phones must be given it.
+# # Vaultwarden: a password server for the Bitwarden apps # BOARD: Board that stores your passwords # PORT: Web port = 8443 # Vaultwarden
+# uses a self-signed certificate: your browser warns about it once, and you have to install it on phones.
 version: "3.8"
 services:
   vaultwarden:
@@ -11,7 +9,7 @@ services:
       DOMAIN: https://${BOARD}.local:${PORT}
       ROCKET_PORT: "443"
       ROCKET_TLS: '{certs="/data/tls.pem",key="/data/tls.key"}'
-    # Apple's devices take no certificate that lasts longer. A new one is made at a start in the last month of the old one.
+    # Apple devices reject certificates with a longer validity. The certificate is renewed by a start in its last month.
     command:
       - sh
       - -c

@@ -1,4 +1,4 @@
-//! Access to the page: its passwords, and the sessions of those who have signed in.
+//! Access to the page: passwords and sessions.
 
 use crate::credentials::Credentials;
 use crate::guesses::SignInThrottle;
@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The age up to which the password that holds is not asked for again.
+/// How long the credentials are cached.
 const MAX_AGE: Duration = Duration::from_secs(5);
 
 /// The board's settings that the page needs.
@@ -24,45 +24,45 @@ const MAX_AGE: Duration = Duration::from_secs(5);
 pub struct Settings {
     /// The cluster that the board is to be in.
     pub cluster: Option<String>,
-    /// The key of that cluster, from which the first password follows.
+    /// That cluster's join key, from which the initial password is derived.
     pub join_key: watch::Receiver<Option<Hidden<String>>>,
     /// The board's host name.
     pub hostname: String,
     /// A folder on tmpfs.
     pub run_dir: PathBuf,
-    /// A folder that lasts.
+    /// A persistent folder.
     pub state_dir: PathBuf,
-    /// The Engine API's socket, which is the administrators'.
+    /// The Engine API's socket, which has admin rights.
     pub socket: PathBuf,
-    /// The certificate of the cluster's authority (PEM) while this board answers by HTTPS.
+    /// The cluster's CA certificate (PEM), while this board serves HTTPS.
     pub authority: watch::Receiver<Option<String>>,
 }
 
-/// Lets people in.
+/// Authenticates users.
 pub(crate) struct Access {
     settings: Settings,
     engine: Engine,
     sessions: Sessions,
     guesses: Arc<Mutex<SignInThrottle>>,
-    /// One password is worked through at a time: that is what bounds guesses from many addresses, and the work that they make.
+    /// Passwords are checked one at a time, which limits the rate and the cost of guesses from many addresses.
     checking: Arc<tokio::sync::Mutex<()>>,
-    /// Addresses that have guessed wrong queue here first, so they can't keep others waiting.
+    /// Addresses with failed attempts queue here first, so they cannot delay other users.
     retrying: tokio::sync::Mutex<()>,
     credentials: tokio::sync::Mutex<Option<(Instant, Arc<Credentials>)>>,
-    /// The join key that `credentials` follow from.
+    /// The join key that `credentials` were derived from.
     join_key: tokio::sync::Mutex<Option<Hidden<String>>>,
 }
 
-/// The form for another password.
+/// The form for changing a password.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct NewPassword {
     /// The role that it is for.
     pub role: String,
-    /// The administrators' password as it is now.
+    /// The current admin password.
     pub password: Hidden<String>,
     pub new: Hidden<String>,
-    /// The new one, typed once more.
+    /// The new password, repeated.
     pub again: Hidden<String>,
 }
 
@@ -80,7 +80,7 @@ struct Swarm {
 }
 
 fn wrong() -> Error {
-    Error::Unauthorized("This is not the password.".to_owned())
+    Error::Unauthorized("Wrong password.".to_owned())
 }
 
 fn locked(guesses: &Mutex<SignInThrottle>) -> MutexGuard<'_, SignInThrottle> {
@@ -88,10 +88,10 @@ fn locked(guesses: &Mutex<SignInThrottle>) -> MutexGuard<'_, SignInThrottle> {
 }
 
 impl Access {
-    /// Nobody is in yet.
+    /// Starts without any sessions.
     ///
     /// # Errors
-    /// Without randomness.
+    /// If the system cannot provide random numbers.
     pub fn new(settings: Settings, engine: &Engine) -> Result<Self, String> {
         Ok(Self {
             sessions: Sessions::new(settings.join_key.clone())?,
@@ -105,35 +105,36 @@ impl Access {
         })
     }
 
-    /// Begins a session for whoever knows the password.
+    /// Checks a password and starts a session.
     ///
     /// # Errors
-    /// If it is wrong or came too soon, or if nobody can say now what is right.
+    /// If the password is wrong, the client is throttled, or the credentials are unavailable.
     pub async fn sign_in(&self, password: String, from: IpAddr) -> Result<String, Error> {
         let (role, credential) = self.prove(password, from).await?;
         Ok(self.sessions.begin(&credential, role, Timestamp::now()))
     }
 
-    /// Changes the password of a role, for administrators who know their own. Sessions with the old one end. Returns true if it was theirs.
+    /// Changes a role's password, which requires the current admin password and ends that role's sessions. Returns true if the admin
+    /// password was changed.
     ///
     /// # Errors
-    /// If somebody else asks, a password is wrong, or the cluster can't be changed now.
+    /// If the user is not an administrator, a password is wrong, or the cluster cannot be changed now.
     pub async fn change_password(
         &self,
         headers: &HeaderMap,
         from: IpAddr,
         form: NewPassword,
     ) -> Result<bool, Error> {
-        // All who have a role share its password: one of them could lock out the others.
+        // All users of a role share its password, so one of them could lock out the others.
         if self.role(headers).await? < AccessRole::Admin {
             return Err(Error::Forbidden(
-                "Only administrators change passwords.".to_owned(),
+                "Only administrators can change passwords.".to_owned(),
             ));
         }
         let role = AccessRole::parse(&form.role)
-            .ok_or_else(|| Error::Invalid(format!("\"{}\" is no role.", form.role)))?;
+            .ok_or_else(|| Error::Invalid(format!("Unknown role \"{}\".", form.role)))?;
         if form.new != form.again {
-            return Err(Error::Invalid("These are two different passwords.".to_owned()));
+            return Err(Error::Invalid("The new passwords do not match.".to_owned()));
         }
         let (proven, _) = self.prove(form.password.reveal().clone(), from).await?;
         if proven < AccessRole::Admin {
@@ -159,7 +160,7 @@ impl Access {
             Ok(())
         };
         change(&self.engine, "/swarm", set).await?;
-        // It holds from now on: a worker is told of it only seconds later.
+        // Update the cache now: a worker only receives the change seconds later.
         let mut known = self.credentials.lock().await;
         if let Some((at, credentials)) = &mut *known {
             (*at, *credentials) = (Instant::now(), Arc::new(credentials.with(role, record)));
@@ -167,7 +168,7 @@ impl Access {
         Ok(role == AccessRole::Admin)
     }
 
-    /// The role that a password opens, and its credential.
+    /// The role that a password grants, and its credential.
     async fn prove(&self, password: String, from: IpAddr) -> Result<(AccessRole, String), Error> {
         let mut checking = self.checking.clone().lock_owned().await;
         let has_failed = locked(&self.guesses).has_failed(from);
@@ -185,12 +186,12 @@ impl Access {
         }
         let credentials = self.credentials().await?;
         let (asked, guesses) = (credentials.clone(), self.guesses.clone());
-        // Work that has begun goes on when its client hangs up, so it counts the guess itself, and lets the next one begin.
+        // The check continues if the client disconnects, so it records the attempt and releases the lock itself.
         let check = tokio::task::spawn_blocking(move || {
             let known = asked.opened_by(&password);
             match known {
                 Some((AccessRole::Admin, _)) => locked(&guesses).right(from),
-                // A lesser password is no way to more guesses at a greater one.
+                // The password of a lower role must not reset the throttle on guesses at a higher role's.
                 Some(_) => {}
                 None => locked(&guesses).wrong(from, Instant::now()),
             }
@@ -204,10 +205,10 @@ impl Access {
         })
     }
 
-    /// The role of whoever sends a request.
+    /// The role of the request's session.
     ///
     /// # Errors
-    /// 401 without a session, or if nobody can say now whether it holds.
+    /// 401 without a valid session, or if the session cannot be verified now.
     pub async fn role(&self, headers: &HeaderMap) -> Result<AccessRole, Error> {
         let sent = headers
             .get(header::AUTHORIZATION)
@@ -221,7 +222,7 @@ impl Access {
             .ok_or_else(|| Error::Unauthorized("Sign in first.".to_owned()))
     }
 
-    /// The credentials that hold now. Those that were known go on while the cluster can't be asked.
+    /// The current credentials. The cached credentials stay valid while the cluster is unreachable.
     async fn credentials(&self) -> Result<Arc<Credentials>, Error> {
         let mut known = self.credentials.lock().await;
         let join_key = self.settings.join_key.borrow().clone();
@@ -251,8 +252,8 @@ impl Access {
         };
         let cluster = asked.map_err(|_| {
             Error::Unavailable(
-                "This board is in no cluster, or can't ask its cluster now: open the page of another board, or try again in a \
-                 moment."
+                "This board is not in a cluster, or cannot reach its cluster: open the page of another \
+                 board, or try again in a moment."
                     .to_owned(),
             )
         })?;
@@ -264,10 +265,10 @@ impl Access {
         Ok(Credentials::new(&labels, first))
     }
 
-    /// The password that follows from the join key.
+    /// The initial password, derived from the join key.
     async fn first(&self) -> Result<Hidden<String>, Error> {
         let report: BoardReport = self.engine.get("/bramble/board").await?;
-        // The key of another cluster, which this board was to be in, lets nobody into this one.
+        // The join key of another cluster, named on this board's card, must not give access to this cluster.
         let is_meant = match (&report.cluster, &self.settings.cluster) {
             (Some(cluster), Some(card)) => cluster.eq_ignore_ascii_case(card),
             (cluster, card) => cluster == card,
@@ -276,7 +277,7 @@ impl Access {
         match join_key.as_ref().filter(|_| is_meant) {
             Some(key) => Ok(password::first(key)),
             None => Err(Error::Conflict(
-                "This cluster has no password yet. Type bramble password on one of its boards: it makes one."
+                "This cluster has no password yet. Run bramble password on one of its boards to create one."
                     .to_owned(),
             )),
         }

@@ -188,16 +188,16 @@ async fn administrators_change_passwords_by_their_own() {
     let mut mistyped = change("admin", &first, "battery staple");
     mistyped.again = Hidden::default();
     for (who, wrong, said) in [
-        (&admin, mistyped, "different"),
+        (&admin, mistyped, "do not match"),
         (
             &admin,
             change("admin", "only looking", "battery staple"),
-            "not the password",
+            "Wrong password",
         ),
         (&admin, change("admin", &first, "short"), "10 to 256"),
         (&admin, change("admin", &first, "only looking"), "Another role"),
         (&admin, change("view", &first, &first), "Another role"),
-        (&admin, change("root", &first, "battery staple"), "no role"),
+        (&admin, change("root", &first, "battery staple"), "Unknown role"),
         // Others have this password too.
         (
             &guest,

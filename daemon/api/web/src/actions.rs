@@ -1,4 +1,4 @@
-//! Actions on a service, a container, a board or an operation: read from a form, done by the Engine API.
+//! Actions on a service, container, board or operation: parsed from a form, and performed through the Engine API.
 
 use crate::image::{self, Image};
 use crate::object::{Object, change, to_json};
@@ -31,14 +31,14 @@ impl SpecChange {
             "scale" => value
                 .parse()
                 .map(Self::Scale)
-                .map_err(|_| Error::Invalid(format!("\"{value}\" is no number of copies."))),
+                .map_err(|_| Error::Invalid(format!("\"{value}\" is not a valid number of replicas."))),
             "restart" => Ok(Self::Restart),
             _ => Err(unknown(form)),
         }
     }
 
     fn apply(&self, spec: &mut ServiceSpec) -> Result<(), Error> {
-        let nothing = || Error::Invalid("This service can't be changed in this way.".to_owned());
+        let nothing = || Error::Invalid("This service cannot be changed in this way.".to_owned());
         match self {
             Self::Scale(replicas) => {
                 let mode = spec.mode.replicated.as_mut().ok_or_else(nothing)?;
@@ -56,19 +56,19 @@ impl SpecChange {
     fn done(&self, name: &str) -> String {
         match self {
             Self::Scale(0) => format!("{name} is stopped."),
-            Self::Scale(1) => format!("{name} is set to 1 copy."),
-            Self::Scale(replicas) => format!("{name} is set to {replicas} copies."),
+            Self::Scale(1) => format!("{name} is set to 1 replica."),
+            Self::Scale(replicas) => format!("{name} is set to {replicas} replicas."),
             Self::Image(image) => image.with_warning(format!("{name} is updated to {}.", image.short())),
-            Self::Restart => format!("{name} restarts."),
+            Self::Restart => format!("{name} is restarting."),
         }
     }
 }
 
 fn unknown(form: &Form) -> Error {
-    Error::Invalid(format!("\"{}\" can't be done here.", form.act))
+    Error::Invalid(format!("The action \"{}\" is not available here.", form.act))
 }
 
-/// The path of a thing in the Engine API, of parts that a browser has sent.
+/// An object's path in the Engine API, built from untrusted parts.
 pub(crate) fn path(kind: &str, id: &str) -> Result<String, Error> {
     let is_id = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
     match is_id && ["services", "containers", "nodes", "operations"].contains(&kind) {
@@ -79,11 +79,11 @@ pub(crate) fn path(kind: &str, id: &str) -> Result<String, Error> {
     }
 }
 
-/// Does something with a service, a container or a board (`kind` as in the API's paths); what was done, in words. It has to go on when
-/// nobody waits for that any more: half of an update would leave a container stopped.
+/// Performs an action on an object (`kind` as in the API's paths), and returns a message for the user. Must run to completion even if the
+/// client disconnects: half an update would leave a container stopped.
 ///
 /// # Errors
-/// In the API's words.
+/// The API's error.
 pub(crate) async fn act(engine: &Engine, kind: &str, id: &str, form: &Form) -> Result<String, Error> {
     let path = path(kind, id)?;
     match kind {
@@ -103,7 +103,8 @@ async fn act_on_service(engine: &Engine, path: &str, form: &Form) -> Result<Stri
         "remove-stack" => {
             let service: Object<ServiceSpec> = engine.get(path).await?;
             let stack = service.spec.stack();
-            let stack = stack.ok_or_else(|| Error::Invalid("This service is in no stack.".to_owned()))?;
+            let stack =
+                stack.ok_or_else(|| Error::Invalid("This service is not part of a stack.".to_owned()))?;
             removal::stack(engine, stack).await
         }
         "rollback" => {
@@ -112,7 +113,10 @@ async fn act_on_service(engine: &Engine, path: &str, form: &Form) -> Result<Stri
             let path = format!("{path}/update?rollback=previous&version={version}");
             let spec = to_json(&service.spec)?;
             engine.ask(Method::POST, &path, Some(spec)).await?;
-            Ok(format!("{} goes back to what it was before.", service.spec.name))
+            Ok(format!(
+                "{} is rolling back to its previous configuration.",
+                service.spec.name
+            ))
         }
         "image" => {
             let image = image::find(engine, &form.value).await?;
@@ -143,7 +147,7 @@ async fn act_on_container(engine: &Engine, id: &str, form: &Form) -> Result<Stri
             let path = format!("/containers/{id}/{act}");
             engine.ask(Method::POST, &path, None).await?;
             Ok(match act {
-                "start" | "unpause" => "The container runs.".to_owned(),
+                "start" | "unpause" => "The container is running.".to_owned(),
                 "stop" => "The container is stopped.".to_owned(),
                 _ => "The container was restarted.".to_owned(),
             })
@@ -167,18 +171,20 @@ async fn act_on_board(engine: &Engine, path: &str, form: &Form) -> Result<String
             let path = format!("/bramble{path}/{act}");
             engine.ask(Method::POST, &path, None).await?;
             Ok(match act {
-                "blink" => "Its light blinks for half a minute.".to_owned(),
-                _ => "It restarts. Its services run on other boards meanwhile if they can.".to_owned(),
+                "blink" => "Its light blinks for 30 seconds.".to_owned(),
+                _ => "The board is restarting. Meanwhile, its services run on other boards if possible."
+                    .to_owned(),
             })
         }
         "remove" => removal::board(engine, path).await,
         "drain" => {
             set_availability(engine, path, Availability::Drain).await?;
-            Ok("Its services move to other boards. Those that can run only here wait until it takes services again.".to_owned())
+            Ok("The board's services are moving to other boards. Services that can only run here wait until \
+                 the board is active again.".to_owned())
         }
         "activate" => {
             set_availability(engine, path, Availability::Active).await?;
-            Ok("It takes services again.".to_owned())
+            Ok("The board accepts services again.".to_owned())
         }
         _ => Err(unknown(form)),
     }

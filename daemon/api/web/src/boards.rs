@@ -1,18 +1,18 @@
-//! A board as a person reads it. Pure.
+//! A board, as the page shows it. Pure.
 
 use crate::conditions;
 use model::{
     Availability, BoardReport, BoardState, Condition, Node, NodeState, Reachability, SubjectKind, UPDATING,
 };
 
-/// The condition of something, which chooses the colour beside the text.
+/// The severity of a state, which chooses the colour next to its text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Level {
-    /// Neither well nor unwell.
+    /// Neutral.
     #[default]
     Quiet,
     Well,
-    /// Somebody should look.
+    /// Needs attention.
     Warm,
     Bad,
 }
@@ -32,10 +32,10 @@ impl Level {
 /// A board.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Board {
-    /// Its node's id; empty if this board is in no cluster, or can't ask it.
+    /// Its node ID; empty if this board is not in a cluster, or cannot reach it.
     pub id: String,
     pub name: String,
-    /// Its model and its part in the cluster.
+    /// Its model and its role in the cluster.
     pub about: Vec<String>,
     pub level: Level,
     /// Its state in a word or two.
@@ -43,7 +43,7 @@ pub(crate) struct Board {
     pub gauges: Vec<Gauge>,
 }
 
-/// A reading, with the values from which on it is high and too high.
+/// A reading, with its warning and critical thresholds.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Gauge {
     pub name: &'static str,
@@ -61,7 +61,7 @@ impl Board {
         let has_warning = own.iter().any(|condition| condition.is_warning());
         let manager = node.manager_status.as_ref();
         let part = match manager {
-            Some(manager) if manager.leader => "leads the cluster",
+            Some(manager) if manager.leader => "leader",
             Some(_) => "manager",
             None => "worker",
         };
@@ -74,32 +74,32 @@ impl Board {
             ..Self::default()
         };
         if node.spec.labels.contains_key(UPDATING) {
-            board.state = "Being updated";
+            board.state = "Updating";
             return board;
         }
         (board.level, board.state) = match (node.status.state, node.spec.availability) {
-            (NodeState::Down, _) => (Level::Bad, "Silent"),
+            (NodeState::Down, _) => (Level::Bad, "Offline"),
             (NodeState::Unknown | NodeState::Disconnected, _) => (Level::Quiet, "Connecting"),
-            (NodeState::Ready, _) if cut_off => (Level::Bad, "Silent"),
+            (NodeState::Ready, _) if cut_off => (Level::Bad, "Offline"),
             (NodeState::Ready, _) if has_warning => (Level::Warm, "Needs attention"),
-            (NodeState::Ready, Availability::Active) => (Level::Well, "Well"),
-            (NodeState::Ready, Availability::Pause) => (Level::Quiet, "Takes no new services"),
-            (NodeState::Ready, Availability::Drain) => (Level::Quiet, "Runs no services"),
+            (NodeState::Ready, Availability::Active) => (Level::Well, "Healthy"),
+            (NodeState::Ready, Availability::Pause) => (Level::Quiet, "Paused"),
+            (NodeState::Ready, Availability::Drain) => (Level::Quiet, "Drained"),
         };
         board
     }
 
-    /// This board alone, where the cluster can't be asked.
+    /// This board alone, for when the cluster is unreachable.
     pub fn alone(report: &BoardReport) -> Self {
         let (level, state) = match report.state {
             _ if report.conditions.iter().flatten().any(Condition::is_warning) => {
                 (Level::Warm, "Needs attention")
             }
             BoardState::Searching => (Level::Quiet, "Looking for its cluster"),
-            BoardState::Idle => (Level::Quiet, "In no cluster"),
+            BoardState::Idle => (Level::Quiet, "Not in a cluster"),
             BoardState::Locked => (Level::Warm, "Locked"),
             BoardState::Trouble => (Level::Warm, "Needs attention"),
-            BoardState::Worker | BoardState::Manager | BoardState::Leader => (Level::Well, "Well"),
+            BoardState::Worker | BoardState::Manager | BoardState::Leader => (Level::Well, "Healthy"),
         };
         Self {
             id: String::new(),
@@ -197,8 +197,8 @@ mod tests {
     #[test]
     fn a_board_that_is_well_shows_its_readings() {
         let board = Board::of_node(&node(NodeState::Ready), Some(&report()), &[]);
-        assert_eq!((board.level, board.state), (Level::Well, "Well"));
-        assert_eq!(board.about, ["Raspberry Pi 4 Model B", "leads the cluster"]);
+        assert_eq!((board.level, board.state), (Level::Well, "Healthy"));
+        assert_eq!(board.about, ["Raspberry Pi 4 Model B", "leader"]);
         let gauges: Vec<_> = board
             .gauges
             .iter()
@@ -212,7 +212,7 @@ mod tests {
         let mut away = node(NodeState::Down);
         away.spec.labels.insert(UPDATING.to_owned(), "active".to_owned());
         let board = Board::of_node(&away, None, &[]);
-        assert_eq!((board.level, board.state), (Level::Quiet, "Being updated"));
+        assert_eq!((board.level, board.state), (Level::Quiet, "Updating"));
     }
 
     #[test]
@@ -230,6 +230,6 @@ mod tests {
             Level::Well
         );
         let silent = Board::of_node(&node(NodeState::Down), None, &[]);
-        assert_eq!((silent.level, silent.state), (Level::Bad, "Silent"));
+        assert_eq!((silent.level, silent.state), (Level::Bad, "Offline"));
     }
 }

@@ -1,4 +1,4 @@
-//! The cluster as the Engine API shows it: asked once for all browsers.
+//! The cluster's state from the Engine API, cached for all browsers.
 
 use crate::conditions;
 use crate::refusal::readable;
@@ -17,13 +17,13 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// The age up to which nothing is asked again.
+/// How long the state is cached.
 const MAX_AGE: Duration = Duration::from_millis(1500);
-/// The age up to which boards are not asked for their reports again: each of them has to be called, and readings change slowly.
+/// How long the boards' reports are cached: each needs a call to its board, and readings change slowly.
 const REPORTS_MAX_AGE: Duration = Duration::from_secs(6);
-/// For an answer. A cluster without a leader gives none for longer than a browser waits.
+/// Request timeout. Without a leader, requests would take longer than a browser waits.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
-/// For the list of containers. The Engine API waits five seconds for a board that does not list its own, and then shows them as dead.
+/// Timeout for the list of containers. The Engine API waits five seconds for an unresponsive board, and then lists its containers as dead.
 const CONTAINERS_TIMEOUT: Duration = Duration::from_secs(6);
 /// Standalone containers of the whole cluster: `filters={"is-task":["false"]}`.
 const CONTAINERS: &str = "/containers/json?all=1&filters=%7B%22is-task%22%3A%5B%22false%22%5D%7D";
@@ -34,9 +34,9 @@ const SYSTEM: &str = "bramble.system";
 /// The cluster at one moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterState {
-    /// The report of the board that is asked.
+    /// This board's report.
     pub own: BoardReport,
-    /// The reason why not all of it is known, in the API's words.
+    /// The API's error, if the state is incomplete.
     pub silence: Option<String>,
     /// What is wrong, the most serious first.
     pub conditions: Vec<Condition>,
@@ -107,14 +107,14 @@ impl ContainerPort {
 }
 
 impl ClusterState {
-    /// True if boards run an image of ours, which can be updated.
+    /// True if any board runs Bramble's image, which can be updated.
     pub fn has_images(&self) -> bool {
         let mut labels = self.nodes.iter().flat_map(|node| &node.description.engine.labels);
         labels.any(|labels| labels.contains_key(SYSTEM))
     }
 }
 
-/// Asks the cluster for those who look at it.
+/// Fetches and caches the cluster's state.
 pub(crate) struct Observer {
     engine: Engine,
     last: Mutex<Option<Look>>,
@@ -122,12 +122,12 @@ pub(crate) struct Observer {
     changes: AtomicUsize,
 }
 
-/// The last answers.
+/// The cached state.
 struct Look {
     at: Instant,
     /// The time at which the boards were asked for their reports.
     reported: Instant,
-    /// The changes until then.
+    /// The value of `changes` when the state was fetched.
     changes: usize,
     state: Arc<ClusterState>,
 }
@@ -141,7 +141,7 @@ impl Observer {
         }
     }
 
-    /// Notes that the page has changed something: whoever reads that is not to see the cluster as it was before.
+    /// Invalidates the cache after a change made through the page.
     pub fn note_change(&self) {
         self.changes.fetch_add(1, Relaxed);
     }
@@ -170,7 +170,7 @@ impl Observer {
         state
     }
 
-    /// Asks anew for all but these reports. `known`: the containers of the last look.
+    /// Fetches everything except the given reports. `known`: the previous list of containers.
     async fn look(&self, reports: &BTreeMap<NodeId, BoardReport>, known: &[Container]) -> ClusterState {
         let (own, conditions, containers, nodes) = futures::join!(
             self.ask("/bramble/board"),
@@ -181,7 +181,7 @@ impl Observer {
         let state = ClusterState {
             own: own.unwrap_or_default(),
             conditions: conditions.unwrap_or_else(|error| vec![conditions::unknown(&error.to_string())]),
-            // No answer does not mean that there are none.
+            // A timeout does not mean that there are no containers.
             containers: containers.unwrap_or_else(|_| known.to_vec()),
             ..ClusterState::default()
         };
@@ -215,7 +215,7 @@ impl Observer {
                 tasks,
                 ..state
             },
-            // Otherwise it would look as if nothing ran.
+            // Otherwise the page would look as if nothing were running.
             (Err(error), _) | (_, Err(error)) => ClusterState {
                 silence: Some(readable(error.to_string())),
                 ..state
@@ -248,7 +248,7 @@ impl Observer {
 
 async fn within<T>(limit: Duration, answer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let answer = tokio::time::timeout(limit, answer).await;
-    answer.unwrap_or_else(|_| Err(Error::Unavailable("It does not answer in time.".to_owned())))
+    answer.unwrap_or_else(|_| Err(Error::Unavailable("The request timed out.".to_owned())))
 }
 
 #[cfg(test)]
@@ -267,7 +267,7 @@ mod tests {
         assert!(state.silence.is_some() && state.nodes.len() == 1);
     }
 
-    /// Another board's costs the list five seconds. With that of the board that is asked, there is no list.
+    /// A hung board delays the list by five seconds. If this board hangs, there is no list.
     #[tokio::test(start_paused = true)]
     async fn containers_are_not_gone_while_a_containerd_hangs() {
         let asked = Arc::new(AtomicUsize::new(0));

@@ -1,4 +1,4 @@
-//! Keeps other sites from acting, bounds what is sent, and tells the browser what the page may do.
+//! Rejects cross-site requests, limits request sizes, and sets the browser's security headers.
 
 use crate::refusal::Refusal;
 use axum::body::Body;
@@ -10,15 +10,15 @@ use axum::response::{IntoResponse, Response};
 use server::Error;
 use std::time::Duration;
 
-/// Largest form, in bytes. Whoever sends it may be nobody yet.
+/// Largest form, in bytes. The sender may be unauthenticated.
 const MAX_FORM: usize = 16 << 10;
-/// The path to which stack files are sent. They may be larger, so they are read once it is clear who sends them.
+/// The path for stack files. They may be larger, so they are only read after authentication.
 pub(crate) const STACK: &str = "/stack";
 /// The path to which bundles are sent, which are too large to be read at once.
 pub(crate) const BUNDLE: &str = "/update/bundle";
-/// For a form to arrive.
+/// Timeout for receiving a form.
 const BODY_TIMEOUT: Duration = Duration::from_secs(20);
-/// Nothing but the page's own script, style and pictures, and in nobody's frame.
+/// Allow only the page's own scripts, styles and images, and forbid framing.
 const HEADERS: [(&str, &str); 4] = [
     (
         "content-security-policy",
@@ -30,13 +30,15 @@ const HEADERS: [(&str, &str); 4] = [
     ("cache-control", "no-cache"),
 ];
 
-/// Lets no other site act, takes forms in, and tells the browser what this page may do.
+/// Rejects cross-site requests, reads forms, and sets the security headers.
 pub(crate) async fn guard(request: Request, next: Next) -> Response {
     let reads = [Method::GET, Method::HEAD].contains(request.method());
     let taken = match reads || is_own(request.headers()) {
         true if [STACK, BUNDLE].contains(&request.uri().path()) => Ok(request),
         true => with_body(request, MAX_FORM).await,
-        false => Err(Error::Forbidden("Another site has sent this.".to_owned())),
+        false => Err(Error::Forbidden(
+            "Cross-site requests are not allowed.".to_owned(),
+        )),
     };
     let mut response = match taken {
         Ok(request) => next.run(request).await,
@@ -59,8 +61,8 @@ pub(crate) async fn with_body(request: Request, largest: usize) -> Result<Reques
     Ok(Request::from_parts(head, Body::from(body)))
 }
 
-/// True if a request comes from this page, or from no page at all. A service on the same board has another port, which counts. Another
-/// site's name may lead to this board: its page passes here, but to the browser it is another origin, which has no session.
+/// True if a request comes from this page, or has no origin. A service on the same board has another port, and so another origin. With DNS
+/// rebinding, another site's page passes this check, but the browser gives that origin no session.
 fn is_own(headers: &HeaderMap) -> bool {
     let Some(origin) = headers.get(header::ORIGIN) else {
         return true;

@@ -1,12 +1,12 @@
-//! The image that a name means now. The docker command looks for it too before it makes or changes a service: then all boards run the
-//! same one, and a name that means none is refused at once.
+//! Resolves an image name to a digest, as the docker command does before it creates or updates a service. All boards then run the same
+//! image, and an unknown name is rejected at once.
 
 use model::{Platform, TaskSpec, Timestamp};
 use server::backend::{Distribution, Fallback};
 use server::{Engine, Error};
 use std::time::Duration;
 
-/// For the Engine API, whose own limits for a mirror and a slow registry are shorter.
+/// Timeout for the Engine API, whose own timeouts for a mirror and a slow registry are shorter.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// An image for a service.
@@ -16,18 +16,20 @@ pub(crate) struct Image {
     pub name: String,
     /// The platforms that it runs on, if they are known.
     pub platforms: Vec<Platform>,
-    /// Set unless a registry has said that the name means this image.
+    /// Set unless a registry has confirmed that the name refers to this image.
     pub fallback: Option<Fallback>,
 }
 
-/// Looks for an image. While its registry can't be asked, it is known by its name alone.
+/// Resolves an image. If its registry is unreachable, only the name is known.
 ///
 /// # Errors
-/// In the API's words, if there is none.
+/// The API's error, if the image does not exist.
 pub(crate) async fn find(engine: &Engine, name: &str) -> Result<Image, Error> {
     let name = name.trim();
     if name.is_empty() {
-        return Err(Error::Invalid("Which image? For example nginx:1.27.".to_owned()));
+        return Err(Error::Invalid(
+            "Enter an image, for example nginx:1.27.".to_owned(),
+        ));
     }
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"._-/:@".contains(&byte);
     if !name.bytes().all(fits) {
@@ -50,7 +52,7 @@ pub(crate) async fn find(engine: &Engine, name: &str) -> Result<Image, Error> {
     })
 }
 
-/// A name without its digest, and with the tag that it means.
+/// The name without a digest, and with its explicit or default tag.
 fn tagged(name: &str) -> String {
     let name = name.split('@').next().unwrap_or(name);
     match name.rsplit('/').next().is_some_and(|last| last.contains(':')) {
@@ -68,7 +70,7 @@ fn image(name: &str, found: Distribution) -> Image {
             false => format!("{}@{}", tagged(name), found.digest),
         },
         platforms: platforms.collect(),
-        // A digest that somebody has typed says nothing of newer images.
+        // A digest that the user typed says nothing about newer images.
         fallback: found
             .fallback
             .or_else(|| name.contains('@').then(Fallback::default)),
@@ -76,13 +78,13 @@ fn image(name: &str, found: Distribution) -> Image {
 }
 
 impl Image {
-    /// Its name as people write it.
+    /// The name without its digest.
     pub fn short(&self) -> &str {
         self.name.split('@').next().unwrap_or(&self.name)
     }
 
-    /// The answer if `owner`, which has had its image by the name `current` since a time, is not to be updated; none if it is.
-    /// `is_same`: its image is this one.
+    /// The message if `owner` needs no update; none if it does. `owner` has used the image named `current` since `since`. `is_same`: it
+    /// already has this image.
     ///
     /// # Errors
     /// If the registry was not reached, and the cluster has nothing newer.
@@ -119,7 +121,7 @@ impl Image {
         }
     }
 
-    /// Gives it to the tasks of a service; false if they have no `ContainerSpec`.
+    /// Sets the image in a service's task spec; false if the spec has no `ContainerSpec`.
     pub fn give_to(&self, tasks: &mut TaskSpec) -> bool {
         let Some(container) = &mut tasks.container_spec else {
             return false;
@@ -211,12 +213,12 @@ mod tests {
             placement["Platforms"],
             json!([{ "Architecture": "arm", "OS": "linux", "Variant": "v7" }])
         );
-        // Boards may have what no registry tells of now.
+        // Boards may have an image that no registry lists any more.
         assert_eq!(find(&engine, "away:5000/a").await.unwrap().name, "away:5000/a");
         for (name, said) in [
             ("nginx:9", "manifest for nginx:9 not found"),
             ("nginx?a", "invalid reference format"),
-            (" ", "Which image?"),
+            (" ", "Enter an image"),
         ] {
             let refused = find(&engine, name).await.unwrap_err().to_string();
             assert!(refused.contains(said), "{name}: {refused}");

@@ -1,4 +1,4 @@
-//! The page's password: the first one, and the record of one that somebody chose.
+//! The page's passwords: the initial password, and hash records of passwords that users set.
 
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use model::{AccessRole, Hidden};
@@ -7,8 +7,8 @@ use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::num::NonZeroU32;
 
-/// The label of the cluster's spec with the record of a chosen password. It is a label so that managers of older releases keep
-/// it; the Engine API shows it to administrators only.
+/// The cluster label with the record of a chosen password. Managers of older releases preserve labels; the Engine API shows this label only
+/// to administrators.
 pub use server::roles::WEB_PASSWORD as LABEL;
 
 /// The label of a role's password.
@@ -19,30 +19,30 @@ pub fn label(role: AccessRole) -> String {
     }
 }
 
-/// The shortest that a person may choose, in characters.
+/// Minimum length, in characters.
 pub const MIN_LENGTH: usize = 10;
-/// The longest, in bytes.
+/// Maximum length, in bytes.
 const MAX_LENGTH: usize = 256;
 /// Letters and digits that are not mistaken for each other; `hardware/flash` has the same.
 const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// The method in a record.
 const METHOD: &str = "pbkdf2-sha256";
-/// The number of rounds of a new record: about a second of a Pi 3.
+/// PBKDF2 rounds for a new record: about a second on a Pi 3.
 const ROUNDS: u32 = 200_000;
-/// More are not worked through, whoever wrote the record.
+/// Records with more rounds are rejected.
 const MAX_ROUNDS: u32 = 5_000_000;
 
-/// The password that holds until somebody chooses another. It follows from the join key, so that `hardware/flash` can tell it and
-/// all boards agree on it. A join key of chance has 150 bits, which no password gives away.
+/// The initial password, valid until a user sets another. It is derived from the join key, so `hardware/flash` can print it and all boards
+/// agree on it. A random join key has 150 bits, so the password does not reveal it.
 pub fn first(join_key: &Hidden<String>) -> Hidden<String> {
     let text = format!("bramble web password {}", join_key.reveal());
     Hidden::new(letters(digest(&SHA256, text.as_bytes()).as_ref()))
 }
 
-/// A password of chance.
+/// A random password.
 ///
 /// # Errors
-/// Without randomness.
+/// If the system cannot provide random numbers.
 pub fn random() -> Result<Hidden<String>, String> {
     Ok(Hidden::new(letters(&random_bytes::<12>()?)))
 }
@@ -58,18 +58,20 @@ fn letters(bytes: &[u8]) -> String {
 fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
     let mut bytes = [0; COUNT];
     let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map_err(|_| "the system gives no random numbers".to_owned())?;
+    filled.map_err(|_| "the system cannot provide random numbers".to_owned())?;
     Ok(bytes)
 }
 
-/// Makes the record of a password, from which it can't be read back. Takes a while.
+/// Hashes a password into a record. Slow by design.
 ///
 /// # Errors
-/// If it is too short or too long, or without randomness.
+/// If the password is too short or too long, or the system cannot provide random numbers.
 pub fn record(password: &Hidden<String>) -> Result<String, String> {
     let password = password.reveal().trim();
     if password.chars().count() < MIN_LENGTH || password.len() > MAX_LENGTH {
-        return Err(format!("a password has {MIN_LENGTH} to {MAX_LENGTH} characters"));
+        return Err(format!(
+            "a password must have {MIN_LENGTH} to {MAX_LENGTH} characters"
+        ));
     }
     let salt = random_bytes::<16>()?;
     let rounds = NonZeroU32::new(ROUNDS).unwrap_or(NonZeroU32::MIN);
@@ -79,7 +81,7 @@ pub fn record(password: &Hidden<String>) -> Result<String, String> {
     Ok(format!("{METHOD}:{ROUNDS}:{salt}:{hash}"))
 }
 
-/// True if a record is of this password. Takes a while.
+/// True if the password matches the record. Slow by design.
 pub(crate) fn matches(record: &str, password: &str) -> bool {
     let parts: Vec<&str> = record.split(':').collect();
     let [METHOD, rounds, salt, hash] = parts[..] else {
@@ -95,7 +97,7 @@ pub(crate) fn matches(record: &str, password: &str) -> bool {
     password.len() <= MAX_LENGTH && pbkdf2::verify(PBKDF2_HMAC_SHA256, rounds, &salt, password, &hash).is_ok()
 }
 
-/// True if a first password was typed. Digests are compared, as the time that this takes tells nothing of them.
+/// True if `password` is the initial password. Compares digests, so that timing reveals nothing.
 pub(crate) fn is_first(first: &Hidden<String>, password: &str) -> bool {
     let digest = |text: &str| digest(&SHA256, text.as_bytes());
     digest(first.reveal()).as_ref() == digest(password.trim()).as_ref()
@@ -110,7 +112,7 @@ mod tests {
     #[test]
     fn the_first_password_follows_from_the_join_key() {
         let first = first(&Hidden::new("key".to_owned()));
-        // hardware/lib/cluster.sh works out the same.
+        // hardware/lib/cluster.sh derives the same password.
         assert_eq!(first.reveal(), FIRST_OF_KEY);
         assert!(is_first(&first, &format!(" {FIRST_OF_KEY}\n")));
         assert!(!is_first(&first, "key") && !is_first(&first, ""));

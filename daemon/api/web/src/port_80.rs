@@ -1,5 +1,5 @@
-//! The server behind port 80: it sends browsers to the page's own port. A service may have port 80 one day, and would have the
-//! sessions then that a page there had left in the browser.
+//! The server behind port 80, which redirects to the page's own port. A page on port 80 would leave its sessions in the browser for a
+//! service that publishes that port later.
 
 use crate::guard::host;
 use axum::Router;
@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use std::net::SocketAddr;
 use tokio::sync::watch;
 
-/// Answers everything with the way to the page, which is at this address; or says that there is none.
+/// Redirects every request to the page's address, or responds that the page is unavailable.
 pub fn port_80(page: watch::Receiver<Option<SocketAddr>>) -> Router {
     Router::new().fallback(move |headers: HeaderMap| {
         let port = page.borrow().map(|address| address.port());
@@ -21,14 +21,14 @@ fn answer(page: Option<u16>, headers: &HeaderMap) -> Response {
         let url = format!("http://{}:{port}/", authority.host());
         url.parse::<Uri>().ok().map(|url| url.to_string())
     });
-    // Neither is to be remembered: the port may be a service's in a moment.
+    // Forbid caching: a service may take over the port at any time.
     let fresh = [(header::CACHE_CONTROL, "no-store"), (header::CONNECTION, "close")];
     match target {
         Some(url) => (StatusCode::TEMPORARY_REDIRECT, fresh, [(header::LOCATION, url)]).into_response(),
         None => (
             StatusCode::SERVICE_UNAVAILABLE,
             fresh,
-            "This board doesn't show the web page now.",
+            "This board is not serving the web page now.",
         )
             .into_response(),
     }

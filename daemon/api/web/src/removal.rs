@@ -1,4 +1,4 @@
-//! Removing what takes several requests: a stack, and a board that is lost.
+//! Removals that take several requests: a stack, and a lost board.
 
 use crate::object::change;
 use axum::http::Method;
@@ -11,15 +11,15 @@ use tokio::time::Instant;
 
 /// The parts of a stack, as in the API's paths, in the order in which `docker stack rm` removes them: services use the others.
 const PARTS: [&str; 4] = ["services", "secrets", "configs", "networks"];
-/// For a manager to be out of the quorum.
+/// Timeout for a demoted manager to leave the quorum.
 const DEMOTION_TIMEOUT: Duration = Duration::from_secs(20);
-/// Between two looks at that.
+/// How often the demotion is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Removes a stack as `docker stack rm` does: its volumes stay.
 ///
 /// # Errors
-/// In the API's words, if something is left; the rest is removed.
+/// The API's errors for the parts that could not be removed. The other parts are removed.
 pub(crate) async fn stack(engine: &Engine, name: &str) -> Result<String, Error> {
     #[derive(Deserialize)]
     struct Part {
@@ -47,13 +47,13 @@ pub(crate) async fn stack(engine: &Engine, name: &str) -> Result<String, Error> 
 /// Removes a board that is down from the cluster, as `docker node demote` and `docker node rm` do. `path`: its own in the API.
 ///
 /// # Errors
-/// In the API's words, also if the board has the only good copy of a volume.
+/// The API's error, for example if the board has the only up-to-date copy of a volume.
 pub(crate) async fn board(engine: &Engine, path: &str) -> Result<String, Error> {
     let node: Node = engine.get(path).await?;
     let name = &node.description.hostname;
     if node.status.state != NodeState::Down {
         return Err(Error::Conflict(format!(
-            "{name} is not down: only a board that is lost can be removed here."
+            "{name} is not down: only a lost board can be removed here."
         )));
     }
     if node.spec.role == NodeRole::Manager {
@@ -71,7 +71,7 @@ pub(crate) async fn board(engine: &Engine, path: &str) -> Result<String, Error> 
     Ok(format!("{name} is removed."))
 }
 
-/// True as long as the cluster refuses to remove a node: it leaves the quorum first, and its role is noted after that.
+/// True while the cluster refuses to remove the node: it leaves the quorum first, and its role changes afterwards.
 fn is_manager(node: &Node) -> bool {
     node.manager_status.is_some() || node.membership.role == NodeRole::Manager
 }

@@ -38,14 +38,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The longest that a browser is kept waiting for a change. Soon after that it says that the board does not answer.
+/// Timeout of a long poll. Soon after this time, the browser reports the board as unreachable.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(8);
-/// Between two looks for one.
+/// How often a long poll checks for a change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The longest that a log is followed for one request: then the session has to hold still.
+/// How long one request follows a log. The next request checks the session again.
 const LOG_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Between two looks at whether the session of a shell still holds.
+/// How often a shell's session is checked.
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Largest stack file, as a form, in bytes.
 const MAX_FILE: usize = 256 << 10;
@@ -63,10 +63,10 @@ struct Page {
     history: Mutex<History>,
 }
 
-/// The page, which asks `engine_api` ([`server::router`]). Requests must come with the address that they are from ([`ConnectInfo`]).
+/// The page, as a client of `engine_api` ([`server::router`]). Requests must carry their source address ([`ConnectInfo`]).
 ///
 /// # Errors
-/// If the system gives no random numbers.
+/// If the system cannot provide random numbers.
 pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> {
     let engine = Engine::new(engine_api.clone(), AccessRole::View);
     let name = settings.cluster.clone();
@@ -102,7 +102,7 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .with_state(page))
 }
 
-/// Lifts the limits for strangers from a connection that shows a valid session.
+/// Lifts the limits for unauthenticated clients from a connection with a valid session.
 async fn admit(State(page): State<Arc<Page>>, request: Request, next: Next) -> Response {
     let admission = request.extensions().get::<Admission>().cloned();
     let has_token = request.headers().contains_key(header::AUTHORIZATION);
@@ -134,13 +134,13 @@ fn by_https(host: &Authority) -> String {
     format!("https://{}:{}/", host.host(), host.port_u16().unwrap_or(80))
 }
 
-/// The certificate of the cluster's authority, for those who want their browser to know it.
+/// The cluster's CA certificate, for users who want their browser to trust it.
 async fn authority(State(page): State<Arc<Page>>) -> Response {
     let certificate = page.authority.borrow().clone();
     let kind = HeaderValue::from_static("application/x-x509-ca-cert");
     match certificate {
         Some(certificate) => ([(header::CONTENT_TYPE, kind)], certificate).into_response(),
-        None => Refusal(Error::NotFound("This board has no authority.".to_owned())).into_response(),
+        None => Refusal(Error::NotFound("This board has no CA certificate.".to_owned())).into_response(),
     }
 }
 
@@ -180,7 +180,7 @@ async fn view(State(page): State<Arc<Page>>, headers: HeaderMap) -> Result<Respo
     if headers.get(header::IF_NONE_MATCH) != Some(&tag) {
         return Ok(tagged(markup(seen), tag));
     }
-    // A cluster that answers slowly keeps no browser waiting for longer.
+    // The timeout also covers a slow cluster.
     let changed = tokio::time::timeout_at(until, page.change(&headers, &host, &tag)).await;
     match changed {
         Ok(changed) => {
@@ -191,7 +191,7 @@ async fn view(State(page): State<Arc<Page>>, headers: HeaderMap) -> Result<Respo
     }
 }
 
-/// Notes the boards' readings for as long as there is a page.
+/// Records the boards' readings until the page is dropped.
 async fn keep_history(page: Weak<Page>) {
     loop {
         let Some(page) = page.upgrade() else { return };
@@ -203,7 +203,7 @@ async fn keep_history(page: Weak<Page>) {
 }
 
 impl Page {
-    /// The last day of a board; none of what is no board.
+    /// A board's last 24 hours; empty for other objects.
     fn days(&self, state: &ClusterState, board: &str) -> Vec<Day> {
         let report = state.reports.iter().find(|(id, _)| id.as_str() == board);
         let now = report.map(|(_, report)| gauges(report)).unwrap_or_default();
@@ -222,7 +222,7 @@ impl Page {
         Ok((tag(&seen.0), seen))
     }
 
-    /// The same, as soon as its tag is not this one.
+    /// The overview, as soon as its tag differs from `known`.
     async fn change(
         &self,
         headers: &HeaderMap,
@@ -238,7 +238,7 @@ impl Page {
         }
     }
 
-    /// Returns as soon as a container may write more: at once, unless it has ended.
+    /// Returns when a container can write more output: at once, unless it has exited.
     async fn log_goes_on(&self, id: &str) {
         loop {
             let state = self.observer.state().await;
@@ -252,14 +252,14 @@ impl Page {
     }
 }
 
-/// A thing in detail.
+/// An object in detail.
 async fn panel(
     State(page): State<Arc<Page>>,
     Path((kind, id)): Path<(String, String)>,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
     let role = page.access.role(&headers).await?;
-    // Its errors name the bundle's URL, which may have a password in it.
+    // Update errors contain the bundle's URL, which may include a password.
     if kind == "update" && role == AccessRole::Admin {
         return Ok(markup(html::update::panel(page.updates.progress().as_ref())));
     }
@@ -268,13 +268,13 @@ async fn panel(
     let panel = html::panel(&state, role, (&kind, &id), &days, Timestamp::now());
     match (panel, &state.silence) {
         (Some(panel), _) => Ok(markup(panel)),
-        // Nobody knows whether it is there: the browser goes on showing it.
+        // The object may still exist, so the browser keeps showing it.
         (None, Some(silence)) => Err(Error::Unavailable(silence.clone()).into()),
-        (None, None) => Err(Error::NotFound("It does not exist any more.".to_owned()).into()),
+        (None, None) => Err(Error::NotFound("This item does not exist any more.".to_owned()).into()),
     }
 }
 
-/// Does what a form asks for, with the role of whoever has signed in.
+/// Performs a form's action with the session's role.
 async fn act(
     State(page): State<Arc<Page>>,
     Path((kind, id)): Path<(String, String)>,
@@ -282,9 +282,9 @@ async fn act(
     Form(form): Form<actions::Form>,
 ) -> Result<String, Refusal> {
     let engine = page.engine.with_role(page.access.role(&headers).await?);
-    // Also when the browser hangs up.
+    // Spawned, so that the action completes if the browser disconnects.
     let done = tokio::spawn(async move { actions::act(&engine, &kind, &id, &form).await }).await;
-    // Also after an error: it may say what was undone.
+    // Also after an error, which may have rolled something back.
     page.observer.note_change();
     Ok(done.map_err(|error| Error::Internal(error.to_string()))??)
 }
@@ -299,12 +299,12 @@ async fn start(
     let spec = Some(form.spec(&image::find(&engine, &form.image).await?)?);
     engine.ask(Method::POST, "/services/create", spec).await?;
     page.observer.note_change();
-    Ok("It starts: boards get its image first, which may take minutes.")
+    Ok("It starts once the boards have pulled its image, which may take a few minutes.")
 }
 
 /// Shows the effects of a stack, or starts it.
 async fn start_stack(State(page): State<Arc<Page>>, request: Request) -> Result<Response, Refusal> {
-    // Before anything is read: files may be larger than forms.
+    // Authenticate before reading the body: files may be larger than forms.
     let role = page.access.role(request.headers()).await?;
     let form = Form::<stack::Form>::from_request(with_body(request, MAX_FILE).await?, &()).await;
     let Form(mut form) = form.map_err(|error| Error::Invalid(error.to_string()))?;
@@ -316,7 +316,8 @@ async fn start_stack(State(page): State<Arc<Page>>, request: Request) -> Result<
     let hints = ready.map(|ready| ready.hints_for(board));
     page.stacks.start(role, form).await?;
     page.observer.note_change();
-    let mut answer = vec!["It starts: boards get its images first, which may take minutes.".to_owned()];
+    let mut answer =
+        vec!["It starts once the boards have pulled its images, which may take a few minutes.".to_owned()];
     answer.extend(hints.unwrap_or_default());
     Ok(answer.join(" ").into_response())
 }
@@ -327,12 +328,12 @@ struct Update {
     act: String,
     #[serde(default)]
     url: String,
-    /// The one whose effects were shown.
+    /// The version whose plan was shown.
     #[serde(default)]
     version: String,
 }
 
-/// Shows the effects of an update, or begins it.
+/// Shows an update's plan, or starts the update.
 async fn update(
     State(page): State<Arc<Page>>,
     headers: HeaderMap,
@@ -344,18 +345,18 @@ async fn update(
         return Ok(markup(html::update::plan(&plan)));
     }
     page.updates.start(role, &form.url, &form.version).await?;
-    Ok("The update begins.".into_response())
+    Ok("The update has started.".into_response())
 }
 
-/// Takes in a bundle for an update, which is the request's body.
+/// Receives an update bundle as the request's body.
 async fn receive_bundle(State(page): State<Arc<Page>>, request: Request) -> Result<(), Refusal> {
     let role = page.access.role(request.headers()).await?;
     let size = announced(request.headers());
-    let size = size.ok_or_else(|| Error::Invalid("The size of the file is not known.".to_owned()))?;
+    let size = size.ok_or_else(|| Error::Invalid("The upload has no known size.".to_owned()))?;
     Ok(page.updates.receive(role, size, request.into_body()).await?)
 }
 
-/// The last lines of a log, and those that come.
+/// The last lines of a log, followed by new lines.
 async fn log(
     State(page): State<Arc<Page>>,
     Path((kind, id)): Path<(String, String)>,
@@ -372,7 +373,7 @@ async fn log(
             None => piece,
         })
     });
-    // At the end the browser asks again and shows the log anew, which disturbs whoever reads it or marks a part of it.
+    // When the stream ends, the browser reloads the log, which disturbs a user who is reading or selecting text.
     let more = async move { page.log_goes_on(&id).await };
     let pieces = pieces.chain(futures::stream::once(more).filter_map(|()| std::future::ready(None)));
     let body = Body::from_stream(pieces.take_until(tokio::time::sleep(LOG_TIMEOUT)));
@@ -380,7 +381,7 @@ async fn log(
     Ok(([(header::CONTENT_TYPE, text)], body).into_response())
 }
 
-/// Opens a shell in a container: its output, for as long as the session holds.
+/// Opens a shell in a container, and streams its output while the session is valid.
 async fn shell_in(
     State(page): State<Arc<Page>>,
     Path(id): Path<String>,
@@ -395,7 +396,7 @@ async fn shell_in(
     let state = page.observer.state().await;
     let board = tasks::board_with(&state, &id);
     let (engine, shells) = (page.engine.with_role(role), page.shells.clone());
-    // It goes on when the browser hangs up: a shell ends that nobody takes, but only once it has begun.
+    // Spawned, so that it completes if the browser disconnects: an abandoned shell can only be ended once it has started.
     let opening = tokio::spawn(async move { shells.open(engine, board, &path, size).await });
     let shell = opening
         .await

@@ -153,7 +153,7 @@ async fn forms_are_refused_without_a_session() {
         404
     );
     let (status, _, said) = ask(&page, "POST", "/start", &[session, FORM], "image=").await;
-    assert!(status == 400 && said.contains("Which image?"), "{said}");
+    assert!(status == 400 && said.contains("Enter an image"), "{said}");
 }
 
 #[tokio::test]

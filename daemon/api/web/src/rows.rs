@@ -1,4 +1,4 @@
-//! Services and standalone containers as a person reads them: a row each. Pure.
+//! Services and standalone containers as the page shows them, one row each. Pure.
 
 use crate::boards::Level;
 use crate::cluster::{ClusterState, Container, ContainerPort};
@@ -12,13 +12,13 @@ use spec::{LabelOptions, ServicePage};
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 
-/// Boards that are named in a row.
+/// Most boards to list by name in a row.
 const NAMED: usize = 4;
-/// The age up to which the error of a task that has ended explains why its service does not run, in seconds.
+/// How long a failed task's error is shown as the reason why its service is not running, in seconds.
 const RECENT: i64 = 600;
 /// For what has lasted less than a minute.
 const JUST_NOW: &str = "just now";
-/// Ports in containers behind which there is no web page: files, mail, names, brokers, data bases.
+/// Container ports that serve no web page: file sharing, mail, DNS, message brokers, databases.
 const NO_PAGE: [u16; 18] = [
     21, 22, 25, 53, 110, 139, 143, 445, 465, 554, 587, 993, 1883, 3306, 5432, 6379, 8883, 27017,
 ];
@@ -31,14 +31,14 @@ pub(crate) struct Row {
     pub name: String,
     pub image: String,
     pub level: Level,
-    /// Such as `2 of 3 run`.
+    /// Such as `2 of 3 running`.
     pub state: String,
     /// The boards that it runs on.
     pub place: String,
     /// Such as `for 3 hours`.
     pub since: String,
     pub ports: Vec<Port>,
-    /// Errors, and updates that are going on.
+    /// Errors, and updates in progress.
     pub notes: Vec<String>,
 }
 
@@ -74,7 +74,7 @@ pub(crate) fn containers(state: &ClusterState, host: &str, now: Timestamp) -> Ve
 }
 
 fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestamp) -> Row {
-    // Those of a job's last run.
+    // For a job, only the tasks of its last run.
     let run = service.job_status.as_ref().map(|job| job.job_iteration);
     let mut tasks: Vec<&Task> = state
         .tasks
@@ -140,8 +140,10 @@ fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestam
 fn starting(task: &Task) -> Option<&'static str> {
     match task.status.state {
         _ if !task.is_wanted() => None,
-        TaskState::Preparing => Some("gets its image"),
-        TaskState::Assigned | TaskState::Accepted | TaskState::Ready | TaskState::Starting => Some("starts"),
+        TaskState::Preparing => Some("pulling image"),
+        TaskState::Assigned | TaskState::Accepted | TaskState::Ready | TaskState::Starting => {
+            Some("starting")
+        }
         _ => None,
     }
 }
@@ -154,7 +156,7 @@ fn short_name(spec: &ServiceSpec) -> String {
     stack.unwrap_or(&spec.name).to_owned()
 }
 
-/// Ports at which a service answers: on every board, and on those of its tasks alone.
+/// A service's published ports: those on every board, and those only on its tasks' boards.
 fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &str) -> Vec<Port> {
     let folded = |ports: &Option<Vec<PortConfig>>| model::fold_ports(ports.as_deref().unwrap_or_default());
     let published = folded(&service.endpoint.ports).into_iter();
@@ -194,8 +196,8 @@ fn ports_of(state: &ClusterState, service: &Service, running: &[&Task], host: &s
     ports
 }
 
-/// The board's name in a variable such as `DOMAIN=https://home-1.local:8443`, if that has this port. A program that is told its own URL
-/// makes its certificate, cookies and links for that name alone.
+/// The board's name in a variable such as `DOMAIN=https://home-1.local:8443`, if the URL has this port. A program that is given its own URL
+/// issues its certificate, cookies and links for that name only.
 fn own_host<'a>(nodes: &[Node], spec: &'a ServiceSpec, port: &PortConfig) -> Option<&'a str> {
     let published = port.published()?;
     let variables = spec.task_template.container_spec.as_ref()?.env.as_ref()?;
@@ -208,7 +210,7 @@ fn own_host<'a>(nodes: &[Node], spec: &'a ServiceSpec, port: &PortConfig) -> Opt
     })
 }
 
-/// Puts the service's own page first; whoever has named it knows that other ports have none.
+/// Puts the page from the service's label first, and unlinks the other ports.
 fn lead_to_page(ports: &mut Vec<Port>, page: &ServicePage, host: Option<&str>) {
     let text = page.port.to_string();
     ports.retain(|port| port.text != text);
@@ -225,13 +227,13 @@ pub(crate) fn board_of<'a>(nodes: &'a [Node], task: &Task) -> Option<&'a Node> {
     nodes.iter().find(|node| Some(&node.id) == task.node_id.as_ref())
 }
 
-/// The count of its tasks in words. `tasks`: of a job, those of its last run.
+/// A service's state from its task counts. `tasks`: for a job, those of its last run.
 fn runs_of(service: &Service, status: ServiceStatus, tasks: &[&Task]) -> (Level, String) {
     let (running, desired, completed) = (status.running_tasks, status.desired_tasks, status.completed_tasks);
     if service.spec.is_job() {
         let total = match service.spec.mode.replicated_job {
             Some(job) => job.total_completions.or(job.max_concurrent).unwrap_or(1),
-            // A global one is to end well on each board.
+            // A global job must complete on each board.
             None => tasks
                 .iter()
                 .map(|task| &task.node_id)
@@ -239,38 +241,38 @@ fn runs_of(service: &Service, status: ServiceStatus, tasks: &[&Task]) -> (Level,
                 .len() as u64,
         };
         return match (running, completed) {
-            (0, 0) if tasks.is_empty() => (Level::Quiet, "has not run yet".to_owned()),
-            (0, _) if completed < total => (Level::Warm, "is not done".to_owned()),
-            (0, _) => (Level::Quiet, "done".to_owned()),
-            _ => (Level::Well, "at work".to_owned()),
+            (0, 0) if tasks.is_empty() => (Level::Quiet, "not run yet".to_owned()),
+            (0, _) if completed < total => (Level::Warm, "incomplete".to_owned()),
+            (0, _) => (Level::Quiet, "completed".to_owned()),
+            _ => (Level::Well, "running".to_owned()),
         };
     }
     match (running, desired) {
         (0, 0) => (Level::Quiet, "stopped".to_owned()),
-        (_, 0) => (Level::Quiet, "stops".to_owned()),
-        (1, 1) => (Level::Well, "runs".to_owned()),
-        (0, 1) => (Level::Warm, "does not run".to_owned()),
+        (_, 0) => (Level::Quiet, "stopping".to_owned()),
+        (1, 1) => (Level::Well, "running".to_owned()),
+        (0, 1) => (Level::Warm, "not running".to_owned()),
         _ => {
             let level = if running < desired {
                 Level::Warm
             } else {
                 Level::Well
             };
-            (level, format!("{running} of {desired} run"))
+            (level, format!("{running} of {desired} running"))
         }
     }
 }
 
-/// An update that is going on, or did not end well.
+/// An update that is in progress or has failed.
 fn update_of(service: &Service) -> Option<(Level, String)> {
     let status = service.update_status.as_ref()?;
     let text = match status.state {
-        UpdateState::Updating => return Some((Level::Quiet, "Being updated".to_owned())),
+        UpdateState::Updating => return Some((Level::Quiet, "Updating".to_owned())),
         UpdateState::RollbackStarted => {
-            return Some((Level::Quiet, "Going back to the previous version".to_owned()));
+            return Some((Level::Quiet, "Rolling back to the previous version".to_owned()));
         }
-        UpdateState::Paused => "The update stopped",
-        UpdateState::RollbackPaused => "Going back to the previous version stopped",
+        UpdateState::Paused => "Update paused",
+        UpdateState::RollbackPaused => "Rollback paused",
         UpdateState::Completed | UpdateState::RollbackCompleted => return None,
     };
     let text = match status.message.as_str() {
@@ -283,14 +285,12 @@ fn update_of(service: &Service) -> Option<(Level, String)> {
 fn of_container(container: &Container, host: &str, now: Timestamp) -> Row {
     let names = || container.names.iter().map(|name| name.trim_start_matches('/'));
     let (level, state) = match container.state.as_str() {
-        "running" if container.details.health.as_deref() == Some("unhealthy") => {
-            (Level::Warm, "is not healthy")
-        }
-        "running" => (Level::Well, "runs"),
+        "running" if container.details.health.as_deref() == Some("unhealthy") => (Level::Warm, "unhealthy"),
+        "running" => (Level::Well, "running"),
         "paused" => (Level::Quiet, "paused"),
         "created" => (Level::Quiet, "not started"),
-        "restarting" => (Level::Bad, "restarts again and again"),
-        "dead" => (Level::Bad, "its board is silent"),
+        "restarting" => (Level::Bad, "restarting repeatedly"),
+        "dead" => (Level::Bad, "board offline"),
         _ => (Level::Quiet, "stopped"),
     };
     let published: Vec<PortConfig> = container.ports.iter().map(ContainerPort::config).collect();
@@ -318,7 +318,7 @@ fn of_container(container: &Container, host: &str, now: Timestamp) -> Row {
     }
 }
 
-/// The time for which a container runs, or at which it ended, and how.
+/// How long a container has been running, or when and how it exited.
 fn since(container: &Container, now: Timestamp) -> String {
     let details = &container.details;
     let time = match container.state.as_str() {
@@ -348,7 +348,7 @@ impl Port {
         Some(shown)
     }
 
-    /// One that is published at a single address answers at no other, and at a loopback one only to programs of the boards.
+    /// A port published on one address is reachable only there; on a loopback address, only from the boards.
     fn of_container(port: &PortConfig, host: &str) -> Option<Self> {
         let single = port.host_ip.filter(|address| !address.is_unspecified());
         let host = single.map_or_else(|| host.to_owned(), |address| address.to_string());
@@ -384,7 +384,7 @@ fn in_url(host: &str) -> String {
     }
 }
 
-/// An image without its digest, and without the registry that everybody means.
+/// An image name without its digest and without the default registry.
 fn short_image(image: &str) -> String {
     let name = image.split('@').next().unwrap_or(image);
     let name = name.strip_prefix("docker.io/").unwrap_or(name);
@@ -402,7 +402,7 @@ fn named(boards: &BTreeSet<&str>) -> String {
     text
 }
 
-/// A time until now, in the largest unit: one that changes seldom.
+/// The time since `from`, in the largest unit, so that the text rarely changes.
 pub(crate) fn lasting(from: Timestamp, now: Timestamp) -> String {
     match whole(from, now) {
         Some(time) => format!("for {time}"),
@@ -410,7 +410,7 @@ pub(crate) fn lasting(from: Timestamp, now: Timestamp) -> String {
     }
 }
 
-/// The same of something that has ended.
+/// The same for an event in the past.
 pub(crate) fn ago(at: Timestamp, now: Timestamp) -> String {
     format!("{} ago", whole(at, now).as_deref().unwrap_or("a moment"))
 }

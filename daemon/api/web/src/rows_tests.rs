@@ -46,7 +46,7 @@ fn a_service_says_where_it_runs_and_since_when() {
     let rows = services(&state(json!([service(2, 2)]), tasks), "home.local", now);
     let [row] = &rows[..] else { panic!("{rows:?}") };
     assert_eq!((row.name.as_str(), row.image.as_str()), ("web", "nginx:1.27"));
-    assert_eq!((row.level, row.state.as_str()), (Level::Well, "2 of 2 run"));
+    assert_eq!((row.level, row.state.as_str()), (Level::Well, "2 of 2 running"));
     assert_eq!(
         (row.place.as_str(), row.since.as_str()),
         ("attic, kitchen", "for 3 hours")
@@ -126,7 +126,7 @@ fn a_service_that_does_not_run_says_why() {
         let rows = services(&state(json!([service(0, 1)]), tasks), "h", Timestamp::UNIX_EPOCH);
         assert_eq!(
             (rows[0].level, rows[0].state.as_str()),
-            (Level::Bad, "does not run")
+            (Level::Bad, "not running")
         );
         assert!(rows[0].notes.concat().contains(said), "{:?}", rows[0].notes);
         assert!(rows[0].ports.iter().all(|port| port.url.is_none()));
@@ -142,14 +142,14 @@ fn a_service_that_starts_is_not_in_trouble() {
     };
     let preparing = task("t2", "n1", "preparing", "");
     for (service, tasks, level, text) in [
-        (service(0, 1), json!([preparing]), Level::Quiet, "gets its image"),
+        (service(0, 1), json!([preparing]), Level::Quiet, "pulling image"),
         (
             service(1, 2),
             json!([running, preparing]),
             Level::Quiet,
-            "1 of 2 run",
+            "1 of 2 running",
         ),
-        (service(1, 2), json!([running]), Level::Warm, "1 of 2 run"),
+        (service(1, 2), json!([running]), Level::Warm, "1 of 2 running"),
     ] {
         assert_eq!(starts(service, tasks), (level, text.to_owned()));
     }
@@ -169,10 +169,10 @@ fn a_job_that_failed_says_why_until_it_runs_again() {
     let failed = |number| run(number, "failed", "task: non-zero exit (1)");
     let morning = Timestamp::from_second(5 * 3600).unwrap();
     for (tasks, level, text, notes) in [
-        (json!([]), Level::Quiet, "has not run yet", 0),
-        (failed(1), Level::Quiet, "has not run yet", 0),
-        (failed(2), Level::Bad, "is not done", 1),
-        (run(2, "preparing", ""), Level::Quiet, "gets its image", 0),
+        (json!([]), Level::Quiet, "not run yet", 0),
+        (failed(1), Level::Quiet, "not run yet", 0),
+        (failed(2), Level::Bad, "incomplete", 1),
+        (run(2, "preparing", ""), Level::Quiet, "pulling image", 0),
     ] {
         let rows = services(&state(json!([job]), tasks), "h", morning);
         let found = (rows[0].level, rows[0].state.as_str(), rows[0].notes.len());
@@ -182,7 +182,7 @@ fn a_job_that_failed_says_why_until_it_runs_again() {
 
 #[test]
 fn a_job_is_done_after_all_its_runs() {
-    for (completed, text) in [(2, "is not done"), (3, "done")] {
+    for (completed, text) in [(2, "incomplete"), (3, "completed")] {
         let mut job = service(0, 3);
         job["Spec"]["Mode"] = json!({ "ReplicatedJob": { "TotalCompletions": 3 } });
         job["ServiceStatus"]["CompletedTasks"] = completed.into();
@@ -203,7 +203,10 @@ fn a_global_job_is_done_once_each_board_has_done_it() {
         task
     };
     let (done, failed) = (run("n1", "complete"), run("n2", "failed"));
-    for (tasks, text) in [(json!([done]), "done"), (json!([done, failed]), "is not done")] {
+    for (tasks, text) in [
+        (json!([done]), "completed"),
+        (json!([done, failed]), "incomplete"),
+    ] {
         let rows = services(&state(json!([job]), tasks), "h", Timestamp::UNIX_EPOCH);
         assert_eq!(rows[0].state, text);
     }
@@ -211,7 +214,7 @@ fn a_global_job_is_done_once_each_board_has_done_it() {
 
 #[test]
 fn a_service_stops_until_it_is_stopped() {
-    for (running, text) in [(2, "stops"), (0, "stopped")] {
+    for (running, text) in [(2, "stopping"), (0, "stopped")] {
         let rows = services(&state_of(service(running, 0)), "h", Timestamp::UNIX_EPOCH);
         assert_eq!((rows[0].level, rows[0].state.as_str()), (Level::Quiet, text));
     }
@@ -220,9 +223,9 @@ fn a_service_stops_until_it_is_stopped() {
 #[test]
 fn an_update_that_stopped_needs_somebody_and_one_that_goes_on_does_not() {
     for (running, state, message, level, note) in [
-        (1, "updating", "update in progress", Level::Quiet, "Being updated"),
-        (2, "updating", "update in progress", Level::Well, "Being updated"),
-        (2, "paused", "why", Level::Warm, "The update stopped: why"),
+        (1, "updating", "update in progress", Level::Quiet, "Updating"),
+        (2, "updating", "update in progress", Level::Well, "Updating"),
+        (2, "paused", "why", Level::Warm, "Update paused: why"),
         (2, "completed", "update completed", Level::Well, ""),
     ] {
         let mut service = service(running, 2);
@@ -286,8 +289,8 @@ fn a_port_at_one_address_is_opened_there() {
 #[test]
 fn a_container_that_is_not_healthy_needs_attention() {
     for (health, level, text) in [
-        ("unhealthy", Level::Warm, "is not healthy"),
-        ("starting", Level::Well, "runs"),
+        ("unhealthy", Level::Warm, "unhealthy"),
+        ("starting", Level::Well, "running"),
     ] {
         let container = json!({ "Names": ["/db"], "State": "running", "BrambleState": { "Health": health } });
         let container = serde_json::from_value(container).unwrap();

@@ -1,4 +1,4 @@
-//! Sessions: tokens that say for whom they are and until when, signed. Nothing is kept of them.
+//! Sessions: signed tokens with a role and an expiry time. The board stores nothing about them.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use model::{AccessRole, Hidden, Timestamp};
@@ -6,10 +6,10 @@ use ring::hmac::{self, HMAC_SHA256, Key};
 use ring::rand::SystemRandom;
 use tokio::sync::watch;
 
-/// The time for which a session is good, in seconds.
+/// A session's lifetime, in seconds.
 const LIFE: i64 = 7 * 24 * 3600;
 
-/// Signs sessions and knows its own again.
+/// Signs and verifies sessions.
 pub(crate) struct Sessions {
     join_key: watch::Receiver<Option<Hidden<String>>>,
     /// The key of a board without a join key.
@@ -17,13 +17,14 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// With a join key, all boards take each other's sessions until that key is replaced; else a session ends with this daemon.
+    /// With a join key, all boards accept each other's sessions until that key is rotated. Without one, sessions end when this daemon
+    /// exits.
     ///
     /// # Errors
-    /// Without randomness.
+    /// If the system cannot provide random numbers.
     pub fn new(join_key: watch::Receiver<Option<Hidden<String>>>) -> Result<Self, String> {
         let random = Key::generate(HMAC_SHA256, &SystemRandom::new())
-            .map_err(|_| "the system gives no random numbers".to_owned())?;
+            .map_err(|_| "the system cannot provide random numbers".to_owned())?;
         Ok(Self { join_key, random })
     }
 
@@ -37,14 +38,14 @@ impl Sessions {
         }
     }
 
-    /// A new session. It ends at once when another `credential` holds.
+    /// A new session. It becomes invalid when the `credential` changes.
     pub fn begin(&self, credential: &str, role: AccessRole, now: Timestamp) -> String {
         let claim = format!("{}.{role}", now.as_second() + LIFE);
         let signature = hmac::sign(&self.key(), signed(&claim, credential).as_bytes());
         format!("{claim}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature.as_ref()))
     }
 
-    /// The role of a session that is good now. `credential`: what proves the password of a role, if that has one.
+    /// The role of a valid session. `credential`: the credential of a role's password, if the role has one.
     pub fn role<'a>(
         &self,
         token: &str,
@@ -87,7 +88,7 @@ mod tests {
         assert_eq!(sessions.role(&token, |_| Some("two"), now), None);
         let later = Timestamp::from_second(LIFE).unwrap();
         assert_eq!(sessions.role(&token, |_| Some("one"), later), None);
-        // Another board of the cluster takes it; a board without the key does not.
+        // Another board of the cluster accepts the session; a board without the key does not.
         let another = Sessions::new(key.clone()).unwrap();
         assert_eq!(
             another.role(&token, |_| Some("one"), now),

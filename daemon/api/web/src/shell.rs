@@ -1,7 +1,7 @@
-//! A shell in a container. Browsers can't take over a connection as the docker command does, so the output is the answer to one
-//! request, and what is typed comes with others.
+//! A shell in a container. Browsers cannot hijack a connection as the docker command does, so one response streams the output, and separate
+//! requests carry the input.
 //!
-//! A shell ends with its session, when nobody reads it any more, or types for long.
+//! A shell ends when its session ends, when its reader disconnects, or after an idle timeout.
 
 use axum::http::Method;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
@@ -20,17 +20,17 @@ use tokio::sync::{Notify, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::StreamReader;
 
-/// Shells at the same time, of one board.
+/// Most concurrent shells on one board.
 const MAX_SHELLS: usize = 8;
 /// Pieces of input that wait for the shell.
 const QUEUE: usize = 16;
 /// Bytes of the shell's first line, at most.
 const MAX_LINE: u64 = 4096;
-/// For the shell to begin.
+/// Timeout for the shell to start.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// After this time without a key, it ends.
+/// A shell ends after this time without input.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
-/// Says the number of its process first, by which it is ended.
+/// Prints the shell's process ID first, which is needed to end it.
 const SCRIPT: &str = "echo $$; command -v bash >/dev/null && exec bash; exec sh";
 
 /// The output of a command in a container.
@@ -55,18 +55,18 @@ struct Input {
     typed: Arc<Notify>,
 }
 
-/// A shell, which ends with this value.
+/// A shell. Dropping the value ends it.
 pub(crate) struct Shell {
-    /// The name for what is typed.
+    /// The name that input requests use.
     pub name: String,
     output: Output,
     shells: Shells,
     engine: Engine,
-    /// The path below which its board answers.
+    /// The path prefix for requests to its board.
     board: String,
     container: String,
     process: u32,
-    /// Notified when somebody types.
+    /// Notified on input.
     typed: Arc<Notify>,
 }
 
@@ -78,11 +78,11 @@ impl Shells {
     /// Starts a shell in a container. `path`: the container's in the Engine API, below `board`.
     ///
     /// # Errors
-    /// In the API's words, or in those of whoever starts processes.
+    /// The error of the API or of the container runtime.
     pub async fn open(&self, engine: Engine, board: String, path: &str, size: Size) -> Result<Shell, Error> {
         if self.all().len() >= MAX_SHELLS {
             return Err(Error::Unavailable(format!(
-                "{MAX_SHELLS} shells are open on this board: close one."
+                "{MAX_SHELLS} shells are already open on this board: close one first."
             )));
         }
         let exec = json!({
@@ -107,7 +107,7 @@ impl Shells {
         };
         let begun = tokio::time::timeout(START_TIMEOUT, begin).await;
         let (output, line) =
-            begun.map_err(|_| Error::Unavailable("The shell does not begin.".to_owned()))??;
+            begun.map_err(|_| Error::Unavailable("The shell did not start in time.".to_owned()))??;
         let process = line
             .trim()
             .parse()
@@ -145,7 +145,7 @@ impl Shells {
 }
 
 impl Shell {
-    /// Its output, until it ends or nobody has typed for long.
+    /// The shell's output, until it exits or is idle for too long.
     pub fn output(self) -> impl Stream<Item = std::io::Result<Bytes>> {
         let idle = idle(self.typed.clone());
         let pieces = futures::stream::try_unfold(self, |mut shell| async move {
@@ -161,7 +161,7 @@ impl Shell {
 impl Drop for Shell {
     fn drop(&mut self) {
         self.shells.all().remove(&self.name);
-        // The Engine API leaves a command alone whose client has gone. This is what a terminal does that is closed.
+        // The Engine API leaves an exec running when its client disconnects. Send SIGHUP, as a closed terminal does.
         let (engine, board) = (self.engine.clone(), std::mem::take(&mut self.board));
         let container = std::mem::take(&mut self.container);
         let hang_up = json!({ "Cmd": ["sh", "-c", format!("kill -HUP {}", self.process)] });
@@ -180,16 +180,16 @@ impl Drop for Shell {
     }
 }
 
-/// Returns when nobody has typed for long.
+/// Returns after the idle timeout.
 async fn idle(typed: Arc<Notify>) {
     while tokio::time::timeout(IDLE_TIMEOUT, typed.notified()).await.is_ok() {}
 }
 
-/// A name that nobody can guess.
+/// An unguessable name.
 fn random_name() -> Result<String, Error> {
     let mut bytes = [0; 16];
     let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map_err(|_| Error::Internal("the system gives no random numbers".to_owned()))?;
+    filled.map_err(|_| Error::Internal("the system cannot provide random numbers".to_owned()))?;
     Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
 }
 
@@ -203,7 +203,7 @@ mod tests {
     use model::AccessRole;
     use tokio::time::Instant;
 
-    /// A program such as `top` writes on and reads no end of its input.
+    /// A program such as `top` keeps writing, and never reads the end of its input.
     #[tokio::test(start_paused = true)]
     async fn a_shell_ends_if_nobody_types_whatever_runs_in_it() {
         let top = post(async || {

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use server::Error;
 
-/// The form. All of it is text, as people leave fields empty.
+/// The form. All fields are text, because they may be empty.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Start {
@@ -15,7 +15,7 @@ pub(crate) struct Start {
     copies: String,
     /// The port at which the program listens in its container.
     inside: String,
-    /// The port at which boards answer for it.
+    /// The port that the boards publish.
     outside: String,
     /// As for `docker run --volume`, one per line.
     volumes: String,
@@ -24,13 +24,13 @@ pub(crate) struct Start {
 }
 
 impl Start {
-    /// The specification for the Engine API. `image`: what the form's image means.
+    /// The specification for the Engine API. `image`: the form's image, resolved.
     ///
     /// # Errors
-    /// If a field can't be read.
+    /// If a field cannot be read.
     pub fn spec(&self, image: &Image) -> Result<Value, Error> {
-        let copies = number(&self.copies, "copies")?.unwrap_or(1);
-        let (inside, outside) = (number(&self.inside, "ports")?, number(&self.outside, "ports")?);
+        let copies = number(&self.copies, "number of replicas")?.unwrap_or(1);
+        let (inside, outside) = (number(&self.inside, "port")?, number(&self.outside, "port")?);
         let port = inside.or(outside).map(|target| {
             json!({ "Protocol": "tcp", "TargetPort": target, "PublishedPort": outside.unwrap_or(target), "PublishMode": "ingress" })
         });
@@ -57,17 +57,18 @@ impl Start {
     }
 }
 
-/// The lines of a field that say something.
+/// A field's non-empty lines.
 fn lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty())
 }
 
-/// A volume, or a folder of the board. That has to be there already, as for any service: an empty one on another board would be a surprise.
+/// A volume, or a folder on the board. As for any service, the folder must exist: an empty folder created on another board would hide the
+/// data.
 fn mount(line: &str) -> Result<Mount, Error> {
     if line.starts_with(['.', '~', '$']) {
         return Err(Error::Invalid(format!(
-            "invalid volume specification: '{line}': a folder can't be relative here. Write a volume's name, such as data:/data, or the full \
-             path of a board's folder."
+            "invalid volume specification: '{line}': a folder cannot be relative here. Use a volume name, \
+             such as data:/data, or the full path of a folder on a board."
         )));
     }
     let mount = server::volume_option(line)?;
@@ -98,7 +99,7 @@ fn number(text: &str, what: &str) -> Result<Option<u16>, Error> {
         text => text
             .parse()
             .map(Some)
-            .map_err(|_| Error::Invalid(format!("\"{text}\" is no number of {what}."))),
+            .map_err(|_| Error::Invalid(format!("\"{text}\" is not a valid {what}."))),
     }
 }
 

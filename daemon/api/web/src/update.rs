@@ -1,5 +1,5 @@
-//! Updates of all boards' systems. The board whose page somebody asked carries them out, by what `bramble update` does. It restarts on the way
-//! itself: the file `rollout.json` has what it needs to go on then.
+//! System updates of all boards. The board that serves the page runs the update, with the code of `bramble update`. That board reboots
+//! during the update, and resumes from the file `rollout.json`.
 
 use atomicfile::{read_json, write_json};
 use axum::body::Body;
@@ -18,21 +18,21 @@ use tokio::task::{JoinError, spawn_blocking};
 
 /// Minutes that each step may take on one board.
 const STEP_MINUTES: u64 = 30;
-/// Bytes that must stay free beside a bundle: containers and the cluster's store go on writing.
+/// Space to leave free besides a bundle, in bytes: containers and the cluster's store keep writing.
 const SPARE: u64 = 64 << 20;
 /// For the next piece of a bundle to arrive.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// An update that goes on, or the last one.
+/// The running or most recent update.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
     /// The version that boards get.
     pub version: String,
     /// In the order in which they are updated.
     pub boards: Vec<BoardProgress>,
-    /// Something that is waited for.
+    /// What the update is waiting for.
     pub note: String,
-    /// None while it goes on.
+    /// None while the update is running.
     pub ended: Option<Result<(), String>>,
 }
 
@@ -40,15 +40,15 @@ pub(crate) struct Progress {
 #[derive(Clone)]
 pub(crate) struct Updates {
     folder: PathBuf,
-    /// The Engine API's.
+    /// The Engine API's socket.
     socket: PathBuf,
     last: Arc<Mutex<Option<Progress>>>,
-    /// Held by whoever uses the folder: a bundle that comes in, a check, or an update until its end.
+    /// Held while the folder is in use: by an upload, a check, or an update until it ends.
     turn: Arc<Semaphore>,
 }
 
 impl Updates {
-    /// Goes on with what this board's restart has interrupted. `socket`: the Engine API's, of administrators.
+    /// Resumes an update that this board's reboot interrupted. `socket`: the Engine API's admin socket.
     pub fn new(state_dir: &Path, socket: &Path) -> Self {
         let updates = Self {
             folder: state_dir.join("update"),
@@ -56,12 +56,12 @@ impl Updates {
             last: Arc::default(),
             turn: Arc::new(Semaphore::new(1)),
         };
-        // Nobody else has it yet.
+        // The semaphore is new, so this succeeds.
         let Ok(turn) = updates.turn.clone().try_acquire_owned() else {
             return updates;
         };
         let kept = read_json::<Rollout>(&updates.kept()).unwrap_or_else(|error| {
-            tracing::warn!(%error, "an update that was interrupted can't be read");
+            tracing::warn!(%error, "cannot read the state of an interrupted update");
             None
         });
         match kept {
@@ -89,19 +89,19 @@ impl Updates {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The update that goes on, or the last one since the daemon's start.
+    /// The running update, or the last one since the daemon started.
     pub fn progress(&self) -> Option<Progress> {
         self.locked().clone()
     }
 
-    /// Takes a bundle in, `size` bytes long.
+    /// Receives a bundle of `size` bytes.
     ///
     /// # Errors
-    /// If there is no room for it, or it does not come whole.
+    /// If there is not enough space, or the upload is incomplete.
     pub async fn receive(&self, role: AccessRole, size: u64, bundle: Body) -> Result<(), Error> {
         let turn = self.turn(role)?;
         let updates = self.clone();
-        // It goes on when the browser hangs up, as what came of the bundle is to be removed.
+        // Spawned, so that a partial bundle is removed if the browser disconnects.
         let receiving = tokio::spawn(async move {
             let received = updates.write_bundle(size, bundle).await;
             if received.is_err() {
@@ -115,7 +115,7 @@ impl Updates {
     }
 
     async fn write_bundle(&self, size: u64, bundle: Body) -> Result<(), Error> {
-        let failed = |error: std::io::Error| Error::Internal(format!("keeping the bundle: {error}"));
+        let failed = |error: std::io::Error| Error::Internal(format!("saving the bundle: {error}"));
         self.blocking(move |updates| {
             updates.forget();
             std::fs::create_dir_all(&updates.folder).map_err(failed)?;
@@ -132,13 +132,13 @@ impl Updates {
             file.write_all(&piece).await.map_err(failed)?;
         }
         if received != size {
-            return Err(Error::Invalid("The file did not come whole.".to_owned()));
+            return Err(Error::Invalid("The upload was incomplete.".to_owned()));
         }
         file.flush().await.map_err(failed)?;
         file.sync_all().await.map_err(failed)
     }
 
-    /// Does what takes as long as the board's card.
+    /// Runs blocking disk work.
     async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
@@ -147,26 +147,27 @@ impl Updates {
         spawn_blocking(move || work(&updates)).await.map_err(unfinished)?
     }
 
-    /// This board gets a copy of its own, like all others.
+    /// Needs twice the size, because this board also receives its own copy to install.
     fn has_room(&self, size: u64) -> Result<(), Error> {
         let room = nix::sys::statvfs::statvfs(&self.folder)
             .map(|room| room.blocks_available().saturating_mul(room.fragment_size()))
-            .map_err(|error| Error::Internal(format!("looking for room: {error}")))?;
+            .map_err(|error| Error::Internal(format!("checking free space: {error}")))?;
         if size.saturating_mul(2).saturating_add(SPARE) <= room {
             return Ok(());
         }
         let megabytes = |bytes: u64| bytes.div_ceil(1_000_000);
         Err(Error::Invalid(format!(
-            "This board has no room for twice {} MB: {} MB are free. Open another board's page, or give a URL.",
+            "This board needs space for two copies of the bundle ({} MB each), but only {} MB are free. Open \
+             another board's page, or use a URL.",
             megabytes(size),
             megabytes(room)
         )))
     }
 
-    /// The effects of an update. `url`: the place of the bundle; that which came in if it is empty.
+    /// An update's plan. `url`: the bundle's URL, or empty for the uploaded bundle.
     ///
     /// # Errors
-    /// Tells what is in the way.
+    /// If something blocks the update.
     pub async fn check(&self, role: AccessRole, url: &str) -> Result<Plan, Error> {
         let _turn = self.turn(role)?;
         Ok(self.prepare(url).await?.1)
@@ -175,16 +176,16 @@ impl Updates {
     /// Begins an update to the version that was checked.
     ///
     /// # Errors
-    /// Tells what is in the way.
+    /// If something blocks the update.
     pub async fn start(&self, role: AccessRole, url: &str, version: &str) -> Result<(), Error> {
         let turn = self.turn(role)?;
         let (updates, url, version) = (self.clone(), url.to_owned(), version.to_owned());
-        // It goes on when the browser hangs up: somebody wants it.
+        // Spawned, so that the update starts even if the browser disconnects.
         let starting = tokio::spawn(async move {
             let (rollout, _) = updates.prepare(&url).await?;
             if rollout.version() != version {
                 return Err(Error::Conflict(format!(
-                    "The bundle has version {} now: check it again.",
+                    "The bundle has changed to version {}: check it again.",
                     rollout.version()
                 )));
             }
@@ -194,7 +195,7 @@ impl Updates {
         starting.await.map_err(unfinished)?
     }
 
-    /// The right to use the folder, if nobody else does.
+    /// Exclusive use of the folder.
     fn turn(&self, role: AccessRole) -> Result<OwnedSemaphorePermit, Error> {
         if role < AccessRole::Admin {
             return Err(Error::Forbidden("An update needs the role admin.".to_owned()));
@@ -224,7 +225,7 @@ impl Updates {
         .await
     }
 
-    /// Carries an update out, on a thread of its own: it takes long, and reads files.
+    /// Runs an update on its own thread, because it takes long and reads files.
     fn begin(&self, rollout: Rollout, turn: OwnedSemaphorePermit) {
         *self.locked() = Some(Progress {
             version: rollout.version().to_owned(),
@@ -237,7 +238,7 @@ impl Updates {
             let ended = block_on(Box::pin(rollout.finish(&api_client, &mut updates)));
             match &ended {
                 Ok(()) => tracing::info!("all boards are updated"),
-                Err(error) => tracing::warn!(error, "the update of all boards has ended"),
+                Err(error) => tracing::warn!(error, "the cluster update failed"),
             }
             updates.forget();
             drop(turn);
@@ -254,7 +255,7 @@ impl Updates {
         }
     }
 
-    /// Removes what no update needs any more. It may take as long as the board's card.
+    /// Removes the update's files. Blocks on the disk.
     fn forget(&self) {
         match std::fs::remove_dir_all(&self.folder) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -283,12 +284,12 @@ impl Follower for Updates {
         let kept = std::fs::create_dir_all(&self.folder);
         let kept = kept.and_then(|()| write_json(&self.kept(), rollout));
         if let Err(error) = kept {
-            tracing::warn!(%error, "this board can't go on with the update after its restart");
+            tracing::warn!(%error, "cannot save the update's state: it will not resume after this board reboots");
         }
     }
 }
 
-/// The error of work that the daemon's end or a panic has cut off.
+/// The error for work that a shutdown or a panic interrupted.
 fn unfinished(error: JoinError) -> Error {
     Error::Internal(error.to_string())
 }
@@ -359,7 +360,7 @@ mod tests {
         ));
         drop(sender);
         assert_eq!(first.await.unwrap(), Ok(()));
-        // What a running update needs stays, whoever sends something else.
+        // Another upload must not remove the files of a running update.
         *updates.locked() = Some(Progress::default());
         assert!(is_refused(
             updates.receive(AccessRole::Admin, 1, Body::from("x")).await

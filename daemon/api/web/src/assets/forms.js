@@ -1,4 +1,4 @@
-// The forms in the panel: sent as whoever has signed in, and filled in with files.
+// The panel's forms: authenticated submission, and filling them from files.
 
 import { complete, finish, openAnew, panel, refresh, said, sheet, shown, open, tell, title } from "/panel.js";
 import { Refusal, ask, authorization, reason } from "/requests.js";
@@ -6,17 +6,17 @@ import { Refusal, ask, authorization, reason } from "/requests.js";
 /** The largest stack file, in bytes. */
 const LARGEST_FILE = 100_000;
 
-/** Sends a form, and tells what came of it. */
+/** Submits a form, and shows the result. */
 async function send(form, button) {
-    // Before the button is disabled: it says what to do, and has the focus.
+    // Read before the button is disabled: it names the action, and has the focus.
     const body = new URLSearchParams(new FormData(form));
-    // Older phones leave it out.
+    // Older phones omit the submitter.
     if (button.name) body.append(button.name, button.value);
     const focused = document.activeElement === button;
     const [view, name] = [shown, title()];
     let outcome = null;
     const report = (text, well) => {
-        // Where something else is in sight, nobody knows what "it" is.
+        // If something else is shown by now, the message needs the object's name.
         outcome = [text.includes(name) ? text : `${name}: ${text}`, well];
         view.parting = /^(remove|image)/.test(button.value) ? outcome : null;
         tell(form.isConnected && panel.open ? text : outcome[0], well);
@@ -28,7 +28,7 @@ async function send(form, button) {
         const answer = await ask(form.getAttribute("action"), { method: "POST", body });
         const text = await answer.text();
         const isMarkup = answer.headers.get("Content-Type")?.startsWith("text/html");
-        // Somebody has gone on to something else, which stays open.
+        // The user has opened something else, which stays open.
         if (!form.isConnected) return isMarkup ? undefined : report(text, answer.ok);
         const plan = form.querySelector("[data-plan]");
         said.hidden = true;
@@ -51,12 +51,12 @@ async function send(form, button) {
         if (focused && !panel.contains(document.activeElement)) button.focus();
     }
     await refresh();
-    // Somebody may have closed the panel before that.
+    // The user may have closed the panel in the meantime.
     if (outcome && !panel.open && !said.hidden) finish(...outcome);
     return undefined;
 }
 
-/** Sends the file of a field, and tells how much of it has gone, which fetch does not know. */
+/** Uploads a field's file with progress, which fetch cannot report. */
 function upload(field) {
     return new Promise((done, fail) => {
         const request = new XMLHttpRequest();
@@ -64,7 +64,7 @@ function upload(field) {
         request.setRequestHeader("Authorization", authorization());
         request.upload.onprogress = ({ loaded, total }) => {
             // Something else may be open by now.
-            if (field.isConnected) tell(`Sending: ${Math.floor((100 * loaded) / total)} %`, true);
+            if (field.isConnected) tell(`Uploading: ${Math.floor((100 * loaded) / total)} %`, true);
         };
         request.onload = () => (request.status === 200 ? done() : fail(new Refusal(request.responseText)));
         request.onerror = fail;
@@ -89,16 +89,16 @@ sheet.addEventListener("submit", (event) => {
     send(event.target, event.submitter);
 });
 
-// What was checked is no longer what the form says.
+// An edit invalidates the plan.
 sheet.addEventListener("input", (event) => event.target.form?.querySelector("[data-plan]")?.replaceChildren());
 
 sheet.addEventListener("change", ({ target }) => {
-    // Others are sent as they are.
+    // Bundles are uploaded unchanged.
     const isText = target.type === "file" && !target.dataset.upload;
     if (isText && target.files[0]) take(target.files[0]);
 });
 
-/** True if files are dragged: text goes where the browser puts it. */
+/** True if files are being dragged. Dragged text is left to the browser. */
 const hasFiles = ({ dataTransfer }) => dataTransfer.types.includes("Files");
 
 document.addEventListener("dragover", (event) => hasFiles(event) && event.preventDefault());
@@ -115,7 +115,7 @@ document.addEventListener("drop", async (event) => {
         return;
     }
     const path = "/panel/new/stack";
-    // A name that was typed there stays.
+    // Keep a name that the user has already typed.
     if (!panel.open || shown?.path !== path) await open(path);
     if (shown?.path === path) take(file);
 });

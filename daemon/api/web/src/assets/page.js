@@ -1,4 +1,4 @@
-// Signs in, shows what the board renders, and asks for more whenever something has changed.
+// Signs in, shows the overview that the board renders, and long-polls for changes.
 
 import "/forms.js";
 import { morph } from "/morph.js";
@@ -8,16 +8,16 @@ import { Refusal, SESSION, ask, limit, pause, reason, retry } from "/requests.js
 const page = document.querySelector("#page");
 const entrance = document.querySelector("#entrance");
 const refusal = document.querySelector("#refusal");
-/** On the page, and in the panel that may hide it. */
+/** The connection warnings: on the page, and in the panel that may cover it. */
 const lost = document.querySelectorAll(".lost");
-/** Ends the request for news. */
+/** Aborts the current long poll. */
 let hangUp = () => undefined;
-/** The number of the last sign-in: what was asked for an earlier one counts no more. */
+/** Counts sign-ins, so that responses for an earlier session are ignored. */
 let turn = 0;
 /** The time of the board's last answer. */
 let heard;
 
-/** Shows the cluster for as long as the session is good. */
+/** Shows the cluster while the session is valid. */
 async function follow() {
     const own = (turn += 1);
     const signedIn = () => own === turn && localStorage.getItem(SESSION);
@@ -47,16 +47,16 @@ async function follow() {
                 throw new Refusal(text);
             }
             const edition = answer.headers.get("Page-Edition");
-            // The board was updated, and has other files now.
+            // The board was updated and serves new assets.
             if (edition && edition !== document.documentElement.dataset.edition && !isBusy()) location.reload();
             disconnect();
             heard = new Date();
             seconds = 1;
         } catch (error) {
             if (!signedIn()) break;
-            // With a known tag, the board would answer only once something has changed.
+            // With a known ETag, the board would not respond until something changes.
             seen = "";
-            // Somebody has left the page, or come back.
+            // The page was hidden or shown again.
             if (isGivenUp) continue;
             disconnect(`${reason(error)} ${outdate()}Trying again …`);
             await pause(seconds);
@@ -66,7 +66,7 @@ async function follow() {
     if (own === turn) enter(ended);
 }
 
-/** Says why nothing new comes, or no more. */
+/** Shows why the page is not being updated, or clears that warning. */
 function disconnect(why = "") {
     document.body.classList.toggle("stale", Boolean(why) && !page.hidden);
     for (const one of lost) {
@@ -75,20 +75,20 @@ function disconnect(why = "") {
     }
 }
 
-/** Takes back the summary, and says how old the rest is. */
+/** Replaces the summary, and returns how old the rest of the page is. */
 function outdate() {
     if (page.hidden || !heard) return "";
     page.querySelector(".top .state")?.replaceChildren("State unknown");
-    return `No news since ${heard.toLocaleString([], { dateStyle: "medium", timeStyle: "short" })}. `;
+    return `Last updated ${heard.toLocaleString([], { dateStyle: "medium", timeStyle: "short" })}. `;
 }
 
-/** Waits until somebody looks. */
+/** Waits until the page is visible. */
 function visible() {
     if (!document.hidden) return undefined;
     return new Promise((done) => document.addEventListener("visibilitychange", done, { once: true }));
 }
 
-/** Asks for the password. `why`: what ended the session before, if nobody did. */
+/** Asks for the password. `why`: why the previous session ended, unless the user signed out. */
 function enter(why = "") {
     turn += 1;
     leave(Boolean(why));
@@ -122,7 +122,7 @@ entrance.addEventListener("submit", async (event) => {
         localStorage.setItem(SESSION, text);
         refusal.hidden = true;
         entrance.reset();
-        // The cluster may take a while.
+        // Loading the overview may take a while.
         entrance.hidden = true;
         follow();
     } catch (error) {
@@ -134,7 +134,7 @@ entrance.addEventListener("submit", async (event) => {
     }
 });
 
-/** Has the board asked anew. Phones lose their connections while they sleep, and don't always notice. */
+/** Reconnects. Phones lose their connections while they sleep, and don't always notice. */
 function wake() {
     retry();
     hangUp();

@@ -27,7 +27,7 @@ pub(super) fn section(all: &[Condition], now: Timestamp) -> Markup {
                         }
                     }
                     @if all.len() > MAX_SHOWN {
-                        li.entry { p.quiet { "And " (all.len() - MAX_SHOWN) " more: docker info lists them." } }
+                        li.entry { p.quiet { "And " (all.len() - MAX_SHOWN) " more: see docker info." } }
                     }
                 }
             }

@@ -1,5 +1,4 @@
-//! The page's markup. All that comes from outside is escaped by `maud`, and a strict policy (`guard`) lets no script run but the
-//! page's own.
+//! The page's markup. `maud` escapes all untrusted text, and a strict content security policy (`guard`) allows only the page's own scripts.
 
 mod boards;
 mod conditions;
@@ -25,7 +24,7 @@ use crate::rows as values;
 use maud::{Markup, html};
 use model::{AccessRole, Timestamp};
 
-/// All that is seen after signing in. `host`: the name by which the browser reaches this board.
+/// The overview shown after signing in. `host`: the name by which the browser reaches this board.
 pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: Timestamp) -> Markup {
     let mut boards: Vec<Board> = match state.silence {
         Some(_) => vec![Board::alone(&state.own)],
@@ -47,13 +46,13 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
             @if role == AccessRole::Admin {
                 button.plain type="button" data-open="/panel/password/all" aria-label="Change passwords" { "Passwords" }
             } @else {
-                span.quiet { "Role " (role) }
+                span.quiet { "Role: " (role) }
             }
             button.plain type="button" data-act="sign-out" { "Sign out" }
         }
         main {
             @if let Some(silence) = &state.silence {
-                p.note { "The cluster can't be asked now. " (silence) }
+                p.note { "The cluster is unreachable. " (silence) }
             }
             (conditions::section(&state.conditions, now))
             section aria-labelledby="boards" {
@@ -74,7 +73,8 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
                         }
                     }
                     @if services.is_empty() {
-                        p.none { "No services yet: programs that your boards run for you, such as Pi-hole or Home Assistant." }
+                        p.none { "No services yet. A service is a program that your boards run for you, such as \
+                             Pi-hole or Home Assistant." }
                     } @else {
                         (rows::list("services", &services))
                     }

@@ -1,4 +1,4 @@
-//! One thing in detail, and what can be done with it.
+//! The panel: one object in detail, with its actions.
 
 use super::head::head;
 use super::{conditions, graph, notes, operations, password, place_and_time, stack};
@@ -11,15 +11,16 @@ use crate::tasks::{self, TaskRow};
 use maud::{Markup, html};
 use model::{AccessRole, Availability, NodeState, Service, SubjectKind, Timestamp};
 
-/// The meaning of removing a board.
-const FORGOTTEN: &str = "For a board that is lost for good: the cluster forgets it, with the containers and volumes that only it has. \
-    If it comes back, it stays outside until somebody types docker swarm join on it.";
+/// Explains what removing a board does.
+const FORGOTTEN: &str = "Only for a board that is permanently lost. The cluster forgets the board, and all containers and \
+     volumes that only it has. If the board returns, it does not rejoin until you run docker swarm join on \
+     it.";
 
-/// The meaning of another image for a container.
-const ANOTHER_IMAGE: &str = "What it has written outside of its volumes is lost. It runs on until its board has the new image, and goes \
-    back to the old one if that fails.";
+/// Explains what changing a container's image does.
+const ANOTHER_IMAGE: &str = "Data that the container has written outside its volumes is lost. The container keeps running until its \
+     board has the new image, and rolls back if the update fails.";
 
-/// A service, a container, a board or an operation, with what its reader may do; none if it is gone.
+/// The panel of a service, container, board or operation, with the actions that the role allows; none if the object is gone.
 pub(crate) fn panel(
     state: &ClusterState,
     role: AccessRole,
@@ -59,25 +60,32 @@ fn service(state: &ClusterState, role: AccessRole, id: &str, now: Timestamp) -> 
     })
 }
 
-/// A stack whose only service goes is removed as a whole.
+/// Removing a stack's only service removes the whole stack.
 fn remove_service(state: &ClusterState, service: &Service, to: &str, name: &str) -> Markup {
     let Some(stack) = service.spec.stack() else {
-        return remove(to, "remove", name, "Its containers end now. Its volumes stay.");
+        return remove(
+            to,
+            "remove",
+            name,
+            "The service's containers stop now. Its volumes stay.",
+        );
     };
     let all = state.services.iter().map(|service| &service.spec);
     let all = all.filter(|spec| spec.stack() == Some(stack));
     let mut all: Vec<&str> = all.map(|spec| spec.name.as_str()).collect();
     all.sort_unstable();
     if all.len() == 1 {
-        let means = "Its containers end now. The networks, secrets and configs of its stack are removed too. Its volumes stay.";
+        let means = "The service's containers stop now. The networks, secrets and configs of its stack are removed \
+             too. Its volumes stay.";
         return remove(to, "remove-stack", name, means);
     }
     let means = format!(
-        "All its services end now: {}. Its networks, secrets and configs are removed too. Its volumes stay.",
+        "All services of the stack stop now: {}. Its networks, secrets and configs are removed too. Its \
+         volumes stay.",
         all.join(", ")
     );
     html! {
-        (remove(to, "remove", name, "Its containers end now. Its volumes stay."))
+        (remove(to, "remove", name, "The service's containers stop now. Its volumes stay."))
         (remove(to, "remove-stack", &format!("the stack {stack}"), &means))
     }
 }
@@ -88,14 +96,14 @@ fn change_service(service: &Service, to: &str, image: &str) -> Markup {
     html! {
         @if let Some(replicas) = service.spec.replicas() {
             form.line method="post" action=(to) {
-                label { "Copies" input type="number" name="value" min="0" max="1000" value=(replicas) required; }
+                label { "Replicas" input type="number" name="value" min="0" max="1000" value=(replicas) required; }
                 button name="act" value="scale" { "Set" }
             }
         }
         (change_image(to, image))
         form.buttons method="post" action=(to) {
             @match service.spec.replicas() {
-                // As many as ran before it was stopped.
+                // Start as many replicas as ran before the service was stopped.
                 Some(0) => {
                     input type="hidden" name="value" value=(before.max(1));
                     button name="act" value="scale" { "Start" }
@@ -147,13 +155,13 @@ fn container(state: &ClusterState, role: AccessRole, id: &str, now: Timestamp) -
         (log(&format!("/logs/containers/{id}")))
         @if may && !actions.is_empty() {
             details #another-image {
-                summary { "Another image …" }
+                summary { "Change the image …" }
                 p { (ANOTHER_IMAGE) }
                 (change_image(&to, &container.image))
             }
         }
         @if may {
-            (remove(&to, "remove", &row.name, "What it has written outside of its volumes is lost."))
+            (remove(&to, "remove", &row.name, "Data that the container has written outside its volumes is lost."))
         }
     })
 }
@@ -162,7 +170,7 @@ fn container(state: &ClusterState, role: AccessRole, id: &str, now: Timestamp) -
 fn container_actions(state: &str) -> &'static [(&'static str, &'static str)] {
     match state {
         "running" | "restarting" => &[("restart", "Restart"), ("stop", "Stop")],
-        "paused" => &[("unpause", "Continue"), ("stop", "Stop")],
+        "paused" => &[("unpause", "Resume"), ("stop", "Stop")],
         // Its board does not answer.
         "dead" => &[],
         _ => &[("start", "Start")],
@@ -181,13 +189,13 @@ fn board(state: &ClusterState, role: AccessRole, id: &str, days: &[Day], now: Ti
         (head(&board.name, board.level, board.state))
         (conditions::notes(&about(&state.conditions, SubjectKind::Board, id), now))
         @if !days.is_empty() {
-            h3 { "Last day" }
+            h3 { "Last 24 hours" }
             div.days { @for day in days { (graph::day(day)) } }
         }
         dl.facts {
             @if let Some(address) = &node.status.addr { (fact("Address", address.clone())) }
             @if let Some(report) = report {
-                @if let Some(tasks) = report.tasks { (fact("Containers", format!("{} of {} run", tasks.running, tasks.wanted))) }
+                @if let Some(tasks) = report.tasks { (fact("Containers", format!("{} of {} running", tasks.running, tasks.wanted))) }
                 (fact("Bramble", report.system.version.clone()))
                 (fact("System", report.system.operating_system.clone()))
                 @if let Some(serial) = &report.serial { (fact("Serial number", serial.clone())) }
@@ -208,7 +216,7 @@ fn board(state: &ClusterState, role: AccessRole, id: &str, days: &[Day], now: Ti
                 details #restart {
                     summary { "Restart …" }
                     form method="post" action=(to) {
-                        p { "It is away for a minute or two." }
+                        p { "The board will be offline for a minute or two." }
                         button.danger name="act" value="restart" { "Restart " (board.name) }
                     }
                 }
@@ -256,11 +264,11 @@ fn task_list((tasks, more): (Vec<TaskRow>, usize), role: AccessRole) -> Markup {
 }
 
 fn log(from: &str) -> Markup {
-    // Nobody wants each line of a server read out.
+    // Screen readers must not announce every log line.
     html! { pre data-log=(from) tabindex="0" role="log" aria-live="off" aria-label="Log" {} }
 }
 
-/// Asks once, by name. Its id tells it from another question that was open at its place.
+/// A confirmation that names the object. Its ID distinguishes it from another confirmation in the same place.
 fn remove(to: &str, act: &str, name: &str, means: &str) -> Markup {
     html! {
         details id=(act) {
@@ -370,7 +378,7 @@ mod tests {
             };
             let text = shown(&state, "nodes");
             assert_eq!(text.contains("value=\"remove\""), is_lost, "{text}");
-            // Whoever has opened one of the two must not find the other one open when the board goes.
+            // If the board goes down while one confirmation is open, the other must not appear open.
             let details = if is_lost { "remove" } else { "restart" };
             assert!(text.contains(&format!("<details id=\"{details}\">")), "{text}");
             for act in ["restart", "blink"] {

@@ -10,28 +10,28 @@ pub(super) fn panel() -> Markup {
         (head("Change a password", Level::Quiet, ""))
         form.fields method="post" action="/password" {
             label {
-                "Whose"
+                "Role"
                 select name="role" {
-                    option value="admin" { "Administrators, including me" }
-                    option value="deploy" { "People who start services" }
-                    option value="view" { "People who only look" }
+                    option value="admin" { "admin: full access (your role)" }
+                    option value="deploy" { "deploy: start and change services" }
+                    option value="view" { "view: read-only" }
                 }
             }
             label {
-                "Your password now"
+                "Your current password"
                 input type="password" name="password" autocomplete="current-password" required
-                    data-about="^(This is not|Too many)";
+                    data-about="^(Wrong password|Too many)";
             }
             label {
                 "New password"
                 input type="password" name="new" autocomplete="new-password" minlength=(MIN_LENGTH) required
-                    data-about="^(a password has|Another role)";
+                    data-about="^(a password must|Another role)";
             }
             label {
-                "New password, once more"
-                input type="password" name="again" autocomplete="new-password" required data-about="^These are two";
+                "Repeat the new password"
+                input type="password" name="again" autocomplete="new-password" required data-about="^The new passwords";
             }
-            p.quiet { "Whoever has signed in with the old one has to sign in again." }
+            p.quiet { "Everyone who signed in with the old password has to sign in again." }
             button.first { "Change" }
         }
     }

@@ -1,8 +1,8 @@
-//! The first page that a browser gets, before anybody has signed in: it shows nothing but the cluster's name.
+//! The page before sign-in. It reveals only the cluster's name.
 
 use maud::{DOCTYPE, Markup, html};
 
-/// `edition`: names the page's files. `encrypted`: the URL of the same page by HTTPS, if this board has that.
+/// `edition`: the version of the page's assets. `encrypted`: the page's HTTPS URL, if this board serves HTTPS.
 pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Markup {
     html! {
         (DOCTYPE)
@@ -16,7 +16,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
                 script type="module" src="/page.js" {}
             }
             body {
-                // Screen readers read out what appears in a region that is there already.
+                // Screen readers only announce changes in a live region that already exists.
                 div.news role="status" {
                     p #lost .lost.note hidden {}
                     p #begun .note.well hidden {}
@@ -32,11 +32,12 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
                     }
                     p #refusal .note.bad role="alert" hidden {}
                     button.first { "Sign in" }
-                    p.quiet { "To see it, type " code { "bramble password" } " on a board, or connect a screen to one." }
+                    p.quiet { "To see the password, run " code { "bramble password" } " on a board, or connect a screen to a board." }
                     @if let Some(url) = encrypted {
                         p #encrypt .quiet hidden {
                             "This connection is not encrypted. " a href=(url) { "Use HTTPS" }
-                            ": your browser warns once, as it doesn't know this cluster."
+                            ": your browser will warn once, because it does not know this cluster's \
+                             certificate."
                         }
                     }
                 }

@@ -1,4 +1,4 @@
-//! Starting something new: a ready service, a stack file, or an image.
+//! Forms for starting a ready service, a stack file or an image.
 
 use super::head::head;
 use crate::boards::Level;
@@ -23,7 +23,7 @@ pub(super) fn panel(state: &ClusterState, id: &str) -> Option<Markup> {
 
 fn choice() -> Markup {
     html! {
-        (head("A new service", Level::Quiet, ""))
+        (head("New service", Level::Quiet, ""))
         ul.ready {
             @for ready in stack::all() {
                 li {
@@ -48,11 +48,11 @@ fn image() -> Markup {
                 "Image"
                 input name="image" placeholder="nginx:1.27" autocapitalize="none" required data-about=(IMAGE_ERRORS);
             }
-            label { "Name" input name="name" data-about="^name" placeholder="chosen for you" autocapitalize="none"; }
-            label { "Port of the program in its container" input name="inside" inputmode="numeric" placeholder="80"; }
-            label { "Port on the boards" input name="outside" inputmode="numeric" placeholder="the same"; }
+            label { "Name" input name="name" data-about="^name" placeholder="automatic" autocapitalize="none"; }
+            label { "Container port" input name="inside" inputmode="numeric" placeholder="80"; }
+            label { "Published port, on every board" input name="outside" inputmode="numeric" placeholder="same as the container port"; }
             label {
-                "Volumes of the board that it runs on, one per line"
+                "Volumes, on the board that runs the service, one per line"
                 textarea name="volumes" rows="2" placeholder="data:/var/lib/mysql" spellcheck="false" autocapitalize="none"
                     data-about="volume|mount|destination" {}
             }
@@ -61,7 +61,7 @@ fn image() -> Markup {
                 textarea name="environment" rows="2" placeholder="TZ=Europe/London" spellcheck="false" autocapitalize="none"
                     data-about="environment variable" {}
             }
-            label { "Copies" input type="number" name="copies" min="0" max="1000" value="1"; }
+            label { "Replicas" input type="number" name="copies" min="0" max="1000" value="1"; }
             button.first { "Start" }
         }
     }
@@ -81,7 +81,7 @@ fn file() -> Markup {
 }
 
 fn questions(state: &ClusterState, ready: &Ready) -> Markup {
-    // On others it would not start.
+    // The service would not start on any other board.
     let takes_services = |node: &&Node| {
         node.status.state == NodeState::Ready && node.spec.availability == Availability::Active
     };
@@ -102,9 +102,10 @@ fn questions(state: &ClusterState, ready: &Ready) -> Markup {
     html! {
         (head(ready.title, Level::Quiet, ""))
         @if let Some(home) = home {
-            p.note.calm { "It runs on " (home) " already, and restarts with these answers." }
+            p.note.calm { "Already running on " (home) ". Starting it again restarts it with these settings." }
         } @else if let Some(last) = last {
-            p.note { "It ran on " (last) ", which has left the cluster. On another board it lacks the data that was only there." }
+            p.note { "This service ran on " (last) ", which has left the cluster. On another board, it starts without the data that was only \
+                 there." }
         }
         form.fields method="post" action="/stack" {
             input type="hidden" name="ready" value=(ready.id);
@@ -151,11 +152,11 @@ fn home_of<'a>(state: &'a ClusterState, stack: &str) -> Option<&'a str> {
 /// The effects of starting a stack.
 pub(crate) fn plan(plan: &Plan) -> Markup {
     html! {
-        h3 { "This is what it does" }
+        h3 { "Planned changes" }
         ul.plan {
             @for step in &plan.steps {
                 li {
-                    @if step.changes { "Changes the " } @else { "Makes the " }
+                    @if step.changes { "Updates the " } @else { "Creates the " }
                     (step.kind) " " b { (step.name) }
                     @if !step.details.is_empty() { span.quiet { (step.details.join(" · ")) } }
                 }
@@ -233,7 +234,7 @@ mod tests {
                 json!([attic, hall]),
                 "postgres",
                 "attic",
-                "It runs on attic already",
+                "Already running on attic",
             ),
             (json!([attic, hall]), "pi-hole", "hall", ""),
             (

@@ -1,4 +1,4 @@
-//! The first thing to know of a cluster, in a few words.
+//! The cluster's health in a few words.
 
 use crate::boards::{Board, Level};
 use crate::conditions::level;
@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use model::Condition;
 use std::collections::BTreeSet;
 
-/// A link to what needs attention, or that all is well. `is_silent`: the cluster can't be asked.
+/// A link to what needs attention, or a note that everything is healthy. `is_silent`: the cluster is unreachable.
 pub(super) fn summary(
     is_silent: bool,
     conditions: &[Condition],
@@ -26,7 +26,7 @@ pub(super) fn summary(
             &condition.subject.id,
         )
     });
-    // Containers have no conditions, and a board may show as silent before the leader gives it up.
+    // Containers have no conditions, and a board may be shown as offline before the leader marks it as down.
     let of_boards = boards.iter().map(|board| {
         (
             board.level,
@@ -52,7 +52,7 @@ pub(super) fn summary(
         let count = boards.len();
         return state(
             Level::Well,
-            &html! { (count) @if count == 1 { " board" } @else { " boards" } ", all is well" },
+            &html! { (count) @if count == 1 { " board" } @else { " boards" } ", all healthy" },
         );
     };
     let level = if is_bad { Level::Bad } else { Level::Warm };
@@ -92,14 +92,14 @@ mod tests {
                 vec![],
                 vec![],
                 "well",
-                "1 board, all is well",
+                "1 board, all healthy",
             ),
             (
                 vec![board("a", well), board("b", Level::Quiet)],
                 vec![row("web", well)],
                 vec![],
                 "well",
-                "2 boards, all is well",
+                "2 boards, all healthy",
             ),
             (
                 vec![board("a", well), board("b", warm)],
@@ -131,7 +131,7 @@ mod tests {
                 .map(|kind| Condition::new(*kind, "").about(Subject::backups()));
             summary(false, &conditions.collect::<Vec<_>>(), &[Board::default()], &[]).into_string()
         };
-        assert!(shown(&[ConditionKind::NoBackup]).contains("all is well"));
+        assert!(shown(&[ConditionKind::NoBackup]).contains("all healthy"));
         let failed = shown(&[ConditionKind::BackupFailed, ConditionKind::BackupOverdue]);
         assert!(
             failed.contains("\"#attention\">The backup needs attention<"),

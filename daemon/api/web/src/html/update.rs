@@ -6,7 +6,7 @@ use crate::update::Progress;
 use cli::update::Plan;
 use maud::{Markup, html};
 
-/// For administrators. `last`: the update that goes on, or the last one.
+/// The panel for administrators. `last`: the running or most recent update.
 pub(crate) fn panel(last: Option<&Progress>) -> Markup {
     let is_under_way = last.is_some_and(|last| last.ended.is_none());
     html! {
@@ -19,7 +19,7 @@ pub(crate) fn panel(last: Option<&Progress>) -> Markup {
 fn progress(progress: &Progress) -> Markup {
     html! {
         @match &progress.ended {
-            None => p data-live { "To version " (progress.version) ", one board after the other. You can close this window." },
+            None => p data-live { "Updating to version " (progress.version) ", one board after the other. You can close this window." },
             Some(Ok(())) => p.note.well { "All boards run version " (progress.version) "." },
             Some(Err(why)) => p.note.bad { (why) },
         }
@@ -35,9 +35,9 @@ fn progress(progress: &Progress) -> Markup {
 fn form() -> Markup {
     html! {
         form.fields method="post" action="/update" data-again {
-            p { "A bundle is a new system for your boards: " code { "image/bundle" } " makes it." }
-            label { "Bundle, a file that ends in .raucb" input type="file" accept=".raucb" data-upload="/update/bundle"; }
-            label { "Or its address" input name="url" type="url" placeholder="https://…" data-about="^Choose a bundle|https?://"; }
+            p { "A bundle is a system image for your boards, built by " code { "image/bundle" } "." }
+            label { "Bundle file (.raucb)" input type="file" accept=".raucb" data-upload="/update/bundle"; }
+            label { "Or the bundle's URL" input name="url" type="url" placeholder="https://…" data-about="^Choose a bundle|https?://"; }
             button.first name="act" value="check" { "Check" }
             div data-plan {}
         }
@@ -53,12 +53,13 @@ pub(crate) fn plan(plan: &Plan) -> Markup {
         h3 { "Version " (plan.version) ", one board after the other" }
         ol.plan {
             @for (name, version) in &plan.boards {
-                li { b { (name) } span.quiet { "has version " (version) } }
+                li { b { (name) } span.quiet { "currently " (version) } }
             }
         }
         @for warning in &plan.warnings { p.note { (warning) } }
         p.quiet {
-            "While a board restarts, its services run on other boards if they can. One that fails goes back to its old system, and the others stay as they are."
+            "While a board restarts, its services run on other boards if possible. If a board fails, it \
+             rolls back to its old system, and the other boards are left as they are."
         }
         input type="hidden" name="version" value=(plan.version);
         button.first name="act" value="start" { "Update" }

@@ -1,11 +1,10 @@
-//! Another image for a standalone container: it is made anew from what `docker inspect` shows, as Watchtower does.
+//! Changes a standalone container's image by recreating the container from what `docker inspect` shows, as Watchtower does.
 //!
 //! ```text
 //!  create NAME-new ─→ stop the old one ─→ rename both: NAME-old, NAME ─→ start the new one, look at it ─→ remove NAME-old
 //!                            └──── if something fails: remove the new one, start the old one ────┘
 //! ```
-//! The two never run at the same time, as they have the same files. If their board loses power, one of them
-//! comes back with it, by its restart policy.
+//! The two containers share volumes, so they never run at the same time. After a power cut, the restart policy brings one of them back.
 
 mod request;
 
@@ -20,11 +19,11 @@ use server::{Engine, Error};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Looks at a new container before the old one goes: a program that can't run ends within seconds.
+/// Checks of the new container before the old one is removed: a program that cannot run exits within seconds.
 const LOOKS: usize = 10;
-/// Between two of them.
+/// The interval between these checks.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
-/// For a board to answer again that restarts meanwhile.
+/// How long to wait for a board that restarts during the update.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The image of a container as `GET /images/{id}/json` shows it.
@@ -44,10 +43,10 @@ impl OldImage {
     }
 }
 
-/// Gives a container another image; what was done, in words.
+/// Changes a container's image, and returns a message for the user.
 ///
 /// # Errors
-/// In the API's words, and what has become of the container.
+/// The API's error, and the state that the container was left in.
 pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<String, Error> {
     let old: Container = engine.get(&format!("/containers/{id}/json")).await?;
     let name = old.name.trim_start_matches('/').to_owned();
@@ -71,13 +70,14 @@ pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<S
         Ok(()) => {}
         Err(Error::Unavailable(away)) => {
             return Err(Error::Unavailable(format!(
-                "{name} has two containers now: one of them runs when its board is back. Remove the other one then. ({away})"
+                "{name} now has two containers, and one of them will run when its board is back. Remove the \
+                 other container then. ({away})"
             )));
         }
         Err(error) => {
             return Err(Error::Conflict(match replacement.undo().await {
                 Ok(()) => format!("{name} has its old image again: {error}"),
-                Err(other) => format!("{error}; going back to the old image failed, too: {other}"),
+                Err(other) => format!("{error}; rolling back to the old image also failed: {other}"),
             }));
         }
     }
@@ -85,12 +85,12 @@ pub(crate) async fn update(engine: &Engine, id: &str, image: &Image) -> Result<S
     match replacement.remove(&id).await {
         Ok(()) => Ok(done),
         Err(error) => Err(Error::Conflict(format!(
-            "{done} The old container is still there, as {name}-old: {error}"
+            "{done} The old container still exists, as {name}-old: {error}"
         ))),
     }
 }
 
-/// Creates a container, for which its board gets the image. Returns its id.
+/// Creates a container, which pulls the image on its board. Returns the container's ID.
 async fn create(engine: &Engine, name: &str, request: &CreateRequest) -> Result<String, Error> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -108,23 +108,23 @@ fn unreadable(error: serde_json::Error) -> Error {
     Error::Internal(error.to_string())
 }
 
-/// A container that takes the place of another one.
+/// The replacement of one container by another.
 struct Replacement<'a> {
     engine: &'a Engine,
-    /// The name of the one that is in that place.
+    /// The name that the new container takes over.
     name: &'a str,
-    /// The id of the old one.
+    /// The old container's ID.
     old: &'a str,
-    /// That of the new one.
+    /// The new container's ID.
     new: String,
-    /// True if the old one ran.
+    /// True if the old container was running.
     runs: bool,
     /// The restart policy of both.
     restart: Restart,
 }
 
 impl Replacement<'_> {
-    /// Puts the new one in the place of the old one, and looks at it for a while.
+    /// Replaces the old container with the new one, and watches that for a while.
     async fn carry_out(&self) -> Result<(), Error> {
         let policy = |name| Restart {
             name,
@@ -151,7 +151,7 @@ impl Replacement<'_> {
             let now: Container = serde_json::from_slice(&now).map_err(unreadable)?;
             if !now.state.running || now.state.restarting || now.restart_count > 0 {
                 return Err(Error::Conflict(format!(
-                    "with the new one, its program ended with the exit code {}",
+                    "with the new one, the container stopped with exit code {}",
                     now.state.exit_code
                 )));
             }
@@ -200,7 +200,7 @@ impl Replacement<'_> {
         self.ask(Method::POST, &path, body).await.map(drop)
     }
 
-    /// Asks the API, again while the board that has to answer restarts. Each of these requests may be repeated.
+    /// Sends a request, and retries while the container's board restarts. All these requests are idempotent.
     async fn ask(&self, method: Method, path: &str, body: Option<Value>) -> Result<Bytes, Error> {
         let until = Instant::now() + RESTART_TIMEOUT;
         loop {
@@ -214,7 +214,7 @@ impl Replacement<'_> {
     }
 }
 
-/// Checks that a container can be made anew, and that the old one could come back.
+/// Checks that a container can be recreated, and that a rollback is possible.
 async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
     /// A line of `docker ps`.
     #[derive(Default, Deserialize)]
@@ -226,7 +226,8 @@ async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
     let refuse = |why: String| Err(Error::Conflict(why));
     if old.host_config.auto_remove {
         return refuse(
-            "It is removed as soon as it stops (docker run --rm): start it anew instead.".to_owned(),
+            "This container is removed as soon as it stops (docker run --rm): start a new container instead."
+                .to_owned(),
         );
     }
     let mut networks = old.network_settings.networks.values().flatten();
@@ -236,8 +237,8 @@ async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
     };
     if networks.any(has_address) {
         return refuse(
-            "It has an address of its own (docker run --ip), which the new one would get only after it is removed: make it anew \
-             with the docker command."
+            "This container has a fixed address (docker run --ip), which a new container can only get after \
+             this one is removed: recreate it with the docker command."
                 .to_owned(),
         );
     }
@@ -250,7 +251,7 @@ async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
             .first()
             .map_or("", |name| name.trim_start_matches('/'));
         return refuse(format!(
-            "{other} uses its network, and would lose that: make both anew with the docker command."
+            "{other} uses this container's network and would lose it: recreate both with the docker command."
         ));
     }
     let left = format!("{}-old", old.name);
@@ -264,14 +265,14 @@ async fn check(engine: &Engine, old: &Container) -> Result<(), Error> {
     if !has_folders && old.host_config.network_mode != "host" {
         return Ok(());
     }
-    // Of a new container, the folders and the network of the board that is asked are meant.
+    // A new container would get the folders and the network of the board that serves the request.
     let report: BoardReport = engine.get("/bramble/board").await?;
     let board = &old.node.name;
     if *board == report.name {
         return Ok(());
     }
     refuse(format!(
-        "It uses folders or the network of {board}: update it on the page of that board."
+        "This container uses folders or the network of {board}: update it on the page of that board."
     ))
 }
 

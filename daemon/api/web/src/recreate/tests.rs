@@ -186,7 +186,7 @@ async fn the_old_container_comes_back_if_the_new_one_ends() {
         let refused = update(&engine, OLD, &image("11")).await.unwrap_err();
         assert_eq!(
             refused.to_string(),
-            "db has its old image again: with the new one, its program ended with the exit code 1"
+            "db has its old image again: with the new one, the container stopped with exit code 1"
         );
         let back = vec![
             "remove new".to_owned(),
@@ -233,11 +233,11 @@ async fn a_container_stays_if_nothing_is_newer_or_it_can_t_be_replaced() {
         json!({ "IPAMConfig": { "IPv4Address": "10.0.0.9" } });
     let others = |name: &str, mode: &str| json!([{ "Names": [name], "HostConfig": { "NetworkMode": mode } }]);
     for (container, others, why) in [
-        (with_address, json!([]), "It has an address of its own"),
+        (with_address, json!([]), "This container has a fixed address"),
         (
             old(),
             others("/torrents", &format!("container:{OLD}")),
-            "torrents uses its network",
+            "torrents uses this container's network",
         ),
         (
             old(),

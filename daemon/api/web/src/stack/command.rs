@@ -1,7 +1,7 @@
-//! `docker stack deploy`, run for whoever has signed in.
+//! Runs `docker stack deploy` for the signed-in user.
 //!
-//! The command reads files that a stack file names, so it runs as a user that owns nothing, with bounded memory and where the board's
-//! files are not (`confined.sh`). It reaches the Engine API by a socket that exists for this run only, with the role of whoever asked.
+//! The command reads the files that a stack file names, so it runs as an unprivileged user, with limited memory, in a root without the
+//! board's files (`confined.sh`). It reaches the Engine API through a temporary socket with the user's role.
 
 use super::folders;
 use axum::Router;
@@ -18,23 +18,23 @@ use tokio::net::UnixListener;
 use tokio::process::{Child, Command};
 use tokio_util::sync::CancellationToken;
 
-/// The user and group that the command runs as: nobody else's.
+/// The dedicated user and group that the command runs as.
 const USER: u32 = 65_378;
 /// Runs the command in a root of its own, in which its folder is `/run`.
 const CONFINED: &str = include_str!("confined.sh");
-/// The script's exit status if there is no docker command; then it says nothing.
+/// The script's exit status if the docker command is missing. The script prints nothing then.
 const NOT_FOUND: i32 = 127;
-/// The longest that it may take. Registries are asked for each image.
+/// The command's timeout. It queries a registry for each image.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// Output that is read, in bytes; after that the command is ended.
+/// Most output that is read, in bytes. The command is stopped after that.
 const OUTPUT: u64 = 64 << 10;
-/// A remark on the command's own options, which nobody has chosen here.
+/// Notices about the command's own options, which the user did not choose.
 const REMARKS: [&str; 2] = ["Since --detach=false", "In a future release, --detach"];
 
 /// The advice for a stack file that names other files.
-const OTHER_FILES: &str = "Here a stack file can't name other files. Write the lines of an env_file under environment:. Create a secret or a config \
-                           by docker secret create or docker config create, and write external: true for it. Or type docker stack deploy \
-                           where the files are.";
+const OTHER_FILES: &str = "A stack file on this page can't name other files. Put the lines of an env_file under environment:. \
+     Create a secret or config with docker secret create or docker config create, and write external: true \
+     for it. Or run docker stack deploy on the computer that has the files.";
 
 /// A stack to start.
 pub(super) struct Stack<'a> {
@@ -44,7 +44,7 @@ pub(super) struct Stack<'a> {
     pub answers: &'a BTreeMap<String, String>,
 }
 
-/// Ends the socket's server with this value.
+/// Stops the socket's server when dropped.
 struct Server(CancellationToken);
 
 impl Drop for Server {
@@ -53,10 +53,10 @@ impl Drop for Server {
     }
 }
 
-/// Runs the command in an own folder; its remarks. `engine_api` must know for whom it is asked.
+/// Runs the command in its own folder, and returns its warnings. `engine_api` must already carry the user's role.
 ///
 /// # Errors
-/// In the command's own words.
+/// The command's error output.
 pub(super) async fn deploy(
     folder: &Path,
     engine_api: Router,
@@ -66,7 +66,7 @@ pub(super) async fn deploy(
         let what = what.to_owned();
         move |error: std::io::Error| Error::Internal(format!("{what}: {error}"))
     };
-    let socket = make_socket(folder).map_err(failed("making a socket for the docker command"))?;
+    let socket = make_socket(folder).map_err(failed("creating a socket for the docker command"))?;
     let stop = Server(CancellationToken::new());
     tokio::spawn(server::http::serve(socket, engine_api, stop.0.clone()));
     let child = Command::new("unshare")
@@ -88,8 +88,7 @@ pub(super) async fn deploy(
         .spawn();
     let child = child.map_err(failed("starting the docker command"))?;
     let ended = tokio::time::timeout(TIMEOUT, finish(child, stack.file)).await;
-    let ended = ended
-        .map_err(|_| Error::Unavailable("The docker command took too long, and was ended.".to_owned()))?;
+    let ended = ended.map_err(|_| Error::Unavailable("The docker command timed out.".to_owned()))?;
     let (status, said) = ended.map_err(failed("running the docker command"))?;
     match status.success() {
         true => Ok(said),
@@ -97,17 +96,19 @@ pub(super) async fn deploy(
     }
 }
 
-/// The reason why it did not succeed; `code`: none if it was killed.
+/// The error for a failed command. `code`: none if it was killed.
 fn refusal(code: Option<i32>, mut said: Vec<String>) -> Error {
-    // Go's words for no memory come with pages about itself.
+    // Go reports running out of memory with pages of stack traces.
     let is_too_much = code.is_none() || said.iter().any(|line| line.starts_with("fatal error: "));
     if code == Some(NOT_FOUND) && said.is_empty() {
         return Error::Unimplemented(
-            "This board has no docker command to read the file with. Type docker stack deploy on another computer.".to_owned(),
+            "This board has no docker command to read the file with. Run docker stack deploy on another \
+             computer."
+                .to_owned(),
         );
     }
     if is_too_much {
-        let text = "The docker command was ended: reading this file takes too much time or memory.";
+        let text = "The docker command was stopped: reading this file takes too much time or memory.";
         return Error::Invalid(text.to_owned());
     }
     let is_about_file =
@@ -134,12 +135,12 @@ fn make_socket(folder: &Path) -> std::io::Result<UnixListener> {
     Ok(socket)
 }
 
-/// Gives the command its file, and waits for its end; how it ended, and what it said to people.
+/// Sends the file to the command, and returns its exit status and error output.
 async fn finish(mut child: Child, file: &str) -> std::io::Result<(ExitStatus, Vec<String>)> {
     let (input, output, errors) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let write = async {
         if let Some(mut input) = input {
-            // One that ends before has said why.
+            // A command that exits early has printed the reason.
             let _ = input.write_all(file.as_bytes()).await;
         }
     };
@@ -149,7 +150,7 @@ async fn finish(mut child: Child, file: &str) -> std::io::Result<(ExitStatus, Ve
     Ok((status?, lines.map(folders::as_written).collect()))
 }
 
-/// Reads a bounded piece; who writes more finds the pipe closed.
+/// Reads a limited amount, and then closes the pipe.
 async fn read(from: Option<impl AsyncRead + Unpin>) -> String {
     let mut bytes = Vec::new();
     if let Some(from) = from {
@@ -176,7 +177,7 @@ mod tests {
             (
                 Some(1),
                 said(&["open /site.conf: no such file or directory"]),
-                "site.conf: no such file or directory\nHere a stack file can't name other files",
+                "site.conf: no such file or directory\nA stack file on this page can't name other files",
             ),
             (
                 Some(1),

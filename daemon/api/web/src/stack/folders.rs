@@ -1,7 +1,7 @@
-//! Relative folders in a pasted file, which lies in no folder. Pure.
+//! Relative paths in a pasted file, which has no folder to be relative to. Pure.
 //!
-//! The docker command makes paths absolute before the Engine API sees them: in `/`, it would turn `./etc` into the board's `/etc`. So it gets a
-//! working and a home directory that no board has, and a path below them is known to have been relative.
+//! The docker command makes paths absolute before the Engine API sees them: in `/`, it would turn `./etc` into the board's `/etc`. So it
+//! gets working and home directories that exist on no board, and a path below them must have been relative.
 
 use model::{Mount, ServiceSpec};
 use std::collections::BTreeSet;
@@ -38,7 +38,7 @@ pub(super) fn too_far_up(file: &str) -> Option<&str> {
     words.find(|word| word.matches("../").count() >= DEPTH)
 }
 
-/// A text of the docker command, with paths as the file has them.
+/// The docker command's output, with paths as the file wrote them.
 pub(super) fn as_written(text: &str) -> String {
     let mut text = text.replace(EMPTY, "$");
     for up in 0..=DEPTH {
@@ -86,20 +86,21 @@ fn volume_name(folder: &str) -> String {
         .collect::<Vec<_>>()
         .join("-");
     match name.len() {
-        // The docker command takes one letter for a drive of Windows.
+        // The docker command treats a single letter as a Windows drive.
         0 | 1 => format!("files{name}"),
         _ => name.to_lowercase(),
     }
 }
 
-/// The refusal of a file with these relative folders, if there are any.
+/// The error for a file with these relative paths, if there are any.
 pub(super) fn refusal(remedies: &BTreeSet<String>) -> Option<String> {
     let lines: Vec<&str> = remedies.iter().map(String::as_str).collect();
     (!lines.is_empty()).then(|| {
         format!(
-            "A file on this page lies in no folder, so its folders can't be relative or begin with a variable. Write volumes instead, and list \
-             their names under volumes: at the file's top level. They start empty.\n{}\nFor files that are on a board already, write their \
-             full path, such as /data/photos.",
+            "A file on this page has no folder of its own, so its paths cannot be relative or begin with a \
+             variable. Use volumes instead, and list their names under volumes: at the file's top level. \
+             They start empty.\n{}\nFor files that are already on a board, use their full path, such as \
+             /data/photos.",
             lines.join("\n")
         )
     })

@@ -47,10 +47,10 @@ impl Stacks {
         }
     }
 
-    /// The effects that a form's stack would have. Nothing happens.
+    /// The plan for a form's stack. Changes nothing.
     ///
     /// # Errors
-    /// In the docker command's words, or if the file has relative folders.
+    /// The docker command's error, or if the file has relative paths.
     pub async fn check(&self, role: AccessRole, mut form: Form) -> Result<Plan, Error> {
         let dry_run = DryRun::new(Engine::new(self.engine_api.clone(), role));
         let answer = middleware::from_fn_with_state(dry_run.clone(), DryRun::answer);
@@ -58,7 +58,7 @@ impl Stacks {
         if let Some(file) = form.get_mut("file") {
             if let Some(path) = folders::too_far_up(file) {
                 return Err(Error::Invalid(format!(
-                    "{path} is a relative path. Write a volume's name, or the full path of a board's folder."
+                    "{path} is a relative path. Use a volume name, or the full path of a folder on a board."
                 )));
             }
             *file = variables::mark_empty_folders(file);
@@ -68,7 +68,7 @@ impl Stacks {
             return Err(Error::Invalid(refusal));
         }
         let said = said.map_err(|error| match (error, &without_value) {
-            // Of `${FOLDER}:/data`, the docker command only says that `:/data` is wrong.
+            // For `${FOLDER}:/data`, the docker command only reports that `:/data` is invalid.
             (Error::Invalid(text), Some(warning)) => Error::Invalid(format!("{text}\n{warning}")),
             (error, _) => error,
         })?;
@@ -85,7 +85,7 @@ impl Stacks {
         })
     }
 
-    /// Starts a form's stack, if it passes the check. The browser may not have asked for one.
+    /// Checks a form's stack and starts it. The browser may have skipped the check.
     ///
     /// # Errors
     /// Those of [`Self::check`].
@@ -97,19 +97,19 @@ impl Stacks {
     async fn run(&self, engine_api: Router, role: AccessRole, form: Form) -> Result<Vec<String>, Error> {
         if role < AccessRole::Deploy {
             return Err(Error::Forbidden(
-                "This needs the role deploy; you may only look.".to_owned(),
+                "This needs the role deploy; your access is read-only.".to_owned(),
             ));
         }
         let place = self.turn.clone().try_acquire_owned();
         let place = place.map_err(|_| {
-            Error::Unavailable("Another file is being worked on: try again in a moment.".to_owned())
+            Error::Unavailable("Another stack file is being processed: try again in a moment.".to_owned())
         })?;
         let client = Client {
             role,
             certificate: None,
         };
         let (engine_api, folder) = (server::for_client(engine_api, client), self.folder.clone());
-        // It goes on when the browser hangs up: half a stack helps nobody.
+        // Spawned, so that a disconnecting browser does not leave half a stack.
         let running = tokio::spawn(async move {
             let (name, file) = chosen(&form)?;
             let answers = answers(&form)?;
@@ -145,10 +145,11 @@ fn chosen(form: &Form) -> Result<(&str, &str), Error> {
     }
 }
 
-/// The variables of a ready service's file. Other fields never become any: the docker command and its loader read variables too.
+/// The variables of a ready service's file. Other fields must not become variables, because the docker command and the dynamic loader read
+/// the environment too.
 ///
 /// # Errors
-/// If there is no such time zone: programs would take UTC, and not say so.
+/// If the time zone is unknown: programs would silently fall back to UTC.
 fn answers(form: &Form) -> Result<BTreeMap<String, String>, Error> {
     let ready = form.get("ready").and_then(|id| find(id.trim()));
     let mut answers = BTreeMap::new();
@@ -162,7 +163,7 @@ fn answers(form: &Form) -> Result<BTreeMap<String, String>, Error> {
         };
         if question.name == "TZ" && !is_time_zone(answer) {
             return Err(Error::Invalid(format!(
-                "'{answer}' is no time zone such as Europe/London"
+                "'{answer}' is not a time zone such as Europe/London"
             )));
         }
         answers.insert(question.name.to_owned(), answer.to_owned());
@@ -170,7 +171,7 @@ fn answers(form: &Form) -> Result<BTreeMap<String, String>, Error> {
     Ok(answers)
 }
 
-/// True if programs know a time zone by this name. The letter case counts, as they look for a file.
+/// True if this is a time zone's name. Case-sensitive, because programs look it up as a file.
 fn is_time_zone(name: &str) -> bool {
     let found = Timestamp::UNIX_EPOCH.in_tz(name);
     found.is_ok_and(|time| time.time_zone().iana_name() == Some(name))
@@ -209,7 +210,7 @@ mod tests {
         for wrong in ["Europe/Lodnon", "europe/london", "../etc/passwd", ""] {
             let refused = zone(wrong).unwrap_err().to_string();
             assert!(
-                refused.starts_with(&format!("'{wrong}' is no time zone")),
+                refused.starts_with(&format!("'{wrong}' is not a time zone")),
                 "{refused}"
             );
         }

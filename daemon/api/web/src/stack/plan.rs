@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub steps: Vec<Step>,
-    /// Remarks of the docker command that don't keep it from starting.
+    /// Warnings from the docker command that do not prevent the start.
     pub warnings: Vec<String>,
 }
 
-/// Something that is made, or changed.
+/// An object that is created or updated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Step {
-    /// True if it is there already.
+    /// True if the object already exists.
     pub changes: bool,
     /// Such as `service` or `network`.
     pub kind: String,
@@ -46,7 +46,7 @@ fn details(spec: &ServiceSpec) -> Vec<String> {
     let image = image.map(|image| image.split('@').next().unwrap_or(image).to_owned());
     let copies = match spec.replicas() {
         Some(1) => None,
-        Some(replicas) => Some(format!("{replicas} copies")),
+        Some(replicas) => Some(format!("{replicas} replicas")),
         None => Some("on each board".to_owned()),
     };
     let ports = model::fold_ports(spec.ports());
@@ -75,7 +75,7 @@ fn details(spec: &ServiceSpec) -> Vec<String> {
         .collect()
 }
 
-/// The refusal of a port that another service has, as the cluster says it when a service is made.
+/// The error for a port that another service has, in the words that the cluster uses when a service is created.
 pub(super) fn refusal(spec: &ServiceSpec, services: &[Service]) -> Option<String> {
     let others = services.iter().filter(|service| service.spec.name != spec.name);
     let mut taken = others.flat_map(|service| {

@@ -1,4 +1,4 @@
-//! Ready services: stack files whose comments say what to ask before they start. Pure.
+//! Ready services: stack files whose leading comments list the questions to ask before the start. Pure.
 //!
 //! ```text
 //! # Pi-hole: blocks advertisements on the whole network       title and what it is for
