@@ -1,18 +1,18 @@
-//! The card's file on its FAT partition, which is mounted read-only but for the moment of a change.
+//! The card's settings file on its FAT partition, which is mounted read-only except during a change.
 //!
-//! FAT has no journal. A change is written beside the file, synced, and renamed over it:
+//! FAT has no journal. A change is written to a spare file, synced, and renamed over the original:
 //!
 //! ```text
 //! bramble.toml old                          a power cut here: the old one; a leftover is removed later
 //! bramble.toml old, bramble.new written     the same
 //! bramble.toml new                          renamed: one sector of the folder
 //! ```
-//! FAT may spoil this: a cut in the rename can leave both names on the same clusters, or only the new name. So the
-//! old file is held open until the folder is synced (its clusters are freed after that, not before), a leftover with the same
-//! content is left alone (removing it could free what `bramble.toml` stands on), and without `bramble.toml` the leftover is it.
+//! On FAT, a power cut during the rename can leave both names on the same clusters, or only the new name. So the old file is held open
+//! until the folder is synced, which delays freeing its clusters. A leftover with the same content is not removed, because that could free
+//! the clusters of `bramble.toml`. If `bramble.toml` is missing, the leftover replaces it.
 //!
-//! FAT frees clusters without erasing them, and any computer reads them. So whatever is replaced or removed here is overwritten with zeros,
-//! through the handle that keeps its clusters allocated.
+//! FAT frees clusters without erasing them, and any computer can read them. So every replaced or removed file is overwritten with zeros,
+//! through a handle that keeps its clusters allocated.
 
 use crate::slots::card::remount;
 use anyhow::Context as _;
@@ -26,20 +26,20 @@ use std::path::{Path, PathBuf};
 
 /// The card's file on the boot partition.
 pub const CARD: &str = "/boot/firmware/bramble.toml";
-/// The last card that was one, as `bramble setup` keeps it.
+/// The last valid settings, as saved by `bramble setup`.
 pub const KEPT_CARD: &str = "/data/setup/bramble.toml";
 /// Names of files beside the card's, in the order of their use.
 const SPARES: [&str; 4] = ["new", "ne1", "ne2", "ne3"];
-/// Names under which people save the card's file.
+/// Wrong names that users give the card's file.
 pub(crate) const MISNAMED: [&str; 2] = ["bramble.toml.txt", "bramble.txt"];
-/// Names under which editors keep the version before.
+/// Names of editors' backup files.
 const BACKUPS: [&str; 3] = ["bramble.toml~", "bramble.toml.bak", "bramble.bak"];
-/// More than what is read of a card, so that a longer one is seen to be longer.
+/// One byte over the size limit, to detect a file that is too long.
 const MAX_READ: u64 = card::MAX_SIZE as u64 + 1;
 /// Bytes of a file that are erased at most. No settings are read from longer files.
 const MAX_ERASED: u64 = 16 << 20;
 
-/// Mistakes, each with the name of its file.
+/// The problems of a reading, each prefixed with its file's name.
 pub fn named(path: &Path, reading: &Reading) -> Vec<String> {
     let file = path.file_name().unwrap_or_default().to_string_lossy();
     reading
@@ -52,7 +52,7 @@ pub fn named(path: &Path, reading: &Reading) -> Vec<String> {
 /// The card's bytes; none if there is no such file.
 ///
 /// # Errors
-/// If it is there and can't be read.
+/// If it is there and cannot be read.
 pub fn read(path: &Path) -> std::io::Result<Option<Vec<u8>>> {
     match bytes(path)? {
         Some(bytes) => Ok(Some(bytes)),
@@ -63,7 +63,7 @@ pub fn read(path: &Path) -> std::io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// The reason why what was kept of the last card counts instead of these bytes, if they say nothing at all.
+/// If the file is missing or empty, the reason why the saved settings are used instead.
 pub fn missing(bytes: Option<&[u8]>) -> Option<&'static str> {
     let Some(bytes) = bytes else {
         return Some("there is no bramble.toml on the card");
@@ -73,16 +73,16 @@ pub fn missing(bytes: Option<&[u8]>) -> Option<&'static str> {
     is_empty.then_some("bramble.toml is empty")
 }
 
-/// Changes the card: `change` gets its text and gives the new one, or none to leave it. True if it was changed. What was in another
-/// encoding is in UTF-8 from then on.
+/// Changes the card's file: `change` maps its text to the new text, or to none for no change. Returns true if the file changed. The new
+/// text is always UTF-8.
 ///
 /// # Errors
-/// If it can't be read or written; then it is as it was.
+/// If the file cannot be read or written. It is unchanged then.
 pub fn change(path: &Path, change: impl FnOnce(&str) -> Option<String>) -> anyhow::Result<bool> {
     change_bytes(path, |old| change(&card::text_of(&old?)?))
 }
 
-/// Changes the card as [`change`] does; one that is not there is made, from an empty text.
+/// Like [`change`], but creates a missing file from an empty text.
 ///
 /// # Errors
 /// As [`change`].
@@ -102,10 +102,11 @@ fn change_bytes(path: &Path, change: impl FnOnce(Option<Vec<u8>>) -> Option<Stri
     Ok(true)
 }
 
-/// Takes a secret off the card, and off copies of the card's file that have the same `value`. `note`: where it went. True if the card had one.
+/// Removes a secret from the card's file, and from copies that contain the same `value`. `note`: where the secret is now. Returns true if
+/// the card had the secret.
 ///
 /// # Errors
-/// If a file can't be written, or the secret's line can't be removed without changing other settings.
+/// If a file cannot be written, or the secret's line cannot be removed without changing other settings.
 pub fn take_off(path: &Path, secret: CardSecret, value: &str, note: &str) -> anyhow::Result<bool> {
     let mut is_stuck = false;
     let mut without = |text: &str| match card::remove_secret(text, secret, note) {
@@ -132,14 +133,15 @@ pub fn take_off(path: &Path, secret: CardSecret, value: &str, note: &str) -> any
     }
     anyhow::ensure!(
         !is_stuck,
-        "the line with {} in {} or a copy of it can't be removed without changing other settings: remove it by hand",
+        "cannot remove the line with {} from {} or a copy of that file without changing other settings: \
+         remove the line by hand",
         secret.name(),
         path.display()
     );
     Ok(taken)
 }
 
-/// Changes a file that no board reads in place, so that no cluster with its old content is freed.
+/// Overwrites a file in place, so that no cluster with its old content is freed. Only for files that no board reads.
 fn overwrite(path: &Path, new: &[u8]) -> anyhow::Result<()> {
     let folder = path.parent().context("the file has no folder")?;
     let _held = lock(folder)?;
@@ -158,7 +160,7 @@ fn erase(mut file: &File) -> std::io::Result<()> {
     file.sync_all()
 }
 
-/// Takes its name from the file at `path` by `unlink`, then erases the file unless it has another name.
+/// Unlinks the file at `path` with `unlink`, then erases it unless it has another name.
 fn discard(path: &Path, unlink: impl FnOnce() -> std::io::Result<()>) -> std::io::Result<()> {
     let old = match OpenOptions::new().write(true).open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => None,
@@ -172,10 +174,10 @@ fn discard(path: &Path, unlink: impl FnOnce() -> std::io::Result<()>) -> std::io
     }
 }
 
-/// Puts another file of the same folder in the card's place.
+/// Replaces the card's file with another file in the same folder.
 ///
 /// # Errors
-/// If the folder can't be written.
+/// If the folder cannot be written.
 pub fn replace_by(path: &Path, other: &Path) -> anyhow::Result<()> {
     let folder = path.parent().context("the card's file has no folder")?;
     let _held = lock(folder)?;
@@ -186,7 +188,7 @@ pub fn replace_by(path: &Path, other: &Path) -> anyhow::Result<()> {
 /// Removes a file from the card, and erases it.
 ///
 /// # Errors
-/// If the folder can't be written.
+/// If the folder cannot be written.
 pub fn remove(path: &Path) -> anyhow::Result<()> {
     let folder = path.parent().context("the file has no folder")?;
     let _held = lock(folder)?;
@@ -194,7 +196,7 @@ pub fn remove(path: &Path) -> anyhow::Result<()> {
     discard(path, || fs::remove_file(path)).with_context(|| format!("removing {}", path.display()))
 }
 
-/// One change at a time: setup and daemon both make some.
+/// Serializes changes: both setup and the daemon make them.
 fn lock(folder: &Path) -> anyhow::Result<Flock<File>> {
     let held = File::open(folder).with_context(|| format!("opening {}", folder.display()))?;
     Flock::lock(held, FlockArg::LockExclusive)
@@ -202,10 +204,10 @@ fn lock(folder: &Path) -> anyhow::Result<Flock<File>> {
         .with_context(|| format!("locking {}", folder.display()))
 }
 
-/// Removes what a power cut left beside the card's file, or makes it the card's file if there is none.
+/// Removes leftovers of a power cut, or makes a leftover the card's file if that is missing.
 ///
 /// # Errors
-/// If the folder can't be written.
+/// If the folder cannot be written.
 pub fn recover(path: &Path) -> anyhow::Result<()> {
     let Some(folder) = path.parent().filter(|_| leftovers(path).next().is_some()) else {
         return Ok(());
@@ -218,12 +220,12 @@ pub fn recover(path: &Path) -> anyhow::Result<()> {
     if let (false, Some(spare)) = (there, first) {
         fs::rename(&spare, path).with_context(|| format!("renaming {}", spare.display()))?;
     }
-    tidy(path).with_context(|| format!("tidying beside {}", path.display()))?;
+    tidy(path).with_context(|| format!("cleaning up next to {}", path.display()))?;
     File::open(folder)?.sync_all()?;
     Ok(())
 }
 
-/// Does the first `steps` of the change, as if the power went then.
+/// Performs the first `steps` steps of a change, so that tests can simulate a power cut.
 fn rewrite(path: &Path, new: &[u8], steps: usize) -> std::io::Result<()> {
     let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
     tidy(path)?;
@@ -244,7 +246,7 @@ fn rewrite(path: &Path, new: &[u8], steps: usize) -> std::io::Result<()> {
     if steps == 2 {
         return Ok(());
     }
-    // Leftovers with the old content are erased while the old file is open: they may stand on its clusters.
+    // Erase leftovers with the old content while the old file is open: they may share its clusters.
     let _old = File::open(path).ok();
     let twins: Vec<PathBuf> = leftovers(path)
         .filter(|other| *other != spare && same(path, other))
@@ -262,7 +264,7 @@ fn tidy(path: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// True if both have one content: after a power cut in a rename they may even stand on the same clusters.
+/// True if both files have the same content. After a power cut during a rename, they may even share clusters.
 pub(crate) fn same(one: &Path, other: &Path) -> bool {
     matches!((bytes(one), bytes(other)), (Ok(Some(one)), Ok(Some(other))) if one == other)
 }
@@ -285,13 +287,13 @@ fn bytes(path: &Path) -> std::io::Result<Option<Vec<u8>>> {
     Ok(Some(bytes))
 }
 
-/// While it lives, the file system can be written; after that it is as it was. Holds the mount point if that was read-only.
+/// Keeps the file system writable until dropped. Holds the mount point if it was read-only.
 struct Writable(Option<PathBuf>);
 
 impl Writable {
     fn make(folder: &Path) -> anyhow::Result<Self> {
         let flags = statvfs(folder)
-            .with_context(|| format!("looking at {}", folder.display()))?
+            .with_context(|| format!("reading the mount flags of {}", folder.display()))?
             .flags();
         if !flags.contains(FsFlags::ST_RDONLY) {
             return Ok(Self(None));
@@ -307,7 +309,7 @@ impl Drop for Writable {
         if let Some(root) = &self.0
             && let Err(error) = remount(root, true)
         {
-            tracing::warn!(%error, at = %root.display(), "mounting the card read-only again failed");
+            tracing::warn!(%error, at = %root.display(), "cannot remount the card read-only");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! `bramble confirm`: after a try of a slot, waits until the board is healthy and makes the slot the usual one; else restarts,
-//! which brings the old slot back. `slots::health_check` decides what is healthy.
+//! `bramble confirm`: after a trial boot, waits until the board is healthy and makes the slot the default. Otherwise reboots into the old
+//! slot. `slots::health_check` decides what is healthy.
 
 use crate::slots;
 use crate::slots::health_check::{ClusterState, HealthCheck, Observation, Verdict};
@@ -17,24 +17,24 @@ use tokio::time::Instant;
 /// Examples for its `--help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  bramble confirm                 as the image runs it at each start; does nothing but after an update
-  bramble confirm --within 1200   give a board that takes long to start more time
+  bramble confirm                 as the image runs it at boot; does nothing except after an update
+  bramble confirm --within 1200   give a slow board more time
 
-A board is healthy if the daemon answers and stays up, the board is back in its cluster, and its tasks run.";
+A board is healthy if the daemon responds and stays up, the board has rejoined its cluster, and its tasks run.";
 
-/// Between two questions.
+/// How often the daemon is polled.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// `bramble confirm`
 #[derive(Args)]
 pub struct Arguments {
-    /// Seconds within which the board must be healthy.
+    /// Seconds within which the board must become healthy.
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     within: u64,
-    /// Seconds for which it must stay healthy.
+    /// Seconds for which the board must stay healthy.
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     steady: u64,
-    /// Socket of the Engine API [default: that of the daemon's settings].
+    /// Socket of the Engine API [default: from the daemon's settings].
     #[arg(long, value_name = "SOCKET")]
     api: Option<PathBuf>,
     /// Root of the board's files, for tests.
@@ -45,7 +45,7 @@ pub struct Arguments {
 /// Waits, then confirms the slot or restarts. `socket`: finds the daemon's socket by its settings.
 ///
 /// # Errors
-/// If the slot can't be confirmed, or the board not restarted.
+/// If the slot cannot be confirmed, or the board not restarted.
 pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::Result<()> {
     let paths = Paths::below(&arguments.board_root);
     let running = slots::running(&paths);
@@ -60,7 +60,7 @@ pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::R
     let health_check = HealthCheck::new(was_member, seconds(arguments.steady), seconds(arguments.within));
     let api_client = ApiClient::new(arguments.api.clone().unwrap_or_else(socket));
     println!(
-        "slot {slot} is on trial: it has {} s to be healthy",
+        "slot {slot} is on trial: the board has {} s to become healthy",
         arguments.within
     );
 
@@ -72,8 +72,8 @@ pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::R
         checked.and_then(|()| states::confirm(&paths, &running).map_err(|error| error.to_string()));
     match confirmed {
         Ok(_) => {
-            println!("slot {slot} is the usual one now");
-            // No reason to fail: the board would be restarted (bramble-confirm.service).
+            println!("slot {slot} is now the default");
+            // Not an error: a failure would reboot the board (bramble-confirm.service).
             if let Err(error) = trials::end(&paths, slot, version, TrialResult::Confirmed) {
                 eprintln!("bramble: recording the outcome of the update failed: {error}");
             }
@@ -83,7 +83,7 @@ pub fn run(arguments: &Arguments, socket: impl FnOnce() -> PathBuf) -> anyhow::R
     }
 }
 
-/// Until the board is healthy; or why it is given up.
+/// Waits until the board is healthy, or returns why the trial failed.
 async fn watch(mut health_check: HealthCheck, api_client: &ApiClient) -> Result<(), String> {
     let begun = Instant::now();
     let mut last_message = LastMessage::default();
@@ -112,9 +112,7 @@ async fn ask_daemon(api_client: &ApiClient) -> anyhow::Result<Observation> {
         BoardState::Locked => ClusterState::Locked,
         BoardState::Trouble => {
             let why = report.problems.into_iter().next();
-            ClusterState::In(Some(
-                why.unwrap_or_else(|| "trouble of an unknown kind".to_owned()),
-            ))
+            ClusterState::In(Some(why.unwrap_or_else(|| "unknown problem".to_owned())))
         }
     };
     Ok(Observation {
@@ -124,14 +122,14 @@ async fn ask_daemon(api_client: &ApiClient) -> anyhow::Result<Observation> {
     })
 }
 
-/// Leaves word of what was wrong, and restarts.
+/// Records the failure, and reboots into the old slot.
 fn fall_back(paths: &Paths, slot: Slot, version: Option<String>, why: String) -> anyhow::Result<()> {
-    println!("slot {slot} is given up: {why}");
-    // The restart matters more than the word.
+    println!("rolling back slot {slot}: {why}");
+    // Reboot even if the failure cannot be recorded.
     let noted = states::set(paths, slot, State::Bad)
         .and_then(|()| trials::end(paths, slot, version, TrialResult::Failed(why)));
     if let Err(error) = noted {
         eprintln!("bramble: recording the outcome of the update failed: {error}");
     }
-    restart::as_usual(paths).context("going back to the old slot: restart the board by hand")
+    restart::as_usual(paths).context("cannot roll back to the old slot: restart the board by hand")
 }

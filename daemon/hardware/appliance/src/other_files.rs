@@ -1,4 +1,4 @@
-//! Files beside `bramble.toml` on the card: what editors, people and Raspberry Pi Imager leave there.
+//! Files that editors, users and Raspberry Pi Imager leave next to `bramble.toml` on the card.
 //!
 //! | | |
 //! |---|---|
@@ -13,22 +13,23 @@ use std::path::Path;
 
 /// The file of Raspberry Pi Imager 2.
 const IMAGERS: &str = "rpi-preseed.toml";
-/// Files that only Raspberry Pi OS reads, and who leaves them.
+/// Files that only Raspberry Pi OS reads, and where they come from.
 const FOREIGN: [(&str, &str); 6] = [
     ("firstrun.sh", OLD_IMAGER),
     (
         "user-data",
-        "Raspberry Pi Imager left its settings in it in a form for another system",
+        "Raspberry Pi Imager wrote its settings there in a format for another system",
     ),
     ("wpa_supplicant.conf", BY_HAND),
     ("userconf.txt", BY_HAND),
     ("ssh", BY_HAND),
     ("ssh.txt", BY_HAND),
 ];
-const OLD_IMAGER: &str = "Raspberry Pi Imager 1 left its settings in it, which only Imager 2 can give to Bramble, with Bramble's manifest";
-const BY_HAND: &str = "Raspberry Pi OS would read it, Bramble does not";
+const OLD_IMAGER: &str =
+    "Raspberry Pi Imager 1 wrote its settings there, but Bramble needs Imager 2 with Bramble's manifest";
+const BY_HAND: &str = "only Raspberry Pi OS reads it";
 
-/// Takes a card that was saved under another name for the card, if that says nothing itself.
+/// Renames a misnamed settings file to `bramble.toml`, unless that already has settings.
 pub(crate) fn take_misnamed(card: &Path) -> anyhow::Result<()> {
     for name in MISNAMED {
         let other = card.with_file_name(name);
@@ -38,11 +39,12 @@ pub(crate) fn take_misnamed(card: &Path) -> anyhow::Result<()> {
         let own = card::read_bytes(&card_file::read(card)?.unwrap_or_default());
         if !own.whole || own.card != Card::default() || !own.problems.is_empty() {
             bail!(
-                "{name} is not read, as there is a bramble.toml with settings: move its lines there, then delete it"
+                "{name} is ignored because bramble.toml has settings: move its lines to bramble.toml, then \
+                 delete it"
             );
         }
         card_file::replace_by(card, &other)?;
-        tracing::info!(name, "used a file with a similar name as bramble.toml");
+        tracing::info!(name, "renamed a misnamed file to bramble.toml");
     }
     Ok(())
 }
@@ -58,12 +60,12 @@ pub(crate) fn from_imager(card: &Path) -> anyhow::Result<Option<FromImager>> {
     let text = card::text_of(&bytes).with_context(|| format!("{IMAGERS} is too long"))?;
     match card::read_imager(&text) {
         Ok(from) => Ok(Some(from)),
-        Err(reason) => bail!("{IMAGERS}, which Raspberry Pi Imager wrote, can't be read: {reason}"),
+        Err(reason) => bail!("cannot read {IMAGERS}, written by Raspberry Pi Imager: {reason}"),
     }
 }
 
-/// Moves Imager's settings into the card's file, where a person finds and changes them. `kept`: the board has the Wi-Fi passphrase,
-/// which so leaves the card.
+/// Moves Imager's settings into the card's file, where the user can find and change them. `kept`: the board has saved the Wi-Fi passphrase,
+/// so it is left off the card.
 pub(crate) fn move_into_card(card: &Path, from: &FromImager, kept: bool) -> anyhow::Result<()> {
     let now = jiff::Timestamp::now().strftime("%Y-%m-%d");
     let mut comment = vec![format!("From Raspberry Pi Imager, moved here on {now}:")];
@@ -86,13 +88,14 @@ pub(crate) fn move_into_card(card: &Path, from: &FromImager, kept: bool) -> anyh
     .with_context(|| format!("moving the settings of {IMAGERS} into bramble.toml"))?;
     if !fits {
         bail!(
-            "the settings of {IMAGERS} can't be moved into bramble.toml before its own mistakes are mended"
+            "cannot move the settings of {IMAGERS} into bramble.toml until the errors in bramble.toml are \
+             fixed"
         );
     }
     card_file::remove(&card.with_file_name(IMAGERS))
 }
 
-/// Names files that do nothing here.
+/// Warnings about files that have no effect here.
 pub(crate) fn foreign(card: &Path) -> Vec<String> {
     let there = FOREIGN
         .iter()

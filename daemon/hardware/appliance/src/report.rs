@@ -11,12 +11,12 @@ pub fn system_conditions(slots: &Paths) -> Vec<Condition> {
     let problems = slots::facts(slots).into_iter().flat_map(|facts| facts.problems);
     let condition = |problem| {
         Condition::new(ConditionKind::SystemUpdate, problem)
-            .advise("bramble slot status on the board says more")
+            .advise("run bramble slot status on the board for details")
     };
     problems.map(condition).collect()
 }
 
-/// Names the machine, what runs on it, and its readings.
+/// The board's model, software and readings.
 pub fn gather(hardware: &Hardware) -> BoardReport {
     let mut report = BoardReport {
         model: hardware.facts.model.clone(),

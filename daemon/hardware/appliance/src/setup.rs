@@ -1,4 +1,4 @@
-//! `bramble setup`: what the card decides of this board, made before the network is up.
+//! `bramble setup`: applies the card's settings to this board before the network is up.
 //!
 //! ```text
 //! card ──read──→ what is right on it ──with what was kept──→ the card that counts ──→ kept on /data/setup
@@ -7,8 +7,8 @@
 //!   │                                                                 └─→ the passphrase is taken off the card
 //!   └── other_files: a card under another name, and the settings of Raspberry Pi Imager
 //! ```
-//! Each step may fail without keeping the others from being done: a failure is one more problem, and the board comes up as far
-//! as it can. Doing it again changes nothing. It talks to no service: what it makes is there before they start.
+//! A failed step is reported as a problem and does not stop the others, so the board comes up as far as possible. Setup is idempotent. It
+//! contacts no service, because it runs before they start.
 
 mod identity;
 mod system_files;
@@ -23,49 +23,49 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use system_files::{absent, folder, inside, write};
 
-/// The folder for what is kept of the card.
+/// The folder for settings saved from the card.
 const SETUP: &str = "/data/setup";
-/// Of which board; a card that was copied to another one notices.
+/// The serial number of the board that this card was set up on, to detect a cloned card.
 const BOARD: &str = "/data/setup/board";
 /// `sshd`'s key.
 const HOST_KEY: &str = "/data/setup/ssh/ssh_host_ed25519_key";
 /// The file that the initramfs binds over `/etc/machine-id`.
 const MACHINE_ID: &str = "/data/machine-id";
-/// The initramfs's report of a data partition that can't be mended.
+/// The initramfs's report of a data partition that cannot be repaired.
 pub const DATA_TROUBLE: &str = "/run/bramble/data-trouble";
-/// Mistakes, a line each, for the console and the daemon.
+/// Problems, one per line, for the console and the daemon.
 pub const PROBLEMS: &str = "/run/bramble/problems";
 
 /// Examples for its `--help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  bramble setup                    as bramble-setup.service runs it at each start
+  bramble setup                    as bramble-setup.service runs it at boot
   bramble setup --root /mnt/card   set up a system that is mounted there
 
-Keys that it reads from the card, /boot/firmware/bramble.toml, all optional (more: bramble daemon --help):
+Keys read from the card's file, /boot/firmware/bramble.toml, all optional (see also bramble daemon --help):
   hostname = \"kitchen-{serial}\"    {serial} stands for the last six digits of the board's serial number
-  ssh-keys = [\"ssh-ed25519 …\"]     keys that may log in as root; without them ssh is off
+  ssh-keys = [\"ssh-ed25519 …\"]     keys that may log in as root; without keys, SSH is off
   timezone = \"Europe/Berlin\"
   [wifi]
   ssid = \"home\"
-  passphrase = \"…\"                 for WPA2 or WPA3; without it the network is open. It moves to /data
+  passphrase = \"…\"                 for WPA2 or WPA3; omit for an open network. Setup moves it to /data
   country = \"DE\"
   hidden = true                    the network does not announce its name
-  [network]                        fixed address; without it DHCP is used
+  [network]                        static address; the default is DHCP
   address = \"192.168.1.10/24\"
   gateway = \"192.168.1.1\"
   dns = [\"192.168.1.1\"]
-  interface = \"eth0\"               default: the wired one, else wlan0
+  interface = \"eth0\"               default: the wired interface, or else wlan0
 
-The file may be named bramble.toml.txt, as Notepad does it. The settings of Raspberry Pi Imager 2
-(rpi-preseed.toml: name, ssh keys, Wi-Fi, time zone) are moved into it at the first start. Boards whose cards
-were written with the same user name and password form one cluster, unless bramble.toml says cluster = \"\" or
-names one.
+The file may also be named bramble.toml.txt, as Notepad saves it. At the first boot, the settings of Raspberry
+Pi Imager 2 (rpi-preseed.toml: hostname, SSH keys, Wi-Fi, time zone) are moved into it. Boards whose cards
+were written with the same user name and password form one cluster, unless bramble.toml names a cluster or
+has cluster = \"\".
 
-Mistakes on the card are reported in /run/bramble/problems and on the console (bramble console); the rest of
-the card is used. If the file can't be read at all, the board keeps the settings of its last card.
+Invalid settings are reported in /run/bramble/problems and on the console (bramble console); the other
+settings are used. If the file cannot be read at all, the board keeps its previous settings.
 
-Exit code: 0, also with mistakes on the card; 1 if they could not be written to /run/bramble/problems.";
+Exit code: 0, even with invalid settings; 1 if they could not be reported in /run/bramble/problems.";
 
 /// `bramble setup`
 #[derive(Args)]
@@ -75,10 +75,10 @@ pub struct Arguments {
     root: PathBuf,
 }
 
-/// Sets the board up, and notes mistakes on the card.
+/// Sets up the board, and reports invalid settings.
 ///
 /// # Errors
-/// If problems can't be written down.
+/// If the problems cannot be written to their file.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let root = &arguments.root;
     let problems = Setup {
@@ -89,7 +89,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     .run();
     for problem in &problems {
-        tracing::warn!(%problem, "problem with the card");
+        tracing::warn!(%problem, "invalid setting on the card");
     }
     let path = inside(root, PROBLEMS);
     if problems.is_empty() {
@@ -104,7 +104,7 @@ struct Setup<'a> {
 }
 
 impl Setup<'_> {
-    /// All steps; what was wrong.
+    /// Runs all steps, and returns the problems.
     fn run(&self) -> Vec<String> {
         let mut problems = Vec::new();
         let mut note = |result: anyhow::Result<()>| {
@@ -124,7 +124,7 @@ impl Setup<'_> {
         let kept = self.kept();
         let (mut reading, mut found) = self.read(kept.is_some());
         found.extend(other_files::foreign(&path));
-        // A name that may be read wrongly has to be written once more, and its passphrase with it.
+        // If the SSID may have been misread, the user has to save the file again, so the passphrase must stay on the card.
         let has_passphrase = has_passphrase(&reading.card) && !reading.guessed;
         if let Some(from) = &from_imager {
             reading = reading.filled_in(&from.card);
@@ -138,7 +138,7 @@ impl Setup<'_> {
         let mut card = card::effective(reading, kept);
         card.timezone = card.timezone.map(|zone| self.zone(zone));
         let keeps = if whole { self.keep(&card) } else { Ok(()) };
-        // Without its data partition the board keeps things in memory: then the card alone has them at the next start.
+        // Without its data partition the board only has memory, so the card must keep the settings for the next boot.
         let is_kept = whole && keeps.is_ok() && !self.path(DATA_TROUBLE).exists();
         note(keeps);
         note(self.name(&card));
@@ -179,14 +179,14 @@ impl Setup<'_> {
         };
         let mut reading = card::read_bytes(&bytes);
         let mut problems = named(&path, &reading);
-        // A board that never had settings lacks none.
+        // A missing file is no problem on a board that never had settings.
         if let (Some(missing), true) = (missing, has_kept) {
             problems.push(missing);
             reading.whole = false;
         }
         reading.whole &= !has_kept || !reading.is_unusable();
         if !reading.whole && has_kept {
-            problems.push("the board runs with what it kept of the last card that was right".to_owned());
+            problems.push("the board is using its last valid settings".to_owned());
         }
         (reading, problems)
     }
@@ -202,7 +202,7 @@ impl Setup<'_> {
 
     fn facts(&self) -> Facts {
         let model = fs::read_to_string(self.path("/proc/device-tree/model")).unwrap_or_default();
-        // A Pi's wired interface may come later than this; only a Zero and a 3A+ have none.
+        // A Pi's wired interface may appear after setup has run. Only the Zero and the 3A+ have none.
         let wireless = model.contains("Zero") || model.contains("Model A");
         let pi = model.starts_with("Raspberry Pi") && !wireless;
         Facts {
@@ -231,7 +231,7 @@ impl Setup<'_> {
             passphrase.reveal(),
             &note,
         )
-        .context("the Wi-Fi passphrase stays on the card")?;
+        .context("cannot remove the Wi-Fi passphrase from the card")?;
         Ok(())
     }
 }

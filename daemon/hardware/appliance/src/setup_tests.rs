@@ -184,7 +184,7 @@ fn a_card_that_is_none_leaves_what_was() {
         system.put(CARD, &card);
         let problems = system.boot().join("\n");
         assert!(
-            problems.contains(says) && problems.contains("runs with what it kept"),
+            problems.contains(says) && problems.contains("using its last valid settings"),
             "{problems}"
         );
         assert_eq!(system.all(), before);
@@ -328,7 +328,7 @@ fn a_card_that_notepad_named_is_the_card() {
     // Of two that say something nobody knows which one is meant.
     system.put("/boot/firmware/bramble.toml.txt", "hostname = 'attic'\n");
     let problems = system.boot().join("\n");
-    assert!(problems.contains("bramble.toml.txt is not read"), "{problems}");
+    assert!(problems.contains("bramble.toml.txt is ignored"), "{problems}");
     assert_eq!(*system.tools.named.borrow(), "kitchen");
 }
 
@@ -342,7 +342,7 @@ fn a_name_in_unknown_letters_keeps_its_passphrase_on_the_card() {
     )
     .unwrap();
     let problems = system.boot().join("\n");
-    assert!(problems.contains("save it again, with UTF-8"), "{problems}");
+    assert!(problems.contains("save it again with UTF-8"), "{problems}");
     assert!(system.text(card::WIFI).contains("ssid=436166c3a9"));
     assert!(String::from_utf8_lossy(&fs::read(system.path(CARD)).unwrap()).contains("hunter22"));
     system.put(CARD, "[wifi]\r\nssid = \"Café\"\r\npassphrase = \"hunter22\"\r\n");

@@ -1,4 +1,4 @@
-//! `bramble slot`: the two systems on this board's card, for people, and for RAUC, whose boot loader this is.
+//! `bramble slot`: the two systems on this board's card. For users, and for RAUC as its bootloader backend.
 
 use crate::slots;
 use crate::slots::trials::TrialState;
@@ -10,12 +10,12 @@ use std::path::PathBuf;
 /// Examples for its `--help`.
 pub const EXAMPLES: &str = "\
 Examples:
-  bramble slot status          show which slot runs, which one starts next, and how the last update went
-  bramble slot set-primary A   start slot A from now on
+  bramble slot status          show the running slot, the default slot, and the result of the last update
+  bramble slot set-primary A   boot slot A from now on
 
-A card has two systems, in the slots A and B: an update writes the one that does not run. RAUC, which installs
-updates, calls the other subcommands. Its system.conf has bootloader=custom and activate-installed=false, and
-under [handlers] a bootloader-custom-backend that runs bramble slot with the arguments that it gets.";
+A card has two systems, in slots A and B. An update writes the inactive slot. The other subcommands are for
+RAUC, which installs updates. Its system.conf has bootloader=custom and activate-installed=false, and under
+[handlers] a bootloader-custom-backend that passes its arguments to bramble slot.";
 
 /// `bramble slot`
 #[derive(Args)]
@@ -29,16 +29,14 @@ pub struct Arguments {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
 enum Command {
-    /// Show which slot runs, which one starts next, and how the last update went.
+    /// Show the running slot, the default slot, and the result of the last update.
     #[command(after_help = "Example:\n  bramble slot status")]
     Status,
-    /// Print the slot that starts next.
+    /// Print the slot that boots by default.
     #[command(after_help = "Example:\n  bramble slot get-primary")]
     GetPrimary,
-    /// Start a slot from now on.
-    #[command(
-        after_help = "Example:\n  bramble slot set-primary A   start slot A the next time, and from then on"
-    )]
+    /// Set the slot that boots by default.
+    #[command(after_help = "Example:\n  bramble slot set-primary A   boot slot A from now on")]
     SetPrimary {
         /// A or B.
         slot: Slot,
@@ -57,24 +55,24 @@ enum Command {
         /// good or bad.
         state: State,
     },
-    /// Print the slot that runs.
+    /// Print the running slot.
     #[command(after_help = "Example:\n  bramble slot get-current")]
     GetCurrent,
 }
 
-/// Carries out the command.
+/// Runs the command.
 ///
 /// # Errors
-/// An explanation for the person who asked, or for RAUC.
+/// A message for the user, or for RAUC.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let paths = Paths::below(&arguments.board_root);
     match arguments.command {
         Command::Status => status(&paths)?,
         Command::GetPrimary => println!("{}", card::read(&paths).usual),
         Command::SetPrimary { slot } => {
-            // The card of another system has no slots: with this setting it would not start any more.
+            // Another system's card has no slots, and would no longer boot with this setting.
             facts(&paths)?;
-            // Before the change: of slots without a noted state, the one that starts is good.
+            // Check before the change: without a recorded state, the default slot counts as good.
             let warning = warning(&paths, slot);
             card::set_usual(&paths, slot)?;
             if let Some(warning) = warning {
@@ -85,13 +83,13 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::SetState { slot, state } => states::set(&paths, slot, state)?,
         Command::GetCurrent => match slots::running(&paths).slot {
             Some(slot) => println!("{slot}"),
-            None => return Err(anyhow!("it is not known which slot runs")),
+            None => return Err(anyhow!("cannot determine the running slot")),
         },
     }
     Ok(())
 }
 
-/// Facts of this board, which must run an image of ours.
+/// The facts of this board, which must run Bramble's image.
 fn facts(paths: &Paths) -> anyhow::Result<Facts> {
     slots::facts(paths).ok_or_else(|| {
         anyhow!(
@@ -101,12 +99,13 @@ fn facts(paths: &Paths) -> anyhow::Result<Facts> {
     })
 }
 
-/// Warns of a slot that is to start though it may not be able to.
+/// Warns if the new default slot may not boot.
 fn warning(paths: &Paths, slot: Slot) -> Option<String> {
     (states::get(paths, slot) == State::Bad).then(|| {
         let other = slot.other();
         format!(
-            "slot {slot} is marked as bad, and may not start. Before the next restart, bramble slot set-primary {other} takes this back."
+            "slot {slot} is marked as bad and may not boot. To undo this, run bramble slot set-primary \
+             {other} before the next reboot."
         )
     })
 }
@@ -119,25 +118,27 @@ fn status(paths: &Paths) -> anyhow::Result<()> {
         let mut marks = vec![state.as_str()];
         if facts.running.slot == Some(slot) {
             marks.push(if facts.running.trial {
-                "runs on trial"
+                "running on trial"
             } else {
-                "runs"
+                "running"
             });
         }
         if facts.usual == slot {
-            marks.push("starts");
+            marks.push("default");
         }
         println!("slot {slot}    {}", marks.join(", "));
     }
     match facts.outcome {
         TrialState::OnTrial => {
-            println!("on trial: bramble confirm makes it the usual slot, any restart goes back to the other")
+            println!(
+                "on trial: bramble confirm makes this slot the default; any reboot returns to the other slot"
+            )
         }
         TrialState::Restarting => println!("an update is installed: the board is about to restart into it"),
         TrialState::Nothing | TrialState::Failed(_) => {}
     }
     if let Some(why) = facts.impossible {
-        println!("no update can be tried: {why}");
+        println!("this board cannot be updated: {why}");
     }
     for problem in facts.problems {
         println!("problem   {problem}");

@@ -1,9 +1,9 @@
 //! The hardware watchdog, which is fed only while the daemon works.
 //!
-//! Three signs of life, each of which passes through what has to work: a timer and a thread of the runtime (this loop itself,
-//! and the write to the device), a turn of the agent's loop, an answer of the store. What is not there (an agent outside of a
-//! cluster, the store of a worker) can't hang. One that gives no sign for [`TIMEOUT`] ends the feeding, and the hardware
-//! restarts the board: half a daemon would hold on to its tasks and serve nobody.
+//! Three liveness signals cover the parts that must work: the runtime's timers and threads (this loop, and the write to the device), an
+//! iteration of the agent's loop, and a response from the store. An absent part (the agent outside a cluster, the store on a worker) cannot
+//! hang. If a part is silent for [`TIMEOUT`], feeding stops and the hardware reboots the board: a half-working daemon would keep its tasks
+//! without serving them.
 
 use crate::board::Watchdog;
 use futures::future::BoxFuture;
@@ -19,13 +19,13 @@ pub const DEVICE: &str = "dev/watchdog0";
 const FEED_INTERVAL: Duration = Duration::from_secs(10);
 /// For an answer of the store.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// For work that may take long without a fault: addresses that don't answer, a card that is slow, tasks that are taken over.
+/// Long enough for slow but healthy work: unreachable addresses, a slow card, adopting tasks.
 const TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Signs of life at one moment; absent where there is no such part now.
+/// The liveness signals at one moment; none for a part that is not running.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Liveness {
-    /// Turns of the agent's loop so far.
+    /// Iterations of the agent's loop so far.
     pub turns: Option<u64>,
     /// True if the store answered within [`ANSWER_TIMEOUT`].
     pub store: Option<bool>,
@@ -66,7 +66,7 @@ pub async fn feed(
             }
             Err(part) => tracing::error!(
                 part,
-                "a part of the daemon hangs: the hardware watchdog is not fed and will restart this board"
+                "a part of the daemon is hung: the hardware watchdog will reboot this board"
             ),
         }
         tokio::select! {
@@ -75,12 +75,12 @@ pub async fn feed(
         }
     }
     if let Err(error) = watchdog.release() {
-        tracing::warn!(%error, "the hardware watchdog was not stopped");
+        tracing::warn!(%error, "cannot stop the hardware watchdog");
     }
 }
 
-/// Opens the watchdog as soon as that can be; none if shutdown comes first. The image starts it before the daemon, so a board whose daemon
-/// gave up at the first error would restart for nothing.
+/// Opens the watchdog, retrying until it succeeds; none after shutdown. The image starts the watchdog before the daemon, so giving up at
+/// the first error would reboot the board needlessly.
 async fn open(device: PathBuf, shutdown: &CancellationToken) -> Option<Watchdog> {
     let mut last_error = LastMessage::default();
     loop {
@@ -89,7 +89,7 @@ async fn open(device: PathBuf, shutdown: &CancellationToken) -> Option<Watchdog>
             Ok(Ok(watchdog)) => return Some(watchdog),
             Ok(Err(error)) => {
                 if last_error.is_news(&error.to_string()) {
-                    tracing::warn!(%error, "the hardware watchdog can't be used: a daemon that hangs will not restart the board");
+                    tracing::warn!(%error, "cannot open the hardware watchdog: the board will not reboot if the daemon hangs");
                 }
             }
             Err(_) => return None,
@@ -192,7 +192,7 @@ mod tests {
         let at = |seconds| begin + Duration::from_secs(seconds);
         assert_eq!(health.check(seen(Some(7), Some(true)), at(0)), Ok(()));
         assert_eq!(health.check(seen(None, None), at(1000)), Ok(()));
-        // A board that comes back has all its time again.
+        // A part that recovers gets the full timeout again.
         assert_eq!(health.check(seen(Some(7), None), at(1010)), Ok(()));
         assert_eq!(health.check(seen(Some(7), None), at(1100)), Ok(()));
     }

@@ -6,7 +6,7 @@ const WINDOWS: [char; 32] = [
     '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
 ];
 
-/// Beginnings of files that editors write instead of a plain text, and what to do about each.
+/// Signatures of documents that editors save instead of plain text, with advice for each.
 const DOCUMENTS: [(&[u8], &str); 4] = [
     (
         b"{\\rtf",
@@ -14,15 +14,15 @@ const DOCUMENTS: [(&[u8], &str); 4] = [
     ),
     (
         b"PK\x03\x04",
-        "this is a word processor's document: save it as plain text (Notepad and TextEdit can)",
+        "this is a word processor document: save it as plain text (for example with Notepad or TextEdit)",
     ),
     (
         b"<!DOCTYPE",
-        "this is a web page: copy only the lines of the settings into bramble.toml",
+        "this is a web page: copy only the settings into bramble.toml",
     ),
     (
         b"<html",
-        "this is a web page: copy only the lines of the settings into bramble.toml",
+        "this is a web page: copy only the settings into bramble.toml",
     ),
 ];
 
@@ -30,11 +30,11 @@ const DOCUMENTS: [(&[u8], &str); 4] = [
 pub(crate) struct Decoded {
     /// All of it. A byte-order mark is its first character.
     pub text: String,
-    /// The lines with letters that the file does not tell, read as Windows' western ones: from 1, in order.
+    /// The lines, from 1 and in order, whose encoding was guessed to be Windows-1252.
     pub guessed: Vec<usize>,
 }
 
-/// Reads UTF-8, UTF-16 with or without a byte-order mark, and what is neither as Windows-1252.
+/// Decodes UTF-8, or UTF-16 with or without a byte-order mark. Anything else is read as Windows-1252.
 pub(crate) fn decode(bytes: &[u8]) -> Decoded {
     if let Some(unit) = utf16(bytes) {
         let units = bytes.as_chunks::<2>().0.iter().map(|pair| unit(*pair));
@@ -65,7 +65,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Decoded {
     Decoded { text, guessed }
 }
 
-/// The way out for a file that is no plain text.
+/// Advice for a file that is not plain text.
 pub(crate) fn document(bytes: &[u8]) -> Option<&'static str> {
     let known = DOCUMENTS.iter().find(|(start, _)| bytes.starts_with(start));
     known.map(|(_, advice)| *advice)
@@ -78,7 +78,7 @@ fn windows(byte: u8) -> char {
     }
 }
 
-/// The order of the two bytes of a unit, if this is UTF-16.
+/// The byte order, if this is UTF-16.
 fn utf16(bytes: &[u8]) -> Option<fn([u8; 2]) -> u16> {
     let pairs = bytes.as_chunks::<2>().0;
     let half = pairs.len() / 2;

@@ -20,16 +20,16 @@ use serde::Deserialize;
 pub struct FromImager {
     /// The settings that a card can have.
     pub card: Card,
-    /// Settings that have no effect though they should, and why.
+    /// Settings that could not be applied, and why.
     pub problems: Vec<String>,
-    /// Settings that have no meaning here.
+    /// Notes on settings that Bramble does not use.
     pub notes: Vec<String>,
 }
 
 /// Reads `rpi-preseed.toml`.
 ///
 /// # Errors
-/// If it is none, with the reason.
+/// If the text is not a valid file of this kind.
 pub fn read_imager(text: &str) -> Result<FromImager, String> {
     let preseed: Preseed = toml::from_str(text).map_err(|error| error.message().to_owned())?;
     let (hostname, timezone) = (preseed.system.hostname, preseed.locale.timezone);
@@ -43,42 +43,39 @@ pub fn read_imager(text: &str) -> Result<FromImager, String> {
     let problems = those(&[
         (
             hostname.as_deref().is_some_and(|name| !is_hostname(name)),
-            "the host name is left out: it may have letters, digits and '-'",
+            "the host name is ignored: it may only contain letters, digits and '-'",
         ),
         (
             timezone.as_deref().is_some_and(|zone| !is_timezone(zone)),
-            "the time zone is left out: it is no name such as \"Europe/Berlin\"",
+            "the time zone is ignored: expected a name such as \"Europe/Berlin\"",
         ),
         (
             !other_keys.is_empty(),
-            "an ssh key is left out: it is none that ssh-keygen makes",
+            "an SSH key is ignored: it is not a public key from ssh-keygen",
         ),
         (
             preseed.ssh.enabled && ssh_keys.is_empty(),
-            "nobody can log in: ssh takes no passwords here, only keys. Write yours into ssh-keys",
+            "SSH login is unavailable: Bramble accepts only keys, not passwords. Add your public key to \
+             ssh-keys",
         ),
         (!no_wifi.is_empty(), no_wifi),
     ]);
     let notes = those(&[
         (
             membership.is_some(),
-            "cards with the same user name and password form one cluster; cluster = \"\" keeps a board by itself",
+            "cards with the same user name and password form one cluster; cluster = \"\" keeps a board \
+             standalone",
         ),
         (
             membership.is_none(),
-            "no password was set by which boards could know each other, so this one is in no cluster by itself",
+            "no password was set from which to derive a join key, so this board does not join a cluster \
+             automatically",
         ),
-        (
-            preseed.locale.keymap.is_some(),
-            "the keyboard layout has no meaning here",
-        ),
-        (
-            !preseed.connect.is_empty(),
-            "Raspberry Pi Connect has no meaning here",
-        ),
+        (preseed.locale.keymap.is_some(), "the keyboard layout is ignored"),
+        (!preseed.connect.is_empty(), "Raspberry Pi Connect is ignored"),
         (
             !preseed.interfaces.is_empty(),
-            "interfaces (I2C, SPI, serial and others) have no meaning here",
+            "interface settings (I2C, SPI, serial and others) are ignored",
         ),
     ]);
     let (cluster, join_key) = membership.map(|of| (of.cluster, of.join_key)).unzip();
@@ -98,7 +95,7 @@ pub fn read_imager(text: &str) -> Result<FromImager, String> {
     })
 }
 
-/// The sentences that hold.
+/// The messages whose condition is true.
 fn those(rows: &[(bool, &str)]) -> Vec<String> {
     let holds = rows.iter().filter(|(holds, _)| *holds);
     holds.map(|(_, text)| (*text).to_owned()).collect()
@@ -111,12 +108,11 @@ struct Membership {
 }
 
 impl Membership {
-    /// Imager asks for no cluster, but it keeps the hash of the password that it asks for, and writes the same one on the next
-    /// card. That text is a secret that the cards of one person share and nobody else has: a random salt, and yescrypt makes each
-    /// guess of the password costly. So it is the join key. Older hashes are too cheap to guess, and a password in clear is not
-    /// one that only cards know.
+    /// Imager does not ask for a cluster, but it saves the password's hash and writes the same hash to the next card. So the hash is a
+    /// secret that only one user's cards share: it has a random salt, and yescrypt makes guessing the password expensive. It therefore
+    /// serves as the join key. Older hash formats are too cheap to guess, and a plain-text password is known elsewhere too.
     ///
-    /// The name has a digest of it, so that two people with one user name on one LAN have two clusters.
+    /// The cluster's name includes a digest of the hash, so that two users with the same name on one LAN get separate clusters.
     fn of(user: &User) -> Option<Self> {
         let hash = user
             .password
@@ -185,9 +181,9 @@ struct Locale {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Wlan {
-    /// Absent if the name is no text: then `ssid_hex` has its bytes.
+    /// Absent if the SSID is not text: `ssid_hex` then has its bytes.
     ssid: Option<String>,
-    /// A passphrase, or the key that is made of it.
+    /// A passphrase, or the key derived from it.
     password: Option<String>,
     hidden: bool,
     country: Option<String>,
@@ -199,10 +195,10 @@ impl Wlan {
         let ssid = self
             .ssid
             .filter(|ssid| (1..=32).contains(&ssid.len()))
-            .ok_or("Wi-Fi is left out: the network's name is no text of 1 to 32 bytes")?;
+            .ok_or("Wi-Fi is not set up: the network name must be text of 1 to 32 bytes")?;
         let passphrase = self.password.unwrap_or_default();
         if !is_passphrase(&passphrase) {
-            return Err("Wi-Fi is left out: its password must be 8 to 63 printable ASCII characters");
+            return Err("Wi-Fi is not set up: its password must be 8 to 63 printable ASCII characters");
         }
         Ok(Wifi {
             ssid,
@@ -243,10 +239,7 @@ mod tests {
         );
         assert_eq!(wifi.passphrase, Some(Hidden::new("ab".repeat(32))));
         assert_eq!(from.problems, [] as [&str; 0]);
-        assert!(
-            from.notes
-                .contains(&"the keyboard layout has no meaning here".to_owned())
-        );
+        assert!(from.notes.contains(&"the keyboard layout is ignored".to_owned()));
         // The card says the same in its own words.
         assert_eq!(crate::read(&card.text()).card, *card);
     }
@@ -282,7 +275,7 @@ mod tests {
         let from = read_imager(text).unwrap();
         let (problems, notes) = (from.problems.join("\n"), from.notes.join("\n"));
         assert!(
-            problems.contains("nobody can log in") && problems.contains("Wi-Fi is left out"),
+            problems.contains("SSH login is unavailable") && problems.contains("Wi-Fi is not set up"),
             "{problems}"
         );
         assert!(notes.contains("Connect") && notes.contains("I2C"), "{notes}");

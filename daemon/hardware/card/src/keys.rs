@@ -1,4 +1,4 @@
-//! The keys of a card: one row each, with what is allowed in words and in code.
+//! The keys of a card: one row each, with the allowed values as a description and as code.
 
 use crate::kinds::{Card, Network, Wifi};
 use crate::values::{
@@ -8,7 +8,7 @@ use crate::values::{
 use model::{Hidden, VolumeDriver};
 use std::path::PathBuf;
 
-/// A key, and what becomes of its value.
+/// A key, and how its value is stored.
 pub(crate) struct Key {
     /// The table it is in; empty for none.
     pub table: &'static str,
@@ -16,7 +16,7 @@ pub(crate) struct Key {
     pub name: &'static str,
     /// The values that are allowed, as the end of a sentence.
     pub allowed: &'static str,
-    /// Puts a value in its place; false if it is not allowed.
+    /// Stores a value; false if the value is invalid.
     pub take: Take,
     /// Never to be shown.
     pub secret: bool,
@@ -26,7 +26,7 @@ pub(crate) struct Key {
 pub(crate) enum Take {
     /// A text.
     Text(fn(&mut Card, &str) -> bool),
-    /// A list of texts; each counts by itself.
+    /// A list of texts, each validated separately.
     Texts(fn(&mut Card, &str) -> bool),
     /// A whole number.
     Number(fn(&mut Card, i64) -> bool),
@@ -46,7 +46,7 @@ pub(crate) const KEYS: [Key; 36] = [
     text(
         "",
         "cluster",
-        "a name of 1 to 63 letters, digits, '-', '_' and '.', or \"\" for a board that is to stay by itself",
+        "a name of 1 to 63 letters, digits, '-', '_' and '.', or \"\" for a standalone board",
         |card, text| {
             put(&mut card.cluster, text.is_empty() || is_cluster(text), || {
                 text.into()
@@ -56,7 +56,7 @@ pub(crate) const KEYS: [Key; 36] = [
     secret(
         "",
         "join-key",
-        "8 to 256 characters in quotes, better 20 (boards prove themselves with it)",
+        "8 to 256 characters in quotes, preferably 20 or more (it authenticates the boards)",
         |card, text| put(&mut card.join_key, is_join_key(text), || Hidden::new(text.into())),
     ),
     key(
@@ -71,13 +71,13 @@ pub(crate) const KEYS: [Key; 36] = [
     text(
         "",
         "hostname",
-        "letters, digits and '-', at most 63, with {serial} for a part that each board has its own of",
+        "at most 63 letters, digits and '-', optionally with {serial} for the board's serial number",
         |card, text| put(&mut card.hostname, is_hostname(text), || text.into()),
     ),
     key(
         "",
         "ssh-keys",
-        "a list of public keys as ssh-keygen makes them, such as [\"ssh-ed25519 AAAA… me\"]",
+        "a list of public keys from ssh-keygen, such as [\"ssh-ed25519 AAAA… me\"]",
         Take::Texts(|card, text| add(&mut card.ssh_keys, is_ssh_key(text), || text.trim().into())),
     ),
     text(
@@ -208,7 +208,7 @@ pub(crate) const KEYS: [Key; 36] = [
     text(
         "",
         "buildkit-image",
-        "an image's name such as \"moby/buildkit:v0.30.0\"",
+        "an image name such as \"moby/buildkit:v0.30.0\"",
         |card, text| put(&mut card.buildkit_image, !text.is_empty(), || text.into()),
     ),
     key(
@@ -241,7 +241,7 @@ pub(crate) const KEYS: [Key; 36] = [
     text(
         "wifi",
         "ssid",
-        "a network's name of 1 to 32 bytes; in \"…\" a \\ is written \\\\",
+        "a network name of 1 to 32 bytes; in \"…\" a \\ is written \\\\",
         |card, text| {
             let fits = (1..=32).contains(&text.len()) && !text.contains(char::is_control);
             if fits {

@@ -1,33 +1,33 @@
-//! TOML with lines that are none.
+//! A lenient TOML parser that skips invalid lines.
 
 use crate::problem::{Problem, position};
 use crate::typing::corrected;
 use std::ops::Range;
 use toml::de::DeTable;
 
-/// A text with more lines that are no TOML than this is something else.
+/// With more invalid lines than this, the text is not treated as TOML.
 const MAX_INVALID_LINES: usize = 16;
 
-/// Lines that are put right by how they were typed; each costs a reading of the whole text.
+/// Most lines whose typing is corrected. Each correction parses the whole text again.
 const MAX_CORRECTED_LINES: usize = 256;
 
 /// The part of a text that could be read as TOML.
 pub(crate) struct Lenient {
-    /// The text with its typing put right: all positions are in this one.
+    /// The text after typing corrections. All positions refer to it.
     pub source: String,
-    /// The same with spaces for what is no TOML, so that every byte is where it is in `source`.
+    /// `source` with invalid parts replaced by spaces, so that byte offsets are the same.
     pub text: String,
-    /// The reason for each part that was left out.
+    /// The reason for each skipped part.
     pub problems: Vec<Problem>,
-    /// True if a part that was left out may have been meant for Wi-Fi.
+    /// True if a skipped part may have been a Wi-Fi setting.
     pub wifi_hit: bool,
-    /// False if it is no TOML at all; then `text` is blank.
+    /// False if the text is not TOML at all. `text` is then blank.
     pub whole: bool,
 }
 
-/// Puts lines right that were only typed in another way, and leaves out others until the rest is TOML.
+/// Corrects typing errors, and skips other invalid lines until the rest parses.
 pub(crate) fn lenient(original: &str) -> Lenient {
-    // Ends of lines as Macs once had them.
+    // Classic Mac OS line endings.
     let source = match original.contains('\n') {
         true => original.to_owned(),
         false => original.replace('\r', "\n"),
@@ -70,7 +70,7 @@ pub(crate) fn lenient(original: &str) -> Lenient {
     all
 }
 
-/// True if lines that are no TOML may have been meant for Wi-Fi.
+/// True if the invalid lines may have been Wi-Fi settings.
 fn is_about_wifi(text: &str, lines: &Range<usize>) -> bool {
     let head = |line: &&str| line.trim_start().starts_with('[');
     let table = text[..lines.start].lines().rev().find(head).unwrap_or_default();
@@ -82,7 +82,7 @@ fn is_about_wifi(text: &str, lines: &Range<usize>) -> bool {
         || words.iter().any(|word| lines.contains(word))
 }
 
-/// The line that a mistake is in, or the last one before it that says something. If it heads a table, all of the table.
+/// The line with the error, or the last non-blank line before it. For a table header, the whole table.
 fn hit(text: &str, at: usize) -> Range<usize> {
     let mut line = line_at(text, at);
     while text[line.clone()].trim().is_empty() && line.start > 0 {
@@ -125,22 +125,22 @@ fn problem(source: &str, lines: &Range<usize>, at: usize, message: &str) -> Prob
         ""
     };
     let left_out = if head {
-        "this table is left out"
+        "this table is ignored"
     } else {
-        "this line is left out"
+        "this line is ignored"
     };
     Problem {
         line,
         column: Some(column),
-        // Only the first line of a message that may show the text: it may be a secret.
+        // Only the message's first line: the rest may quote the text, which may be a secret.
         text: format!(
             "{}{hint} ({left_out})",
-            message.lines().next().unwrap_or("no TOML")
+            message.lines().next().unwrap_or("invalid TOML")
         ),
     }
 }
 
-/// Spaces for all but ends of lines.
+/// Replaces everything except line endings with spaces.
 fn blank(text: &mut String, range: Range<usize>) {
     let spaces: String = text[range.clone()]
         .bytes()

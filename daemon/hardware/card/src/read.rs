@@ -1,4 +1,4 @@
-//! Reads a card: every key that is right counts, every mistake is named.
+//! Reads a card: every valid key is used, and every error is reported.
 
 use crate::encoding::{decode, document};
 use crate::kinds::Card;
@@ -6,7 +6,7 @@ use crate::lenient::{Lenient, lenient};
 use crate::problem::Problem;
 use crate::settings::Settings;
 
-/// Bytes of a card that are read; a longer file is something else.
+/// Largest settings file, in bytes.
 pub const MAX_SIZE: usize = 64 * 1024;
 /// The most problems that are reported of one card.
 const MAX_PROBLEMS: usize = 32;
@@ -14,29 +14,31 @@ const MAX_PROBLEMS: usize = 32;
 /// A card's settings, and its mistakes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reading {
-    /// The settings that count.
+    /// The valid settings.
     pub card: Card,
     /// The mistakes, in the order of the lines.
     pub problems: Vec<Problem>,
-    /// False if this is no card at all: then nothing counts.
+    /// False if the file is not a settings file at all. No setting is used then.
     pub whole: bool,
-    /// True if a mistake may have hit what Wi-Fi needs: `card.wifi` is absent, and what was kept goes on.
+    /// True if an error may have affected the Wi-Fi settings: `card.wifi` is absent, and the saved settings stay in use.
     pub wifi_spoiled: bool,
-    /// True if letters of a value are a guess, which a problem names: its user may have to save the card once more.
+    /// True if a value's encoding was guessed. A problem reports that, and the user may have to save the file again.
     pub guessed: bool,
 }
 
 impl Reading {
-    /// True if what was kept of the last card counts instead: this one is none, or has mistakes and nothing that is right.
+    /// True if the saved settings are used instead: the file is not a settings file, or has errors and no valid setting.
     pub fn is_unusable(&self) -> bool {
         !self.whole || (self.card == Card::default() && !self.problems.is_empty())
     }
 }
 
-/// Reads what may not even be a text.
+/// Reads arbitrary bytes.
 pub fn read_bytes(bytes: &[u8]) -> Reading {
     let other = match document(bytes) {
-        _ if bytes.len() > MAX_SIZE => Some(format!("a card of more than {MAX_SIZE} bytes is not read")),
+        _ if bytes.len() > MAX_SIZE => {
+            Some(format!("the file is ignored: it is larger than {MAX_SIZE} bytes"))
+        }
         advice => advice.map(str::to_owned),
     };
     if let Some(text) = other {
@@ -53,7 +55,7 @@ pub fn read_bytes(bytes: &[u8]) -> Reading {
     read_decoded(&decoded.text, &decoded.guessed)
 }
 
-/// The text of a card's file, whatever its encoding; none if it is too long to be one.
+/// The text of a card's file in any encoding; none if the file is too large.
 pub fn text_of(bytes: &[u8]) -> Option<String> {
     (bytes.len() <= MAX_SIZE).then(|| decode(bytes).text)
 }
@@ -82,11 +84,11 @@ fn read_decoded(text: &str, guessed: &[usize]) -> Reading {
     }
 }
 
-/// Tells the first ones, and that there are more.
+/// Keeps the first problems, and notes that there are more.
 fn shorten(problems: &mut Vec<Problem>, parsed: &Lenient) {
     if !parsed.whole {
         problems.truncate(1);
-        let more = "and so many more mistakes that nothing of this card counts".to_owned();
+        let more = "too many more errors: the whole file is ignored".to_owned();
         let line = problems.first().map_or(1, |first| first.line);
         problems.push(Problem {
             line,
@@ -99,7 +101,7 @@ fn shorten(problems: &mut Vec<Problem>, parsed: &Lenient) {
         problems.push(Problem {
             line,
             column: None,
-            text: "and more mistakes after this one".to_owned(),
+            text: "more errors follow".to_owned(),
         });
     }
 }

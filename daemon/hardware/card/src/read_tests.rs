@@ -97,7 +97,7 @@ fn mistakes_are_named() {
         ),
         (
             "boards = 1\nBoards = 2",
-            "boards is on the card twice, in different letters",
+            "boards is on the card twice, with different spellings",
         ),
         (
             "[wifi]\nssid = 'a'\nboards = 3",
@@ -116,13 +116,13 @@ fn mistakes_are_named() {
         ),
         (
             "[network]\ngateway = '192.168.1.1'",
-            "line 2: network.gateway: only with an address",
+            "line 2: network.gateway: requires a static address",
         ),
         (
             "[network]\naddress = '10.0.0.2/24'\ngateway = '10.0.1.1'",
             "not in the network of 10.0.0.2/24",
         ),
-        ("wifi = 'home'", "its keys stand below [wifi]"),
+        ("wifi = 'home'", "put its keys below [wifi]"),
         ("cluster = \"home", "line 1, column"),
         ("cluster = “home", "quotes must be straight"),
         ("a\nboards = 3\nboards = 4", "line 3, column 1: duplicate key"),

@@ -1,4 +1,4 @@
-//! The settings of a text that could be read as TOML: each value is checked by its key's row.
+//! Extracts the settings from parsed TOML, validating each value with its key's row.
 
 use crate::keys::{KEYS, Key, LABEL, LABELS, TABLES, Take, means};
 use crate::kinds::Card;
@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 /// A card's settings, and its problems.
 pub(crate) struct Settings {
     pub card: Card,
-    /// Those of the text too, in no order.
+    /// Includes the syntax problems, unordered.
     pub problems: Vec<Problem>,
     /// As in [`crate::Reading`].
     pub wifi_spoiled: bool,
@@ -21,7 +21,7 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// `guessed`: lines whose letters the file does not tell.
+    /// `guessed`: lines whose encoding was guessed.
     pub fn of(parsed: &Lenient, guessed: &[usize]) -> Self {
         let mut reader = Reader {
             source: &parsed.source,
@@ -31,7 +31,7 @@ impl Settings {
             problems: parsed.problems.clone(),
             wifi_trouble: parsed.wifi_hit,
         };
-        // Blank if there was nothing to be read: parses.
+        // Unreadable text was blanked, so this parses.
         if let Ok(table) = DeTable::parse(&parsed.text) {
             reader.table("", table.get_ref());
         }
@@ -47,13 +47,13 @@ impl Settings {
 
 struct Reader<'t> {
     source: &'t str,
-    /// Lines whose letters the file does not tell.
+    /// Lines whose encoding was guessed.
     guessed: &'t [usize],
-    /// A value depends on that.
+    /// True if a value is on such a line.
     guesses: bool,
     card: Card,
     problems: Vec<Problem>,
-    /// A mistake that may have hit what Wi-Fi needs.
+    /// True if an error may have affected the Wi-Fi settings.
     wifi_trouble: bool,
 }
 
@@ -70,7 +70,7 @@ impl Reader<'_> {
             let known = row.map(|key| key.name).or(inner.copied());
             if let Some(twice) = known.filter(|known| seen.contains(known)) {
                 let text = format!(
-                    "{twice} is on the card twice, in different letters ({name}): only one of them counts"
+                    "{twice} is on the card twice, with different spellings ({name}): only one is used"
                 );
                 self.wrong(at, &text, table);
                 continue;
@@ -83,7 +83,7 @@ impl Reader<'_> {
                     DeValue::Table(values) => self.table(inner, values),
                     _ => self.wrong(
                         at,
-                        &format!("{inner} is a table: its keys stand below [{inner}]"),
+                        &format!("{inner} is a table: put its keys below [{inner}]"),
                         table,
                     ),
                 },
@@ -132,7 +132,7 @@ impl Reader<'_> {
         }
     }
 
-    /// A value as a text; none for lists and tables. A number or a date may be a text without its quotes, so it counts as it stands.
+    /// A value as text; none for lists and tables. A number or a date may be an unquoted string, so it is taken literally.
     fn text(&self, value: &Spanned<DeValue<'_>>) -> Option<String> {
         match value.get_ref() {
             DeValue::String(text) => Some(plain_spaces(text)),
@@ -141,7 +141,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Names a value whose letters are a guess. It counts all the same.
+    /// Reports a value whose encoding was guessed. The value is still used.
     fn guess(&mut self, name: &str, shown: Option<String>, at: usize) {
         let (line, _) = position(self.source, at);
         if !self.guessed.contains(&line) {
@@ -150,7 +150,8 @@ impl Reader<'_> {
         self.guesses = true;
         let shown = shown.map(|shown| format!(" = {shown}")).unwrap_or_default();
         let text = format!(
-            "{name}{shown}: some of its letters may be wrong, as this file is not saved as UTF-8: save it again, with UTF-8 as its encoding"
+            "{name}{shown}: some characters may be wrong, because this file is not UTF-8: save it again with \
+             UTF-8 encoding"
         );
         self.problems.push(Problem {
             line,
@@ -184,7 +185,7 @@ impl Reader<'_> {
 
     fn unknown(&mut self, table: &'static str, name: &str, at: usize) {
         let full = full(table, &shown(name));
-        // A table was left out, or its head forgotten.
+        // The key may be in the wrong table, or the table's header may be missing.
         let elsewhere = KEYS
             .iter()
             .find(|key| means(key.name, name) && key.table != table);
@@ -224,13 +225,13 @@ impl Reader<'_> {
         shown(self.source.get(span).unwrap_or_default())
     }
 
-    /// Checks what keys say together. True if Wi-Fi is not to be had from this card though it may have been meant.
+    /// Validates combinations of keys. True if Wi-Fi may have been intended but cannot be set up from this card.
     fn settle(&mut self) -> bool {
         if let Some(network) = &mut self.card.network {
             let wrong = match (network.gateway, network.address) {
-                (Some(_), None) => Some(
-                    "network.gateway: only with an address of the board's own (network.address)".to_owned(),
-                ),
+                (Some(_), None) => {
+                    Some("network.gateway: requires a static address (network.address)".to_owned())
+                }
                 (Some(gateway), Some(address)) if !address.holds(gateway) => Some(format!(
                     "network.gateway = {gateway}: not in the network of {address}"
                 )),

@@ -70,8 +70,8 @@ fn letters_of_a_code_page_are_taken_for_western_ones_and_named() {
     assert_eq!(
         texts,
         [
-            "line 14: wifi.ssid = \"Café\": some of its letters may be wrong, as this file is not saved as UTF-8: save \
-             it again, with UTF-8 as its encoding"
+            "line 14: wifi.ssid = \"Café\": some characters may be wrong, because this file is not UTF-8: save \
+             it again with UTF-8 encoding"
         ]
     );
     // In a comment they harm nobody.

@@ -1,26 +1,26 @@
-//! The meaning of readings: whether a board may get new tasks, and what a person should know. Pure.
+//! Interprets readings: whether a board may get new tasks, and what to warn about. Pure.
 //!
-//! Verdicts have two thresholds, so that a reading that trembles around one of them doesn't tremble through the cluster.
+//! Each verdict has hysteresis, so that a reading near a threshold does not make the cluster flap.
 
 use crate::board::readings::Readings;
 use model::{Condition, ConditionKind, DiskFault};
 use std::time::Duration;
 
-/// A hot board is well again this much below where it was hot, in °C.
+/// A hot board recovers this far below the threshold, in °C.
 const COOLS_BY: f64 = 5.0;
-/// Under-voltage comes and goes with the load: a board is trusted again after so long without.
+/// Under-voltage comes and goes with the load, so a board only recovers after this long without it.
 const RECOVERY_TIME: Duration = Duration::from_secs(5 * 60);
-/// The data partition is full with less than this, or with less than a twentieth if that is less; well again with twice as much.
+/// The data partition is full when less than this is free, or less than 5 % if that is smaller. It recovers at twice the threshold.
 const MIN_FREE: u64 = 256 << 20;
 
 /// What the readings of a board mean, and what is remembered of earlier readings.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Assessment {
-    /// Too hot, and how hot it is now.
+    /// The current temperature, if too hot.
     hot: Option<f64>,
     /// The time at which the voltage was last too low, by the clock of [`assess`].
     low: Option<Duration>,
-    /// True if it is now.
+    /// True if the voltage is too low now.
     low_now: bool,
     full: Option<u64>,
     read_only: bool,
@@ -46,7 +46,7 @@ impl Assessment {
             };
             let message = format!("under-voltage {when}: its power supply or cable is too weak");
             Condition::new(ConditionKind::UnderVoltage, message)
-                .advise("use a stronger supply, or a shorter cable")
+                .advise("use a stronger power supply or a shorter cable")
         });
         let hot = self.hot.map(|celsius| {
             Condition::new(ConditionKind::Hot, format!("hot: {celsius:.0} °C"))
@@ -57,7 +57,7 @@ impl Assessment {
     }
 }
 
-/// Judges new readings, given the assessment before them. `now` only ever goes forward (time since the daemon's start).
+/// Assesses new readings, given the previous assessment. `now` is monotonic (time since the daemon started).
 pub fn assess(readings: &Readings, now: Duration, before: &Assessment) -> Assessment {
     let low_now = readings.under_voltage == Some(true);
     Assessment {
@@ -94,7 +94,7 @@ fn full(readings: &Readings, before: &Assessment) -> Option<u64> {
 
 fn wear(readings: &Readings) -> Vec<Condition> {
     const REPLACE: &str = "replace the card";
-    const PREPARE: &str = "the card may be wearing out: have another ready";
+    const PREPARE: &str = "the card may be wearing out: have a spare card ready";
     let worn = |message: &str, advice| Condition::new(ConditionKind::CardWorn, message).advise(advice);
     let errors = readings.data_errors.filter(|errors| *errors > 0).map(|errors| {
         let s = if errors == 1 { "" } else { "s" };
@@ -104,12 +104,12 @@ fn wear(readings: &Readings) -> Vec<Condition> {
         )
     });
     let spare = match readings.card_spare_level {
-        Some(2) => Some(worn("four fifths of the card's spare blocks are used", PREPARE)),
+        Some(2) => Some(worn("80 % of the card's spare blocks are used", PREPARE)),
         Some(3) => Some(worn("the card's spare blocks are used up", REPLACE)),
         _ => None,
     };
     let life = readings.card_life_used_percent.filter(|percent| *percent > 100);
-    let life = life.map(|_| worn("the card has been written to more than it was made for", REPLACE));
+    let life = life.map(|_| worn("the card has exceeded its rated write endurance", REPLACE));
     [errors, spare, life].into_iter().flatten().collect()
 }
 

@@ -9,16 +9,16 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Changes of the running system, which can't be tried in a folder.
+/// Changes to the running system, which tests cannot make in a folder.
 pub(super) trait Tools {
-    /// Names the machine.
+    /// Sets the hostname.
     fn name(&self, name: &str) -> anyhow::Result<()>;
     /// Makes a key pair.
     fn host_key(&self, to: &Path) -> anyhow::Result<()>;
 }
 
 pub(super) struct System {
-    /// False where the files are another system's: then this machine keeps its name.
+    /// False when setting up another system's files: this machine then keeps its hostname.
     pub named: bool,
 }
 
@@ -45,8 +45,8 @@ impl Tools for System {
 }
 
 impl Setup<'_> {
-    /// `/data` that came from another board by copying its card: what tells boards apart is made anew. (The daemon does the
-    /// same with what made it a member.) What its user wrote on the card stays.
+    /// Detects a card cloned from another board, and regenerates the board's identity. The daemon does the same for the node's membership.
+    /// The user's settings stay.
     pub(super) fn notice_another_board(&self) -> anyhow::Result<()> {
         let Some(serial) = serial::serial(self.root) else {
             return Ok(());
@@ -58,12 +58,12 @@ impl Setup<'_> {
         }
         if !known.trim().is_empty() {
             tracing::warn!(
-                "this card was made on another board: it gets ssh keys and a machine id of its own"
+                "this card was set up on another board: generating new SSH host keys and a machine id"
             );
             if let Some(keys) = self.path(HOST_KEY).parent() {
                 atomicfile::remove_folder(keys).with_context(|| format!("removing {}", keys.display()))?;
             }
-            // From the next start on: this one's is in use.
+            // Takes effect at the next boot: the current ID is in use.
             let id = format!("{:032x}\n", rand::random::<u128>());
             write(&self.path(MACHINE_ID), id.as_bytes(), 0o444)?;
         }
@@ -77,7 +77,8 @@ impl Setup<'_> {
         ))
     }
 
-    /// Made once, and only on boards that let somebody in. Made beside its place, so that a power cut leaves no half of one.
+    /// Generates the host key once, and only if SSH is enabled. Writes it under a temporary name, so that a power cut leaves no partial
+    /// key.
     pub(super) fn host_key(&self, card: &Card) -> anyhow::Result<()> {
         let path = self.path(HOST_KEY);
         let wanted = card.ssh_keys.as_ref().is_some_and(|keys| !keys.is_empty());
@@ -98,7 +99,9 @@ impl Setup<'_> {
             Ok(())
         })();
         made.map_err(|error: anyhow::Error| {
-            error.context(format!("nobody can log in ({AUTHORIZED_KEYS}): no host key"))
+            error.context(format!(
+                "SSH login ({AUTHORIZED_KEYS}) is unavailable: cannot generate a host key"
+            ))
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Files and links that follow from the card.
+//! Files and links generated from the card's settings.
 
 use super::Setup;
 use anyhow::{Context as _, bail};
@@ -16,17 +16,18 @@ impl Setup<'_> {
         }
     }
 
-    /// The link to the time zone. One that this system does not know leaves the board on UTC.
+    /// Creates the link to the time zone. An unknown zone leaves the board on UTC.
     fn link(&self, path: &Path, to: &str) -> anyhow::Result<()> {
         if !self.path(to).exists() {
             absent(path)?;
-            // What has no zones at all is on UTC anyway.
+            // A system without any zone files is on UTC anyway.
             let zone = to.trim_start_matches(card::ZONES).trim_start_matches('/');
             if zone == "Etc/UTC" {
                 return Ok(());
             }
             bail!(
-                "timezone = \"{zone}\": this system knows no such zone (a name such as \"Europe/Berlin\"); it stays on UTC"
+                "timezone = \"{zone}\": unknown time zone (expected a name such as \"Europe/Berlin\"); the \
+                 board stays on UTC"
             );
         }
         if fs::read_link(path).is_ok_and(|now| now == Path::new(to)) {
@@ -36,7 +37,7 @@ impl Setup<'_> {
         if let Some(parent) = path.parent() {
             folder(parent, 0o755)?;
         }
-        std::os::unix::fs::symlink(to, path).with_context(|| format!("making {}", path.display()))
+        std::os::unix::fs::symlink(to, path).with_context(|| format!("creating {}", path.display()))
     }
 
     /// The name of a time zone in the letter case that its file has.
@@ -54,14 +55,14 @@ pub(super) fn inside(root: &Path, absolute: &str) -> PathBuf {
     root.join(absolute.trim_start_matches('/'))
 }
 
-/// Writes a file whole or not at all, and not if it is so already: a card wears out.
+/// Writes a file atomically, and only if it differs, to spare the card.
 pub(super) fn write(path: &Path, content: &[u8], mode: u32) -> anyhow::Result<()> {
     let same_mode = fs::metadata(path).is_ok_and(|known| known.permissions().mode() & 0o7777 == mode);
     if same_mode && fs::read(path).is_ok_and(|known| known == content) {
         return Ok(());
     }
     if let Some(parent) = path.parent() {
-        // Secrets on /data lie below /data/setup, which is closed.
+        // Secrets on /data are below /data/setup, which only root can enter.
         folder(parent, 0o755)?;
     }
     atomicfile::write(path, content, mode).with_context(|| format!("writing {}", path.display()))
@@ -72,7 +73,7 @@ pub(super) fn folder(path: &Path, mode: u32) -> anyhow::Result<()> {
     builder.recursive(true).mode(mode);
     builder
         .create(path)
-        .with_context(|| format!("making {}", path.display()))
+        .with_context(|| format!("creating {}", path.display()))
 }
 
 pub(super) fn absent(path: &Path) -> anyhow::Result<()> {

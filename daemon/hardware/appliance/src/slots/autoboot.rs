@@ -1,4 +1,4 @@
-//! `autoboot.txt`, which the Pi's firmware reads first: from which partition it starts, usually and for one try. Pure.
+//! `autoboot.txt`, which tells the Pi's firmware which partition to boot by default, and which for a trial boot. Pure.
 //!
 //! Source: "autoboot.txt" in Raspberry Pi's documentation of `config.txt`. The firmware reads at most 512 bytes of it.
 
@@ -10,13 +10,13 @@ pub const SECTOR: usize = 512;
 /// The file's content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Autoboot {
-    /// The slot that starts, unless a try was asked for.
+    /// The slot that boots unless a trial boot was requested.
     pub usual: Slot,
     /// The file's problem, if it has one.
     pub problem: Option<String>,
 }
 
-/// The file's text for a usual slot: always of the same length, so that changing it is overwriting it.
+/// The file's text for a default slot. The length is constant, so that the file can be overwritten in place.
 pub fn render(usual: Slot) -> String {
     format!(
         "[all]\ntryboot_a_b=1\nboot_partition={}\n[tryboot]\nboot_partition={}\n",
@@ -25,7 +25,7 @@ pub fn render(usual: Slot) -> String {
     )
 }
 
-/// Reads the file. What can't be read is taken for A, as it was when the card was made, and the problem is said.
+/// Parses the file. An unreadable file is reported, and means slot A, as on a new card.
 pub fn read(text: &[u8]) -> Autoboot {
     match parse(text) {
         Ok(usual) => Autoboot { usual, problem: None },
@@ -36,14 +36,14 @@ pub fn read(text: &[u8]) -> Autoboot {
     }
 }
 
-/// The usual slot; or it, as far as it is known, and what is wrong.
+/// The default slot; or the problem, with the slot if it is known.
 fn parse(text: &[u8]) -> Result<Slot, (Option<Slot>, String)> {
     if text.len() > SECTOR {
-        let problem = format!("{} bytes, and the firmware reads {SECTOR}", text.len());
+        let problem = format!("{} bytes, but the firmware reads only {SECTOR}", text.len());
         return Err((None, problem));
     }
     let text = std::str::from_utf8(text).map_err(|_| (None, "not a text".to_owned()))?;
-    // What stands before any section counts for all.
+    // Lines before the first section belong to `[all]`.
     let (mut section, mut usual, mut tried, mut both) = ("all".to_owned(), None, None, false);
     for line in text.lines().map(str::trim) {
         if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
@@ -65,12 +65,12 @@ fn parse(text: &[u8]) -> Result<Slot, (Option<Slot>, String)> {
         let said = usual.unwrap_or("nothing");
         return Err((
             None,
-            format!("boot_partition is {said}, and slots begin at 2 (A) and 3 (B)"),
+            format!("boot_partition is {said}, but must be 2 (slot A) or 3 (slot B)"),
         ));
     };
     if slot(tried) != Some(found.other()) {
         let problem = format!(
-            "[tryboot] does not name slot {}: it can't be tried",
+            "[tryboot] does not name slot {}, so that slot cannot be booted on trial",
             found.other()
         );
         return Err((Some(found), problem));
@@ -78,14 +78,14 @@ fn parse(text: &[u8]) -> Result<Slot, (Option<Slot>, String)> {
     if !both {
         return Err((
             Some(found),
-            "tryboot_a_b=1 is missing: no slot can be tried".to_owned(),
+            "tryboot_a_b=1 is missing: trial boots are not possible".to_owned(),
         ));
     }
     Ok(found)
 }
 
-/// The bytes that overwrite a file of this length, so that its length stays if it can: a file that is longer than need be
-/// is filled up with empty lines. A shorter one must grow.
+/// The bytes to overwrite a file of this length with. A longer file is padded with empty lines, so that its length stays; a shorter file
+/// grows.
 pub fn over(usual: Slot, length: u64) -> Vec<u8> {
     let mut text = render(usual).into_bytes();
     if let Ok(length) = usize::try_from(length)

@@ -1,4 +1,4 @@
-//! Changing which slot starts: one sector of a FAT file, overwritten in place.
+//! Changes the default slot by overwriting one sector of a FAT file in place.
 
 use crate::slots::autoboot::{self, Autoboot};
 use crate::slots::{Error, Paths, Slot};
@@ -10,10 +10,10 @@ use std::io::{ErrorKind, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-/// Reads `autoboot.txt`; if there is none, A starts and that is a problem.
+/// Reads `autoboot.txt`. A missing file is reported, and means slot A.
 pub fn read(paths: &Paths) -> Autoboot {
     let mut text = Vec::new();
-    // One more than counts, to notice a file that is too long.
+    // One byte over the limit, to detect a file that is too long.
     let most = autoboot::SECTOR as u64 + 1;
     match File::open(paths.autoboot()).and_then(|file| file.take(most).read_to_end(&mut text)) {
         Ok(_) => autoboot::read(&text),
@@ -24,11 +24,10 @@ pub fn read(paths: &Paths) -> Autoboot {
     }
 }
 
-/// Makes a slot the one that starts. A power cut meanwhile leaves the old slot or the new one, never neither: the file keeps
-/// its length and is one sector.
+/// Makes a slot the default. A power cut leaves either the old or the new slot, because the file is one sector and keeps its length.
 ///
 /// # Errors
-/// If the card can't be written, or says something else when it is read again.
+/// If the card cannot be written, or reads back differently.
 pub fn set_usual(paths: &Paths, slot: Slot) -> Result<(), Error> {
     if read(paths)
         == (Autoboot {
@@ -44,26 +43,26 @@ pub fn set_usual(paths: &Paths, slot: Slot) -> Result<(), Error> {
         path: path.clone(),
         source,
     };
-    // One at a time: the card's settings are changed under the same lock, and both open and close the partition.
+    // Changes to the card's settings take the same lock, because both remount the partition.
     let held = File::open(paths.firmware()).map_err(failed)?;
     let _held = Flock::lock(held, FlockArg::LockExclusive).map_err(|(_, errno)| failed(errno.into()))?;
     let was_read_only = match write(&path, slot) {
         Err(error) if error.kind() == ErrorKind::ReadOnlyFilesystem => {
             remount(&paths.firmware(), false)?;
             let written = write(&path, slot);
-            // Whatever came of it, the card is not to stay open.
+            // Remount read-only even if the write failed.
             remount(&paths.firmware(), true)?;
             written.map_err(failed)?;
             true
         }
         other => other.map(|()| false).map_err(failed)?,
     };
-    tracing::info!(%slot, was_read_only, "another slot starts from now on");
+    tracing::info!(%slot, was_read_only, "default slot changed");
     let now = read(paths);
     if now.usual != slot || now.problem.is_some() {
         return Err(Error::Program(format!(
-            "autoboot.txt does not say slot {slot} after it was written: the card may be worn out ({})",
-            now.problem.unwrap_or_else(|| format!("it says {}", now.usual))
+            "autoboot.txt does not select slot {slot} after it was written: the card may be worn out ({})",
+            now.problem.unwrap_or_else(|| format!("it selects {}", now.usual))
         )));
     }
     Ok(())
@@ -81,21 +80,21 @@ fn write(path: &Path, slot: Slot) -> std::io::Result<()> {
     file.seek(SeekFrom::Start(0))?;
     file.write_all(&text)?;
     if length > text.len() as u64 {
-        // Longer than the firmware reads: it was no good before.
+        // The file was longer than the firmware reads, so it was already invalid.
         file.set_len(text.len() as u64)?;
     }
     file.sync_all()
 }
 
-/// Opens or closes the file system that is mounted at `folder` for writing; its other mount flags stay.
+/// Remounts the file system at `folder` read-only or writable, and keeps its other mount flags.
 ///
 /// # Errors
 /// [`Error::File`] if the kernel refuses.
 pub fn remount(folder: &Path, read_only: bool) -> Result<(), Error> {
     let what = if read_only {
-        "closing for writing"
+        "remounting read-only"
     } else {
-        "opening for writing"
+        "remounting writable"
     };
     let failed = |errno: nix::Error| Error::File {
         what,

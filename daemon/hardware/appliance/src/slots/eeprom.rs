@@ -1,5 +1,4 @@
-//! The boot EEPROM of a Pi 4 and newer, which starts a slot for a try. Those of a Pi 3 and Zero 2 W do that by `bootcode.bin`, which
-//! the image brings.
+//! The boot EEPROM of a Pi 4 and newer, which performs trial boots. A Pi 3 and a Zero 2 W use the image's `bootcode.bin` for that.
 
 use crate::slots::running::number;
 use crate::slots::{Error, Paths};
@@ -9,10 +8,10 @@ const TRYBOOT_A_B: u32 = 1 << 2;
 /// The first build that knows the section `[tryboot]` of `autoboot.txt`: that of 2022-10-18 (rpi-eeprom's release notes).
 const FIRST_BUILD: u32 = 1_666_051_200;
 
-/// Checks that this board's EEPROM can try a slot, as far as it says so.
+/// Checks that this board's EEPROM supports trial boots, if it reports its version or capabilities.
 ///
 /// # Errors
-/// In words, if it can't.
+/// If it does not.
 pub(crate) fn check(paths: &Paths) -> Result<(), Error> {
     let built = number(&paths.eeprom_built());
     let capabilities = number(&paths.eeprom_capabilities());
@@ -22,8 +21,9 @@ pub(crate) fn check(paths: &Paths) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::Refused(
-        "this board's boot EEPROM is older than October 2022 and can't try another slot: every update would end at the old \
-         system. Write a new one with Raspberry Pi Imager (Misc utility images, Bootloader), then start this card again"
+        "this board's boot EEPROM is older than October 2022 and does not support trial boots, so every \
+         update would roll back. Update the EEPROM with Raspberry Pi Imager (Misc utility images, \
+         Bootloader), then boot this card again"
             .to_owned(),
     ))
 }

@@ -10,9 +10,9 @@ pub const VERSION_LABEL: &str = "bramble.system";
 pub const SLOT_LABEL: &str = "bramble.slot";
 /// The engine label of a board whose slot is on trial.
 pub const TRIAL_LABEL: &str = "bramble.trial";
-/// The engine label that says why the board can't be updated at all.
+/// The engine label that says why the board cannot be updated at all.
 pub const IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
-/// The engine label that says why the last update came to nothing.
+/// The engine label that says why the last update failed.
 pub const FAILED_LABEL: &str = "bramble.update.failed";
 
 /// Facts of a board's two systems.
@@ -24,13 +24,13 @@ pub struct Facts {
     pub compatible: String,
     /// The slot that runs.
     pub running: Running,
-    /// The slot that starts the next time.
+    /// The slot that boots by default.
     pub usual: Slot,
     /// The states of the slots: A, B.
     pub states: (State, State),
-    /// The state of the last try.
+    /// The state of the last trial.
     pub outcome: TrialState,
-    /// True if the last try's board was in a cluster before it.
+    /// True if the board was in a cluster before the last trial.
     pub was_member: Option<bool>,
     /// The reason why no update can be tried here, if none can.
     pub impossible: Option<String>,
@@ -38,7 +38,7 @@ pub struct Facts {
     pub problems: Vec<String>,
 }
 
-/// Reads the facts; none if no image of ours runs here.
+/// Reads the facts; none if this board does not run Bramble's image.
 pub fn facts(paths: &Paths) -> Option<Facts> {
     let release = std::fs::read_to_string(paths.release()).ok()?;
     let running = running(paths);
@@ -88,16 +88,17 @@ impl Facts {
 /// The reason why no update can be tried on this board, whatever the bundle.
 fn obstacle(paths: &Paths, running: &Running) -> Option<String> {
     let Some(runs) = running.slot else {
-        return Some("it is not known which slot runs: this board can't be updated".to_owned());
+        return Some("cannot determine the running slot, so this board cannot be updated".to_owned());
     };
-    // The firmware is checked first: one that can't try a slot may also have started the wrong one, and the message below would mislead.
+    // The firmware is checked first: one that cannot try a slot may also have started the wrong one, and the message below would mislead.
     if let Err(error) = restart::firmware(paths) {
         return Some(error.to_string());
     }
     root(paths).is_some_and(|root| root != runs).then(|| {
         format!(
-            "this board started slot {runs} with slot {}'s root, as its own can't be read: an update would overwrite what runs. \
-             Restart it; if that changes nothing, flash its card anew",
+            "this board booted slot {runs} with slot {}'s root file system, because its own is unreadable: \
+             an update would overwrite the running system. Reboot the board; if that does not help, reflash \
+             its card",
             runs.other()
         )
     })

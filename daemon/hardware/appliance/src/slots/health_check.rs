@@ -1,15 +1,15 @@
-//! The health of a slot on trial. Pure: someone asks the daemon again and again, and tells what it said and when.
+//! The health of a slot on trial. Pure: the caller polls the daemon, and passes in each response with its time.
 
 use std::time::Duration;
 
 /// The board's place in the cluster, as its daemon says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterState {
-    /// In no cluster, and looking for none.
+    /// Not in a cluster, and not looking for one.
     Out,
-    /// On its way into one.
+    /// Looking for a cluster, or joining one.
     Searching,
-    /// A member, and why it can't do its part, if it can't.
+    /// A member, with the problem that keeps it from working, if any.
     In(Option<String>),
     /// A member whose keys a person must unlock.
     Locked,
@@ -18,22 +18,22 @@ pub enum ClusterState {
 /// The daemon's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Observation {
-    /// Its process: another one means that it was started again.
+    /// The daemon's process ID, which changes when the daemon restarts.
     pub process: i32,
     /// The board's place in the cluster.
     pub cluster_state: ClusterState,
-    /// Tasks that are to run here, and those of them that do; none if it does not say.
+    /// The desired and running task counts, if the daemon reports them.
     pub tasks: Option<(usize, usize)>,
 }
 
 /// The outcome of an observation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// Ask again, and what is waited for.
+    /// Keep polling, for this reason.
     Wait(String),
-    /// The slot is to stay.
+    /// Keep the slot.
     Healthy,
-    /// The slot is not to stay, and why.
+    /// Roll back, for this reason.
     Unhealthy(String),
 }
 
@@ -42,16 +42,16 @@ pub enum Verdict {
 pub struct HealthCheck {
     /// True if the board must be in its cluster: it was before.
     was_member: bool,
-    /// The time for which all must be well without a break.
+    /// How long the board must be continuously healthy.
     steady: Duration,
-    /// The time at which it is given up.
+    /// The time after which the trial fails.
     timeout: Duration,
-    /// Since when all has been well, and which process said so.
+    /// Since when the board has been healthy, and with which daemon process.
     well: Option<(Duration, i32)>,
 }
 
 impl HealthCheck {
-    /// Checks a board that must be well for `steady` without a break, within `timeout`.
+    /// Checks a board that must be continuously healthy for `steady`, within `timeout`.
     pub fn new(was_member: bool, steady: Duration, timeout: Duration) -> Self {
         Self {
             was_member,
@@ -61,7 +61,7 @@ impl HealthCheck {
         }
     }
 
-    /// Takes the daemon's answer (or the reason why there is none) at a time since the beginning.
+    /// Takes the daemon's response, or the error, at a time since the start of the check.
     pub fn observe(&mut self, at: Duration, observation: Result<Observation, String>) -> Verdict {
         let trouble = match &observation {
             Ok(observation) => self.trouble(observation),
@@ -97,9 +97,9 @@ impl HealthCheck {
     fn trouble(&self, observation: &Observation) -> Option<String> {
         match &observation.cluster_state {
             ClusterState::Out | ClusterState::Searching if self.was_member => {
-                return Some("the board is not in its cluster again".to_owned());
+                return Some("the board has not rejoined its cluster".to_owned());
             }
-            // It waits for a person, or for boards that are not there yet: as before.
+            // The board is waiting for the user or for other boards, as it was before the update.
             ClusterState::Out | ClusterState::Searching => return None,
             ClusterState::In(trouble @ Some(_)) => return trouble.clone(),
             ClusterState::Locked => {
@@ -108,7 +108,9 @@ impl HealthCheck {
             ClusterState::In(None) => {}
         }
         match observation.tasks {
-            Some((wanted, running)) if running < wanted => Some(format!("{running} of {wanted} tasks run")),
+            Some((wanted, running)) if running < wanted => {
+                Some(format!("{running} of {wanted} tasks running"))
+            }
             _ => None,
         }
     }
@@ -145,7 +147,7 @@ mod tests {
         ));
         assert!(is(
             health_check.observe(seconds(5), observation(1, ClusterState::Out)),
-            "not in its cluster"
+            "not rejoined its cluster"
         ));
         let silent = ClusterState::In(Some("no session with a manager".into()));
         assert!(is(
@@ -156,7 +158,7 @@ mod tests {
             health_check.observe(seconds(10), observation(1, ClusterState::In(None))),
             "stay so"
         ));
-        // The daemon fell and was started again in between.
+        // The daemon crashed and restarted in between.
         assert!(is(
             health_check.observe(seconds(69), observation(2, ClusterState::In(None))),
             "stay so"
@@ -178,10 +180,10 @@ mod tests {
         said.tasks = Some((3, 2));
         assert_eq!(
             health_check.observe(seconds(1), Ok(said.clone())),
-            Verdict::Wait("2 of 3 tasks run".into())
+            Verdict::Wait("2 of 3 tasks running".into())
         );
         let late = health_check.observe(TIMEOUT, Ok(said));
-        assert!(matches!(late, Verdict::Unhealthy(why) if why.contains("2 of 3 tasks run")));
+        assert!(matches!(late, Verdict::Unhealthy(why) if why.contains("2 of 3 tasks running")));
     }
 
     #[test]
@@ -215,7 +217,7 @@ mod tests {
     }
 
     proptest! {
-        /// Healthy is only what was well, with one process, for the whole time; and there is an end.
+        /// The verdict is healthy only after the whole steady time with one process, and the check always ends.
         #[test]
         fn a_system_is_not_healthy_before_its_time(story in prop::collection::vec((1u64..40, anything()), 1..60)) {
             let mut health_check = HealthCheck::new(true, STEADY, TIMEOUT);

@@ -1,4 +1,4 @@
-//! A node's installing: a bundle comes in, is checked, is written into the slot that does not run, and that slot is tried.
+//! Installs an update on this board: receives a bundle, verifies it, writes it to the inactive slot, and boots that slot on trial.
 
 use crate::slots::trials::{self, TrialState};
 use crate::slots::{
@@ -12,11 +12,11 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 /// An installation's progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The bundle is looked at: its signature, and whether it is for this board.
+    /// The bundle's signature and compatibility are being verified.
     Checking,
     /// The slot is being written.
     Writing {
-        /// Of a hundred.
+        /// From 0 to 100.
         percent: u8,
         /// In RAUC's words.
         what: String,
@@ -37,20 +37,20 @@ pub struct Installer {
     turn: Arc<Mutex<()>>,
 }
 
-/// A bundle that waits to be installed: one that came in whole, and goes when this does, or one at a URL.
+/// A bundle ready to install: a complete upload, which is removed when this value is dropped, or a URL.
 #[derive(Debug)]
 pub struct Received {
     paths: Paths,
     facts: Facts,
     slot: Slot,
     source: Source,
-    /// The only version that is wanted, if that was said.
+    /// The required version, if the request named one.
     version: Option<String>,
     _turn: OwnedMutexGuard<()>,
 }
 
 impl Installer {
-    /// Of the board with these paths. What an interrupted installation left behind is removed.
+    /// An installer for the board with these paths. Removes leftovers of an interrupted installation.
     pub fn new(paths: Paths) -> Self {
         receive::forget(&paths);
         Self {
@@ -64,16 +64,16 @@ impl Installer {
         &self.paths
     }
 
-    /// Takes a bundle in, `announced` bytes long if that is known.
+    /// Receives a bundle, of `announced` bytes if the size is known.
     ///
     /// # Errors
-    /// [`Error::Refused`] before anything is read, if this board can't be updated now.
+    /// [`Error::Refused`] before anything is read, if this board cannot be updated now.
     pub async fn receive(
         &self,
         announced: Option<u64>,
         mut bundle: impl Stream<Item = Result<Bytes, String>> + Unpin,
     ) -> Result<Received, Error> {
-        // From here on the file goes when this ends, however it ends.
+        // From here on, dropping `received` removes the file.
         let received = self.begin(Source::File(self.paths.bundle())).await?;
         let mut incoming = Incoming::begin(&self.paths, announced).await?;
         while let Some(piece) = bundle.next().await {
@@ -86,21 +86,21 @@ impl Installer {
         Ok(received)
     }
 
-    /// Takes a bundle at a URL. RAUC reads it from there while it writes the slot, so that it is never on the card. `version`:
-    /// the only one that will do, as what is there may have changed.
+    /// Accepts a bundle at a URL. RAUC streams it while writing the slot, so it is never stored on the card. `version`: the required
+    /// version, because the file at the URL may have changed.
     ///
     /// # Errors
-    /// [`Error::Refused`] if this board can't be updated now; [`Error::Bundle`] if it is no URL.
+    /// [`Error::Refused`] if this board cannot be updated now; [`Error::Bundle`] if the URL is invalid.
     pub async fn stream(&self, url: &str, version: Option<String>) -> Result<Received, Error> {
         let mut received = self.begin(Source::url(url)?).await?;
         received.version = version;
         Ok(received)
     }
 
-    /// Reads the manifest of a bundle at a URL, its signature having been found good and it being for this board.
+    /// Reads the manifest of a bundle at a URL, after verifying its signature and compatibility.
     ///
     /// # Errors
-    /// [`Error::Bundle`] if it can't be had from there, or is not for this board.
+    /// [`Error::Bundle`] if the bundle cannot be fetched, or is not for this board.
     pub async fn look(&self, url: &str) -> Result<rauc::Bundle, Error> {
         check(&self.paths, &imaged(&self.paths)?, &Source::url(url)?).await
     }
@@ -123,11 +123,13 @@ impl Installer {
     }
 }
 
-/// Facts of this board, which must have an image of ours.
+/// The facts of this board, which must run Bramble's image.
 fn imaged(paths: &Paths) -> Result<Facts, Error> {
     facts(paths).ok_or_else(|| {
         Error::Refused(
-            "this board does not run Bramble's image (it has no /etc/bramble/release): its system is updated by other means".to_owned(),
+            "this board does not run Bramble's image (it has no /etc/bramble/release), so bramble update \
+             cannot update it"
+                .to_owned(),
         )
     })
 }
@@ -144,7 +146,7 @@ async fn check(paths: &Paths, facts: &Facts, source: &Source) -> Result<rauc::Bu
     Ok(bundle)
 }
 
-/// Checks that this board can be updated now; gives its slot that does not run.
+/// Checks that this board can be updated now, and returns its inactive slot.
 async fn ready(paths: &Paths) -> Result<(Facts, Slot), Error> {
     let facts = imaged(paths)?;
     let (Some(runs), None) = (facts.running.slot, &facts.impossible) else {
@@ -155,7 +157,7 @@ async fn ready(paths: &Paths) -> Result<(Facts, Slot), Error> {
             "slot {runs} is on trial: wait until it is confirmed (bramble slot status)"
         )));
     }
-    // A restart that was noted may never have begun: the daemon can end right before it.
+    // A recorded reboot may never have started: the daemon can exit just before it.
     if facts.outcome == TrialState::Restarting && restart::is_under_way(paths).await {
         return Err(Error::Busy(
             "this board is about to restart into an update".to_owned(),
@@ -165,11 +167,11 @@ async fn ready(paths: &Paths) -> Result<(Facts, Slot), Error> {
 }
 
 impl Received {
-    /// Checks the bundle, writes it, and restarts the board into a trial of it. `member`: the board is in a cluster, and must
-    /// be in it again for the trial to be a success.
+    /// Verifies the bundle, writes it, and reboots into a trial. `member`: the board is in a cluster, and must rejoin it for the trial to
+    /// succeed.
     ///
     /// # Errors
-    /// [`Error::Bundle`] if it is not for this board; else what RAUC or the restart said. The slot that runs is untouched.
+    /// [`Error::Bundle`] if the bundle is not for this board; otherwise the error of RAUC or of the reboot. The running slot is untouched.
     pub async fn install(self, member: bool, mut tell: impl FnMut(Progress)) -> Result<(), Error> {
         tell(Progress::Checking);
         let bundle = check(&self.paths, &self.facts, &self.source).await?;
@@ -178,7 +180,7 @@ impl Received {
         {
             let found = bundle.version.as_deref().unwrap_or("none");
             return Err(Error::Bundle(format!(
-                "version {wanted} was asked for, and the bundle has {found} now"
+                "expected version {wanted}, but the bundle now has version {found}"
             )));
         }
         let slot = self.slot;
@@ -200,7 +202,7 @@ impl Received {
         let restarted = tokio::task::spawn_blocking(move || restart::into_trial(&paths)).await;
         let restarted = restarted.unwrap_or_else(|error| Err(Error::Program(error.to_string())));
         if let Err(error) = &restarted {
-            let why = format!("the restart did not begin: {error}");
+            let why = format!("cannot reboot: {error}");
             trials::end(&self.paths, slot, None, trials::TrialResult::Failed(why))?;
         }
         restarted

@@ -132,7 +132,7 @@ async fn a_bundle_at_a_url_is_never_on_the_card() {
     // What is there is another version by now.
     let changed = installer.stream("http://a/b", Some("1".into())).await.unwrap();
     let error = changed.install(true, |_| {}).await.unwrap_err().to_string();
-    assert_eq!(error, "version 1 was asked for, and the bundle has 2 now");
+    assert_eq!(error, "expected version 1, but the bundle now has version 2");
     assert_eq!(facts(&paths).unwrap().outcome, TrialState::Nothing);
 
     let wanted = installer.stream("http://a/b", Some("2".into())).await.unwrap();

@@ -1,4 +1,4 @@
-//! The two systems on a board's card, A and B: which one runs, which one starts, and how a new one comes onto the card.
+//! The two systems on a board's card, A and B: which is running, which boots by default, and how a new system is installed.
 //! `image/README.md` describes the card and the files that this module relies on.
 //!
 //! ```text
@@ -9,9 +9,8 @@
 //!                                                                              usual slot
 //! ```
 //!
-//! The slot that starts is decided by one sector of the card, `autoboot.txt` ([`autoboot`]), which is changed only here
-//! ([`card`]) and only once a trial is found healthy ([`health_check`]). RAUC writes the slots ([`rauc`]); this module calls it,
-//! and answers it as its boot loader (`bramble slot`).
+//! One sector of the card, `autoboot.txt` ([`autoboot`]), selects the default slot. Only [`card`] changes it, and only after a healthy
+//! trial ([`health_check`]). RAUC writes the slots ([`rauc`]); this module calls RAUC, and is its bootloader backend (`bramble slot`).
 //!
 //! It only reads and writes below [`Paths`], so tests give it a tree of files. This module must not know clusters.
 
@@ -56,7 +55,7 @@ pub enum Slot {
 }
 
 impl Slot {
-    /// The one that is not this one.
+    /// The other slot.
     pub fn other(self) -> Self {
         match self {
             Self::A => Self::B,
@@ -110,21 +109,21 @@ impl std::str::FromStr for Slot {
         match text {
             "A" => Ok(Self::A),
             "B" => Ok(Self::B),
-            other => Err(format!("\"{other}\" is no slot: there are A and B")),
+            other => Err(format!("invalid slot \"{other}\": must be A or B")),
         }
     }
 }
 
-/// Something about slots was not done.
+/// An error of a slot operation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It can't be done on this board: what to do instead is said.
+    /// Not possible on this board. The message says what to do instead.
     #[error("{0}")]
     Refused(String),
-    /// It can't be done now; a little later it can.
+    /// Not possible now; retry later.
     #[error("{0}")]
     Busy(String),
-    /// The bundle is not right for this board, or not right at all.
+    /// The bundle is invalid, or not for this board.
     #[error("{0}")]
     Bundle(String),
     /// A file of the board could not be read or written.
@@ -137,7 +136,7 @@ pub enum Error {
         /// The reason.
         source: std::io::Error,
     },
-    /// A program did not do its work.
+    /// An external program failed.
     #[error("{0}")]
     Program(String),
 }

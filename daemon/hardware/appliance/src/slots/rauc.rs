@@ -1,7 +1,7 @@
-//! Asking RAUC, which checks bundles and writes slots.
+//! Calls RAUC, which verifies bundles and writes slots.
 //!
-//! Source: rauc(1) and RAUC's reference, "Custom bootloader backend" and "system.conf". The image's `system.conf` says
-//! `activate-installed=false`, so that installing alone changes nothing of what starts.
+//! Source: rauc(1) and RAUC's reference, "Custom bootloader backend" and "system.conf". The image's `system.conf` has
+//! `activate-installed=false`, so installing alone does not change which slot boots.
 
 use crate::slots::{Error, Paths, Source};
 use serde::Deserialize;
@@ -13,12 +13,12 @@ use tokio::sync::mpsc;
 
 /// For writing a slot: a slow card takes minutes for 768 MiB.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3600);
-/// Of what a program says, so much is kept for an error.
+/// Lines of a program's output that are kept for an error message.
 const KEPT_LINES: usize = 20;
 /// Longest line that is looked at, in bytes.
 const MAX_LINE: usize = 4096;
 
-/// A bundle's manifest, its signature having been found good.
+/// A bundle's manifest, after its signature was verified.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Bundle {
     /// The boards that it is for.
@@ -27,10 +27,10 @@ pub struct Bundle {
     pub version: Option<String>,
 }
 
-/// Checks a bundle's signature and reads what it says of itself.
+/// Verifies a bundle's signature and reads its manifest.
 ///
 /// # Errors
-/// [`Error::Bundle`] in RAUC's words if it is none, or is not signed by whom the board trusts.
+/// [`Error::Bundle`] with RAUC's message if the bundle is invalid, or not signed by a trusted key.
 pub async fn info(paths: &Paths, bundle: &Source) -> Result<Bundle, Error> {
     let keyring = paths.make_keyring();
     if keyring.exists() {
@@ -79,13 +79,11 @@ fn manifest(said: &str) -> Result<Bundle, Error> {
     let mut values = serde_json::Deserializer::from_str(json).into_iter();
     match values.next() {
         Some(Ok(bundle)) => Ok(bundle),
-        _ => Err(Error::Program(
-            "rauc info does not say what is in the bundle".to_owned(),
-        )),
+        _ => Err(Error::Program("cannot parse the output of rauc info".to_owned())),
     }
 }
 
-/// Writes a bundle into the slot that does not run. `tell` is called with how far it is, in percent, and what is being done.
+/// Writes a bundle to the inactive slot. `tell` receives the progress in percent, and the current step.
 ///
 /// # Errors
 /// [`Error::Program`] in RAUC's words.
@@ -127,7 +125,7 @@ pub async fn install(paths: &Paths, bundle: &Source, mut tell: impl FnMut(u8, &s
         .await
         .map_err(|_| {
             Error::Program(format!(
-                "rauc install is not done after {} s",
+                "rauc install timed out after {} s",
                 WRITE_TIMEOUT.as_secs()
             ))
         })?
@@ -141,7 +139,7 @@ pub async fn install(paths: &Paths, bundle: &Source, mut tell: impl FnMut(u8, &s
 
 type Pipe = Box<dyn AsyncRead + Send + Unpin>;
 
-/// Tells each line that a program writes, until it writes no more.
+/// Sends each line of a program's output, until the output ends.
 async fn read(from: Option<Pipe>, say: mpsc::Sender<String>) {
     let Some(mut from) = from.map(BufReader::new) else {
         return;
@@ -178,22 +176,22 @@ fn progress(line: &str) -> Option<(u8, &str)> {
     Some((percent, rest.trim().trim_end_matches('.')))
 }
 
-/// The last lines of a program, as far as they say why it failed.
+/// The line of a program's output that best explains its failure.
 fn failure_reason<'a>(lines: impl DoubleEndedIterator<Item = &'a str> + Clone) -> String {
     let mut backwards = lines.rev().map(str::trim).filter(|line| !line.is_empty());
-    // RAUC's own word for it; what else it says of failing says less.
+    // RAUC's own summary is more specific than its other error lines.
     if let Some(error) = backwards.clone().find_map(|line| line.strip_prefix("LastError:")) {
         return error.trim().to_owned();
     }
     let error = backwards.clone().find(|line| {
-        // It comes after the reason.
+        // This line follows the actual reason.
         let sums_up = line.starts_with("D-Bus error while installing");
         let line = line.to_ascii_lowercase();
         !sums_up && (line.contains("error") || line.contains("failed"))
     });
     error
         .or_else(|| backwards.next())
-        .unwrap_or("it does not say why")
+        .unwrap_or("no reason given")
         .to_owned()
 }
 
@@ -230,7 +228,7 @@ mod tests {
             "Error creating proxy: Could not connect"
         );
         assert_eq!(failure_reason("a\nb\n\n".lines()), "b");
-        assert_eq!(failure_reason("".lines()), "it does not say why");
+        assert_eq!(failure_reason("".lines()), "no reason given");
     }
 
     #[test]

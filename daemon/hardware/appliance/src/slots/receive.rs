@@ -1,4 +1,4 @@
-//! A bundle on its way in: written to the data partition, bounded by what was announced and by the room there.
+//! Receives a bundle onto the data partition, limited by its announced size and the free space.
 
 use crate::slots::{Error, Paths};
 use bytes::Bytes;
@@ -7,10 +7,10 @@ use std::path::PathBuf;
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt as _;
 
-/// Bytes that must stay free beside a bundle: containers and the cluster's store go on writing.
+/// Space to leave free besides a bundle, in bytes: containers and the cluster's store keep writing.
 const SPARE: u64 = 64 << 20;
 
-/// A bundle on its way in. One that stays half is replaced by the next one.
+/// A bundle being received. A partial bundle is replaced by the next upload.
 #[derive(Debug)]
 pub struct Incoming {
     file: File,
@@ -21,22 +21,24 @@ pub struct Incoming {
 }
 
 impl Incoming {
-    /// Makes room for a bundle of the announced size; what an earlier one left behind is removed.
+    /// Checks the space for a bundle of the announced size, and removes the previous bundle.
     ///
     /// # Errors
     /// [`Error::Bundle`] if there is not enough room.
     pub async fn begin(paths: &Paths, announced: Option<u64>) -> Result<Self, Error> {
         let (folder, path) = (paths.update(), paths.bundle());
-        std::fs::create_dir_all(&folder).map_err(Error::file("making", &folder))?;
+        std::fs::create_dir_all(&folder).map_err(Error::file("creating", &folder))?;
         forget(paths);
         let room = statvfs(&folder)
             .map(|room| room.blocks_available().saturating_mul(room.fragment_size()))
-            .map_err(|errno| Error::file("looking at", &folder)(errno.into()))?;
+            .map_err(|errno| Error::file("checking the free space of", &folder)(errno.into()))?;
         let most = room.saturating_sub(SPARE);
         if announced.is_some_and(|size| size > most) {
             return Err(no_room(announced.unwrap_or_default(), most));
         }
-        let file = File::create(&path).await.map_err(Error::file("making", &path))?;
+        let file = File::create(&path)
+            .await
+            .map_err(Error::file("creating", &path))?;
         Ok(Self {
             file,
             path,
@@ -49,14 +51,12 @@ impl Incoming {
     /// Writes a piece of it.
     ///
     /// # Errors
-    /// If it is more than was announced, or than there is room for.
+    /// If the bundle exceeds its announced size or the free space.
     pub async fn take(&mut self, piece: &Bytes) -> Result<(), Error> {
         self.received += piece.len() as u64;
         if self.received > self.most {
             return Err(match self.announced {
-                Some(size) => {
-                    Error::Bundle(format!("more than the {size} bytes that were announced came in"))
-                }
+                Some(size) => Error::Bundle(format!("received more than the announced {size} bytes")),
                 None => no_room(self.received, self.most),
             });
         }
@@ -66,17 +66,17 @@ impl Incoming {
             .map_err(Error::file("writing", &self.path))
     }
 
-    /// All of it came in: it is on the disk when this returns. Its size in bytes.
+    /// Syncs the complete bundle to disk, and returns its size in bytes.
     ///
     /// # Errors
-    /// If less came in than was announced.
+    /// If fewer bytes arrived than were announced.
     pub async fn finish(mut self) -> Result<u64, Error> {
         if self.received == 0 {
-            return Err(Error::Bundle("no bundle came in".to_owned()));
+            return Err(Error::Bundle("the bundle is empty".to_owned()));
         }
         if let Some(size) = self.announced.filter(|size| *size != self.received) {
             return Err(Error::Bundle(format!(
-                "{} of the {size} bytes that were announced came in",
+                "received only {} of the announced {size} bytes",
                 self.received
             )));
         }
@@ -89,7 +89,7 @@ impl Incoming {
     }
 }
 
-/// Removes a bundle that is not needed (any more).
+/// Removes the bundle's file, if there is one.
 pub(crate) fn forget(paths: &Paths) {
     let path = paths.bundle();
     if let Err(error) = atomicfile::remove(&path) {
@@ -130,8 +130,8 @@ mod tests {
         assert_eq!(receive(Some(6), &[b"abc", b"def"]).await.unwrap(), 6);
         assert_eq!(receive(None, &[b"abc"]).await.unwrap(), 3);
         for (announced, says) in [
-            (Some(4), "more than the 4 bytes"),
-            (Some(7), "6 of the 7 bytes"),
+            (Some(4), "more than the announced 4 bytes"),
+            (Some(7), "6 of the announced 7 bytes"),
             (Some(u64::MAX), "no room"),
         ] {
             let error = receive(announced, &[b"abc", b"def"])

@@ -1,8 +1,8 @@
-//! Starting the board again: at its usual slot, or at the other one for a try.
+//! Reboots the board: into its default slot, or into the other slot on trial.
 //!
-//! The firmware has to know that it is to try the other slot. Raspberry Pi's kernel passes that on: its firmware driver looks at the argument of reboot(2),
-//! finds `tryboot` in it (a kernel that does this has `/dev/vcio`). Debian's kernel does the same with a module
-//! that the image brings (`image/kernel`). A virtual machine's firmware has a port for it.
+//! A trial boot has to be requested from the firmware. Raspberry Pi's kernel (which has `/dev/vcio`) does that when the argument of
+//! reboot(2) contains `tryboot`. Debian's kernel does the same with a module from the image (`image/kernel`). A virtual machine's firmware
+//! has a port for the request.
 
 use crate::slots::{Error, Paths, eeprom};
 use std::fs::OpenOptions;
@@ -11,24 +11,24 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// The argument of reboot(2): no partition in particular, and the flag for one try.
+/// The argument of reboot(2): the default partition, and the flag for a trial boot.
 const TRYBOOT: &str = "0 tryboot";
-/// For systemctl to answer: while the board is switched off, all programs write to the card, which makes it slow.
+/// Timeout for systemctl. During shutdown all programs write to the card, which makes it slow.
 const SYSTEMD_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The program that tells the firmware.
+/// How a trial boot is requested from the firmware.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Firmware {
-    /// The kernel, by the argument of its restart.
+    /// By the kernel, through the argument of reboot(2).
     Pi,
-    /// We, by a virtual machine's port.
+    /// By this crate, through a virtual machine's port.
     Port,
 }
 
-/// The way to this board's firmware.
+/// How to reach this board's firmware.
 ///
 /// # Errors
-/// In words, if its kernel can't tell it, or if its boot EEPROM would not understand.
+/// If the kernel or the boot EEPROM does not support trial boots.
 pub fn firmware(paths: &Paths) -> Result<Firmware, Error> {
     eeprom::check(paths)?;
     if paths.firmware_port().exists() {
@@ -37,22 +37,22 @@ pub fn firmware(paths: &Paths) -> Result<Firmware, Error> {
     if !paths.mailbox().exists() && !paths.tryboot_module().exists() {
         let kernel = std::fs::read_to_string(paths.kernel()).unwrap_or_default();
         return Err(Error::Refused(format!(
-            "this board's kernel ({}) can't ask the Pi's firmware to try another slot. Flash the card anew with a newer image, which can \
-             (image/README.md)",
+            "this board's kernel ({}) cannot request a trial boot from the Pi's firmware. Reflash the card \
+             with a newer image (see image/README.md)",
             kernel.trim()
         )));
     }
     Ok(Firmware::Pi)
 }
 
-/// Starts the board at the other slot, once. Returns when the restart has begun.
+/// Boots the other slot once. Returns when the reboot has started.
 ///
 /// # Errors
-/// If the firmware can't be reached, or the restart does not begin.
+/// If the firmware cannot be reached, or the restart does not begin.
 pub fn into_trial(paths: &Paths) -> Result<(), Error> {
     if firmware(paths)? == Firmware::Port {
         let path = paths.firmware_port();
-        // A port that nobody listens at would hold us up for ever.
+        // Without a listener on the port, a blocking open would never return.
         OpenOptions::new()
             .write(true)
             .custom_flags(nix::libc::O_NONBLOCK)
@@ -63,7 +63,7 @@ pub fn into_trial(paths: &Paths) -> Result<(), Error> {
     restart(paths, Some(TRYBOOT))
 }
 
-/// Starts the board at its usual slot.
+/// Reboots into the default slot.
 ///
 /// # Errors
 /// If the restart does not begin.
@@ -71,8 +71,8 @@ pub fn as_usual(paths: &Paths) -> Result<(), Error> {
     restart(paths, None)
 }
 
-/// True if systemd is ending all that runs here, to restart the board or to switch it off. Also if it does not answer: volumes that stay open
-/// could hold up the board for ever.
+/// True if systemd is rebooting or shutting down. Also true if systemd does not respond, because open volumes could block the shutdown for
+/// ever.
 pub async fn is_under_way(paths: &Paths) -> bool {
     let asked = tokio::process::Command::new(paths.systemctl())
         .arg("is-system-running")
@@ -82,9 +82,7 @@ pub async fn is_under_way(paths: &Paths) -> bool {
     match tokio::time::timeout(SYSTEMD_TIMEOUT, asked).await {
         Ok(answer) => answer.is_ok_and(|output| output.stdout.trim_ascii() == b"stopping"),
         Err(_) => {
-            tracing::warn!(
-                "systemctl does not answer: the board is taken for one that is being switched off"
-            );
+            tracing::warn!("systemctl does not answer: assuming that the board is shutting down");
             true
         }
     }
@@ -121,7 +119,7 @@ mod tests {
         std::fs::write(paths.kernel(), "6.12.107+deb13-arm64\n").unwrap();
         let error = into_trial(&paths).unwrap_err().to_string();
         assert!(
-            error.contains("6.12.107+deb13-arm64") && error.contains("Flash"),
+            error.contains("6.12.107+deb13-arm64") && error.contains("Reflash"),
             "{error}"
         );
     }

@@ -1,4 +1,4 @@
-//! The place of a bundle: RAUC takes a file and a URL alike. Of a URL it reads what it needs, as it needs it, by HTTP's range requests.
+//! A bundle's location. RAUC accepts a file or a URL, which it streams with HTTP range requests.
 
 use crate::slots::Error;
 use std::ffi::OsStr;
@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Longest URL, in bytes.
 const MAX_URL: usize = 2048;
 
-/// The place of a bundle.
+/// A bundle's location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     /// On this board.
@@ -18,10 +18,10 @@ pub enum Source {
 }
 
 impl Source {
-    /// At a URL that somebody wrote.
+    /// Validates a URL from the user.
     ///
     /// # Errors
-    /// [`Error::Bundle`] if it is none by HTTP: RAUC would take it for a file of this board.
+    /// [`Error::Bundle`] if it is not an HTTP or HTTPS URL: RAUC would treat it as a local file.
     pub fn url(text: &str) -> Result<Self, Error> {
         let rest = text.strip_prefix("http://").or(text.strip_prefix("https://"));
         let named = rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with(['/', '?', '#', ':']));
@@ -31,7 +31,7 @@ impl Source {
         }
         let shown: String = text.chars().take(80).collect();
         Err(Error::Bundle(format!(
-            "{shown:?} is not where a bundle can be streamed from: write http://HOST/PATH or https://HOST/PATH"
+            "{shown:?} is not a valid bundle URL: write http://HOST/PATH or https://HOST/PATH"
         )))
     }
 
@@ -43,7 +43,7 @@ impl Source {
         }
     }
 
-    /// For reading a manifest and checking its signature. Who asks about a URL waits for half a minute.
+    /// Timeout for reading a manifest and verifying its signature. For a URL, the client waits 30 seconds.
     pub(crate) fn patience(&self) -> Duration {
         Duration::from_secs(match self {
             Self::File(_) => 120,
@@ -51,10 +51,10 @@ impl Source {
         })
     }
 
-    /// RAUC's reason for refusing this bundle, from what it said: the reason comes last.
+    /// RAUC's reason for rejecting this bundle, which is the last line of its output.
     pub(crate) fn refusal(&self, said: &str) -> String {
         let mut lines = said.lines().rev().map(str::trim).filter(|line| !line.is_empty());
-        let last = lines.next().unwrap_or("RAUC does not say why");
+        let last = lines.next().unwrap_or("RAUC gave no reason");
         let Self::Url(url) = self else {
             return format!("the bundle is refused: {last}");
         };
@@ -63,7 +63,7 @@ impl Source {
             .and_then(|rest| rest.split_once(": "))
             .map_or(last, |(_, why)| why);
         let why = why.strip_prefix("failed to configure streaming: ").unwrap_or(why);
-        // Of a server that says nothing, its HTTP client said more, once for each try.
+        // For an unresponsive server, RAUC's HTTP client logged the details of each attempt.
         let more = |line: &str| {
             let (_, more) = line.split_once("request failed: ")?;
             Some(more.rsplit_once(" (retrying")?.0.to_owned())
@@ -128,7 +128,7 @@ mod tests {
                  Invalid bundle format: Signature size (2576957969186054611) exceeds bundle size\n",
                 "Invalid bundle format: Signature size (2576957969186054611) exceeds bundle size",
             ),
-            ("\n", "RAUC does not say why"),
+            ("\n", "RAUC gave no reason"),
         ] {
             let source = Source::url(url).unwrap();
             assert_eq!(source.refusal(said), format!("{url}: {why}"));

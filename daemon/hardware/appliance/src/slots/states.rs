@@ -1,4 +1,4 @@
-//! The states of slots: RAUC's question to its boot loader, kept beside RAUC's own notes.
+//! The slots' states, which RAUC queries from its bootloader backend. They are stored next to RAUC's own status.
 
 use crate::slots::{Error, Paths, Running, Slot, card, keep};
 use serde::{Deserialize, Serialize};
@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It may start.
+    /// The slot may be booted.
     Good,
-    /// It was never seen healthy since it was written.
+    /// The slot has not been healthy since it was written.
     Bad,
 }
 
@@ -31,14 +31,12 @@ impl std::str::FromStr for State {
         match text {
             "good" => Ok(Self::Good),
             "bad" => Ok(Self::Bad),
-            other => Err(format!(
-                "\"{other}\" is no state of a slot: there are good and bad"
-            )),
+            other => Err(format!("invalid slot state \"{other}\": must be good or bad")),
         }
     }
 }
 
-/// Reads a slot's state. Before anything was noted, the slot that starts is good and the other, which was never seen, bad.
+/// Reads a slot's state. Without a record, the default slot is good and the other slot is bad.
 pub fn get(paths: &Paths, slot: Slot) -> State {
     let all: BTreeMap<Slot, State> = keep::read(&paths.states()).unwrap_or_default();
     let unsaid = || match card::read(paths).usual == slot {
@@ -48,10 +46,10 @@ pub fn get(paths: &Paths, slot: Slot) -> State {
     all.get(&slot).copied().unwrap_or_else(unsaid)
 }
 
-/// Notes it for both slots, so that the other's state does not change by this.
+/// Records a slot's state. Writes both slots, so that the other slot's implicit state does not change.
 ///
 /// # Errors
-/// If the disk can't be written.
+/// If the disk cannot be written.
 pub fn set(paths: &Paths, slot: Slot, state: State) -> Result<(), Error> {
     let other = slot.other();
     let all = BTreeMap::from([(slot, state), (other, get(paths, other))]);
@@ -62,10 +60,10 @@ pub fn set(paths: &Paths, slot: Slot, state: State) -> Result<(), Error> {
     keep::write(&paths.states(), &all)
 }
 
-/// Makes a slot that was tried the usual one, and good.
+/// Makes the slot on trial the default, and marks it as good.
 ///
 /// # Errors
-/// If it is not the one on trial, or the card can't be written.
+/// If no slot is on trial, or the card cannot be written.
 pub fn confirm(paths: &Paths, running: &Running) -> Result<Slot, Error> {
     let slot = match running {
         Running {
@@ -74,9 +72,9 @@ pub fn confirm(paths: &Paths, running: &Running) -> Result<Slot, Error> {
         } => *slot,
         _ => return Err(Error::Refused("no slot is on trial".to_owned())),
     };
-    // A full disk is no reason to lose a healthy update: the card alone decides which slot starts.
+    // A full disk must not fail a healthy update: only `autoboot.txt` decides which slot boots.
     if let Err(error) = set(paths, slot, State::Good) {
-        tracing::warn!(%slot, %error, "noting that the slot is good failed");
+        tracing::warn!(%slot, %error, "cannot mark the slot as good");
     }
     card::set_usual(paths, slot)?;
     Ok(slot)

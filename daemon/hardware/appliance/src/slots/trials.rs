@@ -1,38 +1,39 @@
-//! The outcome of the last try of a slot: noted before the restart, so that the old slot can tell that the new one never came up.
+//! The result of the last trial boot. The trial is recorded before the reboot, so that the old slot can tell that the new slot never came
+//! up.
 
 use crate::slots::{Error, Paths, Running, Slot, keep};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// A try of a slot.
+/// A trial boot of a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     /// The slot.
     pub slot: Slot,
     /// The version in it, as far as its bundle said.
     pub version: Option<String>,
-    /// Its time, by the board's clock; tells one try from another.
+    /// When the trial began, by the board's clock. Distinguishes trials.
     #[serde(default)]
     pub begun: Option<Timestamp>,
-    /// The kernel's start in which it was noted.
+    /// The boot ID at the time of recording.
     pub boot: String,
-    /// True if the board was in a cluster: then it must be in it again.
+    /// True if the board was in a cluster, which it must then rejoin.
     pub member: bool,
     /// Its outcome; none until that is known.
     pub ended: Option<TrialResult>,
 }
 
-/// A try's outcome.
+/// A trial's result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TrialResult {
-    /// The slot is the usual one now.
+    /// The slot is now the default.
     Confirmed,
     /// It was not healthy, and why.
     Failed(String),
 }
 
-/// The state of the last try, seen from what runs now.
+/// The state of the last trial, as seen from the running system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TrialState {
     /// There was none, or the last one was a success.
@@ -45,7 +46,7 @@ pub enum TrialState {
     Failed(String),
 }
 
-/// The state of a try. Pure.
+/// The state of a trial. Pure.
 pub fn outcome(tried: Option<&Trial>, running: &Running, usual: Slot, boot: &str) -> TrialState {
     if running.trial {
         return TrialState::OnTrial;
@@ -62,16 +63,16 @@ pub fn outcome(tried: Option<&Trial>, running: &Running, usual: Slot, boot: &str
             tried.slot
         )),
         None if tried.boot == boot => TrialState::Restarting,
-        // Confirmed, and the power went before that was noted.
+        // Confirmed, but the power failed before that was recorded.
         None if usual == tried.slot && running.slot == Some(tried.slot) => TrialState::Nothing,
         None => TrialState::Failed(format!(
-            "slot {} with {version} was tried{when} and did not last until it could be confirmed: it did not start, hung, or lost power",
+            "slot {} with {version} was tried{when} but never confirmed: it did not boot, hung, or lost power",
             tried.slot
         )),
     }
 }
 
-/// The last try.
+/// The last trial.
 pub fn last(paths: &Paths) -> Option<Trial> {
     keep::read(&paths.tried())
 }
@@ -79,7 +80,7 @@ pub fn last(paths: &Paths) -> Option<Trial> {
 /// Notes that a slot is about to be tried.
 ///
 /// # Errors
-/// If the disk can't be written.
+/// If the disk cannot be written.
 pub fn begin(paths: &Paths, slot: Slot, version: Option<String>, member: bool) -> Result<(), Error> {
     let tried = Trial {
         slot,
@@ -92,10 +93,10 @@ pub fn begin(paths: &Paths, slot: Slot, version: Option<String>, member: bool) -
     keep::write(&paths.tried(), &tried)
 }
 
-/// Notes what came of the slot that is on trial, also of one that was not noted before (tried by hand).
+/// Records the result of the slot on trial, even of a manual trial that was not recorded before.
 ///
 /// # Errors
-/// If the disk can't be written.
+/// If the disk cannot be written.
 pub fn end(paths: &Paths, slot: Slot, version: Option<String>, ended: TrialResult) -> Result<(), Error> {
     let noted = last(paths).filter(|tried| tried.slot == slot && tried.ended.is_none());
     let tried = noted.unwrap_or(Trial {
@@ -115,7 +116,7 @@ pub fn end(paths: &Paths, slot: Slot, version: Option<String>, ended: TrialResul
     )
 }
 
-/// Names this start of the kernel.
+/// The kernel's boot ID.
 pub(crate) fn boot(paths: &Paths) -> String {
     let id = std::fs::read_to_string(paths.boot_id()).unwrap_or_default();
     id.trim().to_owned()
@@ -152,7 +153,7 @@ mod tests {
         assert_eq!(outcome(Some(&open), &b, Slot::A, "two"), TrialState::OnTrial);
         let back = outcome(Some(&open), &a, Slot::A, "three");
         assert!(
-            matches!(&back, TrialState::Failed(why) if why.contains("slot B with 2 was tried at 1970-01-01T00:00:00Z and")),
+            matches!(&back, TrialState::Failed(why) if why.contains("slot B with 2 was tried at 1970-01-01T00:00:00Z but")),
             "{back:?}"
         );
         let moved = runs(Slot::B, false);
@@ -183,7 +184,7 @@ mod tests {
         let kept = last(&paths).unwrap();
         assert_eq!((kept.version.as_deref(), kept.member), (Some("2"), true));
         assert_eq!(kept.ended, Some(TrialResult::Confirmed));
-        // One by hand.
+        // A manual trial.
         end(&paths, Slot::A, Some("3".into()), TrialResult::Failed("x".into())).unwrap();
         assert_eq!(last(&paths).unwrap().slot, Slot::A);
     }
