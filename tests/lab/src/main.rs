@@ -1,4 +1,4 @@
-//! `cargo lab`: the lab for people, and the project's commands for building and testing. One file a verb.
+//! `cargo lab`: local test clusters, and the project's commands for building and testing. Each subcommand has one file.
 
 use std::process::ExitCode;
 
@@ -7,7 +7,7 @@ use clap::Parser;
 mod arrows_table;
 mod verbs;
 
-/// A cluster of boards on this machine, and the project's own commands.
+/// Run a cluster of boards on this machine, and build and test the project.
 #[derive(Debug, Parser)]
 #[command(
     name = "cargo lab",
@@ -19,7 +19,7 @@ mod verbs;
         cargo lab sh board-1 -- ip addr     a command on a board\n  \
         cargo lab power-off board-2         cut its power; `cargo lab start board-2` switches it on\n  \
         cargo lab down                      remove the boards\n  \
-        cargo lab test                      all that CI runs"
+        cargo lab test                      everything that CI runs"
 )]
 struct Arguments {
     #[command(subcommand)]

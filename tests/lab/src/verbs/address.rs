@@ -8,7 +8,7 @@ use lab::Lab;
 
 use super::{Which, number};
 
-/// Give a board another address, as a router may at any moment
+/// Change a board's address, as a DHCP server may at any time
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  cargo lab address board-1 10.9.0.51\n  \
     cargo lab address board-2 10.9.7.12                   another subnet; the switch is its router\n  \
@@ -16,9 +16,9 @@ use super::{Which, number};
 pub struct Address {
     /// The board: board-1, or just 1
     board: String,
-    /// Its only address from now on, of a /24
+    /// The board's new and only address, in a /24
     address: Ipv4Addr,
-    /// The interface that gets it
+    /// The interface that gets the address
     #[arg(long, default_value = "eth0")]
     link: String,
     #[command(flatten)]

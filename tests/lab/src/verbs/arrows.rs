@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::arrows_table::{CRATES, EVERYTHING, FOR_TESTS, PURE, UNSEEN_BY_PURE};
 
-/// Check that crates depend only on those that they may
+/// Check that each crate only has the allowed dependencies
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cargo lab arrows       the table is in tests/lab/src/arrows_table.rs")]
 pub struct Arrows {}

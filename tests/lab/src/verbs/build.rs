@@ -9,7 +9,7 @@ use super::show;
 /// Build the daemon that the boards run
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  cargo lab build\n  \
-    BRAMBLE_BIN=$PWD/target/release/bramble cargo lab up    boards run that one, and nothing is built")]
+    BRAMBLE_BIN=$PWD/target/release/bramble cargo lab up    run that binary instead of building one")]
 pub struct Build {}
 
 impl Build {

@@ -45,7 +45,7 @@ const MOST_MEMORY: u64 = 300_000;
 /// The run of `cargo lab test`: always the same faults, so that chance keeps no change from landing.
 pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "4.5", "--seed", "1"];
 
-/// Random faults under load, after which nothing that was acknowledged may be missing
+/// Inject random faults under load, and check that no acknowledged write is lost
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cargo lab chaos                                    five minutes of everything\n  \
@@ -54,7 +54,7 @@ pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "4.5", "--seed", "1"];
     cargo lab chaos --without power-all --boards 5\n  \
     LAB_KEEP=1 cargo lab chaos --seed 7                the cluster stays up, also after a failure: cargo lab sh 1 --name chaos")]
 pub struct Chaos {
-    /// Time for which faults come
+    /// How long to inject faults
     #[arg(long, default_value = "5")]
     minutes: f64,
     /// Seed of the random choices: kinds of faults, times and boards
@@ -63,13 +63,13 @@ pub struct Chaos {
     /// Number of boards, at most 5
     #[arg(long, default_value = "3")]
     boards: usize,
-    /// The lab's name; runs of different names go on side by side
+    /// The lab's name; runs with different names can run concurrently
     #[arg(long, default_value = "chaos")]
     name: String,
-    /// Only this kind of fault; may be given more than once
+    /// Only this kind of fault; can be repeated
     #[arg(long, value_name = "KIND")]
     only: Vec<Kind>,
-    /// Not this kind of fault; may be given more than once
+    /// Skip this kind of fault; can be repeated
     #[arg(long, value_name = "KIND")]
     without: Vec<Kind>,
 }

@@ -33,7 +33,7 @@ pub const IN_CI: [&str; 7] = [
     "--without-drain",
 ];
 
-/// Faults under a program that writes to a replicated volume, after which no synced record may be missing
+/// Inject faults while a program writes to a replicated volume, and check that no synced record is lost
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples, of `cargo lab failover` with two boards as machines, whose kernel has DRBD:\n  \
@@ -47,28 +47,28 @@ pub const IN_CI: [&str; 7] = [
     LAB_KEEP=1 tests/vm/run failover                   the cluster stays up, also after a failure: cargo lab sh 1 --name failover"
 )]
 pub struct Failover {
-    /// Seeds of the orders in which faults come, one after the other on the same boards: 7, or 1-20
+    /// Seeds for the order of the faults, run in sequence on the same boards: 7, or 1-20
     #[arg(long, alias = "seed", default_value = "1")]
     seeds: Seeds,
-    /// Number of times that each fault comes, for each seed
+    /// Number of times that each fault is injected, per seed
     #[arg(long, default_value = "1")]
     rounds: u64,
-    /// Only this fault; may be given more than once
+    /// Only this fault; can be repeated
     #[arg(long, value_name = "FAULT")]
     only: Vec<Fault>,
-    /// The lab's name; runs of different names go on side by side
+    /// The lab's name; runs with different names can run concurrently
     #[arg(long, default_value = "failover")]
     name: String,
     /// The program that writes
     #[arg(long, value_enum, default_value = "script")]
     program: Program,
-    /// Begin with a local volume, which becomes a replicated one while the program writes to it
+    /// Start with a local volume, and convert it to a replicated volume while the program writes to it
     #[arg(long)]
     from_local: bool,
     /// Do not drain the program's board after the faults
     #[arg(long)]
     without_drain: bool,
-    /// At the end, move the volume to the third board, then have a lost copy replaced; all boards must be machines
+    /// At the end, move the volume to the third board, then replace a lost copy; all boards must be virtual machines
     #[arg(long)]
     third_board: bool,
     /// At the end, give both boards of the volume new disks, and restore it from a backup

@@ -6,7 +6,7 @@ use lab::cargo::cargo;
 
 use super::show;
 
-/// Format the code and let clippy correct what it can
+/// Format the code, and apply clippy's fixes
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cargo lab fix && cargo lab verify")]
 pub struct Fix {}

@@ -29,7 +29,7 @@ use super::{
     story::{self, StepReport},
 };
 
-/// Test the image of the card in QEMU machines: boots, clusters, power cuts, updates
+/// Test the card image in QEMU: boots, clusters, power cuts, updates
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cargo lab image                                        all of it, of the newest image in target/image\n  \
@@ -37,13 +37,13 @@ use super::{
     cargo lab image --only cluster --keep                  three machines that stay, with their ssh commands\n  \
     cross/build && image/build --base debian               makes the image (with a debug daemon here, if there is none)")]
 pub struct Image {
-    /// Only this part; may be given more than once
+    /// Only this part; can be repeated
     #[arg(long, value_name = "PART")]
     only: Vec<Part>,
     /// The image (.img, .img.zst or .img.xz) instead of the newest in target/image
     #[arg(long, value_name = "FILE")]
     image: Option<PathBuf>,
-    /// Leaves the machines of each part on until you press Enter
+    /// Keep each part's machines running until you press Enter
     #[arg(long)]
     keep: bool,
 }
@@ -51,23 +51,23 @@ pub struct Image {
 /// The parts, in the order that they run in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Part {
-    /// One machine: what the kernel can, what the image is, a container in its limits
+    /// One machine: kernel features, the image's contents, a container's resource limits
     Boot,
-    /// Three machines with the same card on one LAN become a cluster and run a service of three
+    /// Three machines with the same card on one LAN form a cluster and run a service with three replicas
     Cluster,
     /// Two machines: `docker compose` on a board, and `.local` names there and in containers
     Shell,
-    /// Three cards as Raspberry Pi Imager writes them become a cluster; a fourth of somebody else stays out until it is asked in
+    /// Three cards written by Raspberry Pi Imager form a cluster; another user's card only joins when invited
     Imager,
-    /// Power cuts in first and later starts: the next start works
+    /// Power cuts during the first boot and later boots: the next boot succeeds
     Cuts,
-    /// `bramble update` from A to B; a broken version and a foreign signature come to nothing
+    /// `bramble update` from A to B; a broken version rolls back, and a foreign signature is rejected
     Update,
     /// `bramble update` of a bundle that the board reads from a URL
     UpdateUrl,
     /// Boards with old boot EEPROMs: a Pi 4's refuses updates and says what to do, a Pi 5's is updated
     OldEeprom,
-    /// Power cuts at ten moments of an update: the next start works, and another `bramble update` goes on
+    /// Power cuts at ten points of an update: the next boot succeeds, and another `bramble update` resumes
     UpdateCuts,
     /// Three machines updated by one `bramble update`, never without a quorum
     Rolling,

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::Args;
 
-/// Make the stand-in images that a lab's registry serves
+/// Build the stand-in images that a lab's registry serves
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  cargo lab images       ubuntu:14.04, nginx:1.10 and others, made of Debian's busybox"

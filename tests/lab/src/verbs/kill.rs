@@ -6,7 +6,7 @@ use lab::Board;
 
 use super::Boards;
 
-/// Kill boards' daemons with SIGKILL, and nothing else: containers go on
+/// Kill boards' daemons with SIGKILL; containers keep running
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  cargo lab kill board-2\n  cargo lab kill 1 2 --name mine")]
 pub struct Kill {

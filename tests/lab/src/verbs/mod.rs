@@ -66,7 +66,7 @@ pub enum Verb {
 }
 
 impl Verb {
-    /// Does it.
+    /// Runs the command.
     pub fn run(self) -> Result<ExitCode> {
         match self {
             Verb::Setup(verb) => verb.run()?,
@@ -102,7 +102,7 @@ impl Verb {
 /// The choice of a lab.
 #[derive(Debug, Clone, Args)]
 pub struct Which {
-    /// The lab's name; labs of different names live side by side
+    /// The lab's name; labs with different names can run side by side
     #[arg(long, default_value = "lab", global = true)]
     name: Name,
 }

@@ -5,7 +5,7 @@ use clap::Args;
 
 use super::Boards;
 
-/// Cut boards' power, all in one moment: daemon, containers and all of /run are gone
+/// Cut the power of boards, all at once: the daemon, containers and /run are lost
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  cargo lab power-off board-2\n  \
     cargo lab power-off 1 2 3 && cargo lab start 1 2 3     a power cut of the whole cluster")]

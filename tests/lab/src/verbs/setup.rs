@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::Args;
 
-/// Install what the lab needs and this machine lacks
+/// Install the packages that the lab needs
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  cargo lab setup        Debian packages by apt-get; does nothing when all are there"

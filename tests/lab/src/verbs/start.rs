@@ -8,14 +8,14 @@ use lab::Board;
 
 use super::Boards;
 
-/// Start boards' daemons, and switch boards on that are off
+/// Start boards' daemons, and power on boards that are off
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  cargo lab start board-2\n  cargo lab start 1 2 3\n  \
-    cargo lab stop 2 && cargo lab start 2 --daemon target/release/bramble     board-2 runs that one from now on"
+    cargo lab stop 2 && cargo lab start 2 --daemon target/release/bramble     board-2 runs that binary from now on"
 )]
 pub struct Start {
-    /// Give the boards this daemon, which they keep
+    /// Run this daemon binary on the boards from now on
     #[arg(long, value_name = "FILE")]
     daemon: Option<PathBuf>,
     #[command(flatten)]

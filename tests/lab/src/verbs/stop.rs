@@ -6,7 +6,7 @@ use lab::Board;
 
 use super::Boards;
 
-/// Ask boards' daemons to end (SIGTERM) and wait for it: containers go on
+/// Stop boards' daemons with SIGTERM and wait for them to exit; containers keep running
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  cargo lab stop board-2")]
 pub struct Stop {

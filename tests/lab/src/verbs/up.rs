@@ -8,7 +8,7 @@ use lab::{Lab, Options, Readiness, Stopwatch, cargo::daemon_binary};
 
 use super::Which;
 
-/// Make a lab, start its boards and wait until they are a cluster
+/// Create a lab, start its boards, and wait until they have formed a cluster
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  cargo lab up\n  cargo lab up --boards 5 --name five\n  \
@@ -21,7 +21,7 @@ pub struct Up {
     /// Let the boards wait for `docker swarm init` and `join`
     #[arg(long)]
     pub by_hand: bool,
-    /// Run Docker's own engine on the boards, to see what it does; implies --by-hand
+    /// Run Docker Engine on the boards, for comparison; implies --by-hand
     #[arg(long)]
     pub docker: bool,
     #[command(flatten)]

@@ -6,7 +6,7 @@ use lab::cargo::cargo;
 
 use super::{arrows::Arrows, show};
 
-/// Check format, lints and who may depend on whom; changes nothing
+/// Check formatting, lints and crate dependencies, without changing anything
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cargo lab verify       `cargo lab fix` corrects what it can")]
 pub struct Verify {}

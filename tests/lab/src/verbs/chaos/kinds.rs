@@ -37,15 +37,15 @@ pub struct Event {
 pub enum Kind {
     /// A daemon is killed
     Kill,
-    /// A daemon ends as asked
+    /// A daemon shuts down cleanly
     Stop,
-    /// Nothing on a board moves
+    /// A board freezes
     Hang,
-    /// A cable is pulled
+    /// A cable is unplugged
     Cut,
-    /// A cable loses what its board sends
+    /// A board's outgoing packets are dropped
     LoseSent,
-    /// A cable loses what is sent to its board
+    /// A board's incoming packets are dropped
     LoseReceived,
     /// A board loses power
     Power,
@@ -59,13 +59,13 @@ pub enum Kind {
     DiskFull,
     /// A card becomes read-only
     DiskReadOnly,
-    /// A card does not write for two seconds
+    /// Writes to a card stall for two seconds
     DiskSlow,
     /// A clock is wrong
     Clock,
-    /// Two boards get each other's card
+    /// Two boards swap cards
     SwapCards,
-    /// Large services and configs are made, and removed together
+    /// Large services and configs are created, and removed together
     LargeObjects,
 }
 

@@ -12,13 +12,13 @@ use crate::verbs::random::draw;
 pub enum Fault {
     /// The board that runs the program loses power
     Power,
-    /// The cable of that board is pulled
+    /// The cable of the board that runs the program is unplugged
     Cut,
     /// The leader's board loses power
     Leader,
-    /// The board that runs the program loses power, then the one that has taken over; the first one is back first
+    /// The program's board loses power, then the board that took over; the first board returns first
     Both,
-    /// The board that runs the program loses power while the other copy gets what it has missed
+    /// The program's board loses power while the other copy is resynchronizing
     Resync,
     /// All boards lose power while the other copy's disk flushes its cache; the board that ran the program is back last
     All,
