@@ -1,5 +1,7 @@
-# # Heimdall: a start page with links to all your web apps # BOARD: Board that stores its data # PORT: Web port = 8081 # TZ: Time zone =
-# Europe/London
+# Heimdall: a start page with links to all your web apps
+# BOARD: Board that stores its data
+# PORT: Web port = 8081
+# TZ: Time zone = Europe/London
 version: "3.8"
 services:
   heimdall:

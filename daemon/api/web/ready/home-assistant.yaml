@@ -1,4 +1,6 @@
-# # Home Assistant: lights, heating and sensors # BOARD: Board that stores its data # TZ: Time zone = Europe/London
+# Home Assistant: lights, heating and sensors
+# BOARD: Board that stores its data
+# TZ: Time zone = Europe/London
 version: "3.8"
 services:
   home-assistant:

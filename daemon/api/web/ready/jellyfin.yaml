@@ -1,5 +1,7 @@
-# # Jellyfin: films and music for every screen # BOARD: Board that stores its data # PORT: Web port = 8096 # Jellyfin plays the files shared
-# by Samba on the same board: choose /media when it asks for a folder.
+# Jellyfin: films and music for every screen
+# BOARD: Board that stores its data
+# PORT: Web port = 8096
+# Jellyfin plays the files shared by Samba on the same board: choose /media when it asks for a folder.
 version: "3.8"
 services:
   jellyfin:

@@ -1,5 +1,8 @@
-# # Mosquitto: an MQTT broker, for messages between devices # BOARD: Board that stores its data # PORT: MQTT port = 1883 # USERNAME: User
-# name for devices = devices # PASSWORD: Password for devices
+# Mosquitto: an MQTT broker, for messages between devices
+# BOARD: Board that stores its data
+# PORT: MQTT port = 1883
+# USERNAME: User name for devices = devices
+# PASSWORD: Password for devices
 version: "3.8"
 services:
   mosquitto:

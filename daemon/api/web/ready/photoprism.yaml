@@ -1,5 +1,7 @@
-# # PhotoPrism: a photo library # BOARD: Board that stores your photos; it should have 4 GB of memory # PORT: Web port = 2342 # PASSWORD:
-# Password of the user admin, 8 characters or more
+# PhotoPrism: a photo library
+# BOARD: Board that stores your photos; it should have 4 GB of memory
+# PORT: Web port = 2342
+# PASSWORD: Password of the user admin, 8 characters or more
 version: "3.8"
 services:
   photoprism:

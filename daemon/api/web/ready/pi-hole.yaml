@@ -1,5 +1,9 @@
-# # Pi-hole: blocks advertisements on the whole network # BOARD: Board that stores its data # PORT: Web port = 8053 # PASSWORD: Password of
-# the admin page # TZ: Time zone = Europe/London # Afterwards, set this board's address as the DNS server in your router.
+# Pi-hole: blocks advertisements on the whole network
+# BOARD: Board that stores its data
+# PORT: Web port = 8053
+# PASSWORD: Password of the admin page
+# TZ: Time zone = Europe/London
+# Afterwards, set this board's address as the DNS server in your router.
 version: "3.8"
 services:
   pihole:

@@ -1,4 +1,7 @@
-# # PostgreSQL: a database # BOARD: Board that stores the data # PORT: Port for clients = 5432 # PASSWORD: Password of the user postgres
+# PostgreSQL: a database
+# BOARD: Board that stores the data
+# PORT: Port for clients = 5432
+# PASSWORD: Password of the user postgres
 version: "3.8"
 services:
   postgres:

@@ -1,5 +1,7 @@
-# # Samba: a shared folder for Windows, Mac and Linux # BOARD: Board that stores the files # PASSWORD: Password of the user pi # Afterwards,
-# open \\BOARD.local\Files on Windows, smb://BOARD.local/Files on a Mac.
+# Samba: a shared folder for Windows, Mac and Linux
+# BOARD: Board that stores the files
+# PASSWORD: Password of the user pi
+# Afterwards, open \\BOARD.local\Files on Windows, smb://BOARD.local/Files on a Mac.
 version: "3.8"
 services:
   samba:

@@ -1,5 +1,7 @@
-# # Uptime Kuma: alerts you when a service goes down # BOARD: Board that stores its data # PORT: Web port = 3001 # Uptime Kuma first asks
-# for a database: choose SQLite.
+# Uptime Kuma: alerts you when a service goes down
+# BOARD: Board that stores its data
+# PORT: Web port = 3001
+# Uptime Kuma first asks for a database: choose SQLite.
 version: "3.8"
 services:
   uptime-kuma:

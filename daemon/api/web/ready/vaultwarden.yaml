@@ -1,5 +1,7 @@
-# # Vaultwarden: a password server for the Bitwarden apps # BOARD: Board that stores your passwords # PORT: Web port = 8443 # Vaultwarden
-# uses a self-signed certificate: your browser warns about it once, and you have to install it on phones.
+# Vaultwarden: a password server for the Bitwarden apps
+# BOARD: Board that stores your passwords
+# PORT: Web port = 8443
+# Vaultwarden uses a self-signed certificate: your browser warns about it once, and you have to install it on phones.
 version: "3.8"
 services:
   vaultwarden:

@@ -91,7 +91,7 @@ pub struct Backup {
     /// Back up everything daily at this time, in this board's time zone, or "off".
     #[arg(long, value_name = "HH:MM", conflicts_with_all = ["volumes", "live", "pause"])]
     schedule: Option<String>,
-    /// Days whose last backup is kept; older backups are removed [default: unchanged, or 14].
+    /// Days whose last backup is kept; older ones are removed [default: unchanged, or 14].
     #[arg(long, value_name = "DAYS", requires = "schedule")]
     keep: Option<usize>,
     /// Check a part of the backups first, and remove old backups afterwards, as the schedule does.
