@@ -2,6 +2,8 @@
 //!
 //! An [`Executor`] gives each task a [`Controller`], [`Networking`] connects tasks to networks, and [`Replication`] keeps copies of
 //! volumes. [`step`] advances a task by one step and returns its new status. This crate must not know containerd or packet filters.
+//!
+//! [`local`] is the same seam for the Engine API: what users do with the containers and images of this board.
 #![deny(missing_docs)]
 
 mod engine;
@@ -9,6 +11,7 @@ mod error;
 pub mod events;
 mod executor;
 mod files;
+pub mod local;
 mod networking;
 mod replication;
 mod step;

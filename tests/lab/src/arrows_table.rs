@@ -59,10 +59,10 @@ pub const CRATES: &[(&str, &[&str])] = &[
         "dataplane",
         &["model", "exec", "nftables", "dns", "netstate", "atomicfile"],
     ),
-    ("containers", &["model", "spec"]),
+    ("containers", &["model", "spec", "exec"]),
     (
         "server",
-        &["admission", "containers", "model", "spec", "atomicfile"],
+        &["admission", "containers", "model", "spec", "atomicfile", "exec"],
     ),
     ("builder", &["model", "images", "server"]),
     ("client", &["model"]),

@@ -16,7 +16,7 @@ mod images_client;
 mod images_server;
 mod leader;
 mod lines;
-mod local;
+
 mod needed_images;
 mod operations;
 mod peers;
@@ -42,6 +42,7 @@ use controlapi::services::{ServiceRequest, SpecSource};
 use controlapi::{access, cluster};
 use errors::refused;
 use exec::events::EventLog;
+use exec::local::{ContainerList as _, LocalRuntime};
 use images_client::ClusterImages;
 use leader::NOT_IN_SWARM;
 use model::{
@@ -137,6 +138,10 @@ impl Backend {
 
 #[async_trait]
 impl server::Backend for Backend {
+    fn runtime(&self) -> Arc<dyn LocalRuntime> {
+        Arc::new(self.runtime.local())
+    }
+
     async fn facts(&self) -> Facts {
         let mut facts = facts::gather(&self.node, &self.runtime, &self.engine).await;
         facts.image_cleanup = self.image_cleanup;
@@ -152,15 +157,6 @@ impl server::Backend for Backend {
 
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         self.references_of_services().await
-    }
-
-    async fn image_ids(&self, names: Vec<String>) -> Result<Vec<String>, Error> {
-        let needed = images::NeededImages {
-            names,
-            ..Default::default()
-        };
-        let ids = self.runtime.images().needed_ids(&needed).await;
-        ids.map_err(|error| Error::Unavailable(error.to_string()))
     }
 
     async fn removed_images(&self) -> Vec<server::backend::RemovedImage> {
@@ -204,10 +200,6 @@ impl server::Backend for Backend {
 
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error> {
         self.image_in_registry(name, auth).await
-    }
-
-    async fn log_in(&self, server: &str, auth: RegistryAuth) -> Result<(), Error> {
-        self.log_in_to_registry(server, auth).await
     }
 
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {

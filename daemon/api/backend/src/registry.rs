@@ -1,15 +1,9 @@
 //! Questions to registries of images.
 
 use super::Backend;
-use images::Credentials;
+use runtime::credentials;
 use server::Error;
 use server::backend::{Distribution, Fallback, RegistryAuth};
-
-/// The credentials in a request, for the registry.
-pub(super) fn credentials(auth: Option<&RegistryAuth>) -> Result<Option<Credentials>, Error> {
-    let Some(auth) = auth else { return Ok(None) };
-    Credentials::read(auth.reveal()).map_err(Error::Invalid)
-}
 
 impl Backend {
     /// An image as its registry has it.
@@ -30,11 +24,5 @@ impl Backend {
                 pulled: unconfirmed.pulled,
             }),
         })
-    }
-
-    /// Checks credentials at their registry.
-    pub(super) async fn log_in_to_registry(&self, server: &str, auth: RegistryAuth) -> Result<(), Error> {
-        let images = self.runtime.images();
-        images.log_in(server, credentials(Some(&auth))?).await
     }
 }

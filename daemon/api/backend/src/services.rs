@@ -1,8 +1,8 @@
 //! Requests for services, as the managers take them.
 
-use super::registry::credentials;
 use controlapi::services::ServiceRequest;
 use model::ServiceSpec;
+use runtime::credentials;
 use server::Error;
 use server::backend::RegistryAuth;
 

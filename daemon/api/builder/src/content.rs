@@ -160,7 +160,7 @@ impl SessionContent {
             return Ok(offered);
         }
         let name = image.tags.first().unwrap_or(&image.id);
-        let copied = self.backend.copy_image(name, &image.id).await;
+        let copied = self.backend.runtime().copy_image(name, &image.id).await;
         copied.map_err(|error| failed(&error))?;
         let offered = self.images.offer(&image.id).await;
         offered.map_err(|error| Status::failed_precondition(format!("{name}: {error}")))

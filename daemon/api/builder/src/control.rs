@@ -160,7 +160,7 @@ impl Control {
             }
             let pull = async {
                 let auth = self.credentials(name).await;
-                let (_, pulling) = self.builder.backend.pull(name, None, auth).await?;
+                let (_, pulling) = self.builder.backend.runtime().pull(name, None, auth).await?;
                 pulling.await
             };
             match pull.await {

@@ -20,7 +20,7 @@ pub async fn follow(builder: Arc<Inner>, shutdown: CancellationToken) {
             () = shutdown.cancelled() => return,
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
         }
-        let containers = builder.backend.containers().await.unwrap_or_default();
+        let containers = builder.backend.runtime().containers().await.unwrap_or_default();
         for id in look(&mut idle, &containers) {
             tracing::info!(container = id, "nobody builds: BuildKit is stopped");
             if let Err(error) = builder.buildkit.stop(&id).await {

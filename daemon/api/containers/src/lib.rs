@@ -29,16 +29,13 @@ pub use cluster::{Cluster, ClusterContainer, ContainerChange, matches};
 pub use create::{
     AskedBoard, ContainerCreateConfig, CreatedContainer, log_warnings, volume_names, volume_option,
 };
+pub use exec::local::Stream;
 pub use inspect::{inspect, networks, of_its_image, summary};
 pub use list::{CreationTime, LIST_FILTERS, ListOptions};
 pub use model::errdefs::Error;
 pub use remove::PrunedContainers;
 
-use futures::stream::BoxStream;
 use std::sync::Arc;
-
-/// Pieces as they come, or the error that ends them.
-pub type Stream<T> = BoxStream<'static, Result<T, String>>;
 
 /// The containers and volumes of a cluster. Cheap to clone.
 #[derive(Clone)]

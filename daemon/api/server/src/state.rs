@@ -8,6 +8,7 @@ use crate::find::find;
 use crate::unconfirmed_images::UnconfirmedImages;
 use containers::Containers;
 use containers::local::LocalContainers;
+use exec::local::LocalRuntime;
 use model::Node;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -20,6 +21,8 @@ const CONCURRENT: usize = 256;
 pub struct ApiState {
     /// The rest of the daemon.
     pub backend: Arc<dyn Backend>,
+    /// This board's containers and images.
+    pub runtime: Arc<dyn LocalRuntime>,
     /// Containers and volumes of all boards.
     pub containers: Containers,
     /// Containers of this board.
@@ -37,7 +40,8 @@ impl ApiState {
     pub fn new(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Self {
         let containers = containers_of(backend.clone());
         Self {
-            local: LocalContainers::new(backend.clone(), containers.clone()),
+            local: LocalContainers::new(backend.runtime(), containers.clone()),
+            runtime: backend.runtime(),
             containers,
             backend,
             builds,

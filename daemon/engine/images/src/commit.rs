@@ -8,21 +8,10 @@ use crate::{ByteStream, Images, Reference, archives, content, records};
 use containerd::{Client, lease, snapshot};
 use containerd_client::types::Descriptor;
 use exec::Error;
+use exec::local::Commit;
 use futures::StreamExt as _;
 use model::{Platform, Timestamp, errdefs};
 use serde_json::{Value, json};
-
-/// Options of `docker commit`.
-pub struct Commit {
-    /// Its name; none if it gets only an id.
-    pub name: Option<String>,
-    /// The person who made it.
-    pub author: String,
-    /// A remark.
-    pub comment: String,
-    /// Changes the defaults of its containers, as instructions of a Dockerfile would.
-    pub change: Box<dyn FnOnce(&mut Value) + Send>,
-}
 
 impl Images {
     /// Makes an image of another one and of what a root file system on top of it, a snapshot of containerd's, has changed: that is one

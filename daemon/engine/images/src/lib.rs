@@ -54,7 +54,7 @@ mod turns;
 pub use attempts::PullAttempts;
 pub use builds::{BuildContent, base_digest};
 pub use cleanup::NeededImages;
-pub use commit::{Commit, parse_tag};
+pub use commit::parse_tag;
 pub use config::{Defaults, ImageConfig, RootFs};
 pub use distribution::{Resolved, Unconfirmed};
 pub use neighbours::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};

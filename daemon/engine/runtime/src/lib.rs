@@ -39,6 +39,6 @@ mod versions;
 
 pub use config::{ChangingLabels, Config};
 pub use executor::{OpenError, Runtime};
-pub use local::{Held, Local, Session};
+pub use local::{Held, Local, credentials};
 pub use paused::PausedNote;
 pub use versions::Versions;

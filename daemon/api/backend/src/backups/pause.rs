@@ -1,6 +1,7 @@
 //! Containers that are paused while a volume is saved.
 
 use crate::Backend;
+use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
 use model::{LocalContainer, LocalMount, LocalState, container_labels};

@@ -2,6 +2,7 @@
 
 use super::steps::StepContext;
 use crate::Backend;
+use exec::local::ContainerList as _;
 use futures::future::join_all;
 use model::{LocalContainer, LocalState, OperationId, Progress, ServiceId, StepOutput, Transfer};
 use runtime::Held;

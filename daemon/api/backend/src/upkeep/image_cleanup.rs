@@ -2,6 +2,7 @@
 
 use crate::Backend;
 use appliance::board::Space;
+use exec::local::ContainerList as _;
 use images::NeededImages;
 use model::Timestamp;
 use std::sync::Arc;

@@ -1,8 +1,9 @@
 //! Actions on containers: start, stop, kill, pause. A task's container that ends is replaced by its service's policy.
 
+use super::LocalContainers;
 use super::find::of_task;
-use super::{Action, LocalContainers};
 use crate::Error;
+use exec::local::Action;
 use model::{LocalContainer, LocalState};
 use std::time::Duration;
 

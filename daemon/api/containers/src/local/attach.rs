@@ -1,8 +1,9 @@
 //! Sessions with containers: what they write and read, and commands in them.
 
 use super::detach::detachable;
-use super::{DetachKeys, LocalContainers, Output, Session};
+use super::{DetachKeys, LocalContainers};
 use crate::Error;
+use exec::local::{Output, Session};
 use futures::StreamExt as _;
 use model::log::Source;
 use model::{LocalExecState, LocalState, LogOptions, Timestamp};
@@ -47,7 +48,7 @@ impl LocalContainers {
         };
         let speaks = container.state == LocalState::Running || container.task.is_standalone();
         let mut session = match options.follow && speaks {
-            true => self.runtime.attach(&container, options.stdin).await?,
+            true => self.runtime.attach(&container, options.stdin),
             false => Session {
                 input: None,
                 output: Box::pin(futures::stream::empty()),
@@ -55,7 +56,7 @@ impl LocalContainers {
         };
         session.output = Box::pin(session.output.filter(selected(stdout, stderr)));
         if options.logs {
-            let lines = self.runtime.lines(&container, past).await?;
+            let lines = self.runtime.lines(&container, past)?;
             let before = lines.map(|line| line.map(|line| (line.source, line.data)));
             session.output = Box::pin(before.chain(session.output));
         }

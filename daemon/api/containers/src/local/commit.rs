@@ -1,7 +1,8 @@
 //! Images of containers.
 
-use super::{Action, Commit, LocalContainers};
+use super::LocalContainers;
 use crate::Error;
+use exec::local::{Action, Commit};
 use model::{LocalContainer, LocalState};
 
 impl LocalContainers {

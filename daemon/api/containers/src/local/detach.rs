@@ -1,8 +1,8 @@
 //! Keys that take a client off a container's terminal and leave the container running: Ctrl-P Ctrl-Q, unless it names others.
 
-use super::Session;
 use crate::Error;
 use bytes::{Bytes, BytesMut};
+use exec::local::Session;
 use futures::StreamExt as _;
 use tokio::sync::{mpsc, oneshot};
 

@@ -5,16 +5,15 @@ mod attach;
 mod commit;
 mod detach;
 mod find;
-mod runtime;
 mod stats;
 
 pub use attach::AttachOptions;
 pub use detach::DetachKeys;
 pub(crate) use find::choose;
-pub use runtime::{Action, Commit, LocalRuntime, Output, Session};
 pub use stats::StatsOptions;
 
 use crate::Containers;
+use exec::local::LocalRuntime;
 use std::sync::Arc;
 
 /// The containers of this board. Cheap to clone.

@@ -1,7 +1,8 @@
 //! Resources that containers use: `docker stats`.
 
-use super::{LocalContainers, LocalRuntime};
+use super::LocalContainers;
 use crate::{Error, Stream};
+use exec::local::LocalRuntime;
 use model::{LocalContainer, LocalSample, LocalState};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;

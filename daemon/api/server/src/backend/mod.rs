@@ -19,7 +19,7 @@ pub use requests::{ContextRequest, InitRequest, JoinRequest, NewContext, Rotate,
 use crate::Error;
 use async_trait::async_trait;
 use backups::Backups;
-use containers::local::LocalRuntime;
+use exec::local::LocalRuntime;
 use hardware::Hardware;
 use model::{
     BoardReport, Cluster, ClusterSpec, Condition, Config, ConfigSpec, Event, Grant, Hidden, LogLine,
@@ -61,7 +61,9 @@ pub struct RemovedImage {
 
 /// Everything that the Engine API asks of the rest of the daemon. Methods below `place` are asked only where that is [`Place::Here`].
 #[async_trait]
-pub trait Backend: LocalRuntime + Peers + containers::Cluster {
+pub trait Backend: Peers + containers::Cluster {
+    /// This board's containers and images.
+    fn runtime(&self) -> Arc<dyn LocalRuntime>;
     /// This board and its part in the cluster.
     async fn facts(&self) -> Facts;
     /// The report of this board for whoever stands before it.
@@ -88,10 +90,6 @@ pub trait Backend: LocalRuntime + Peers + containers::Cluster {
     async fn removed_images(&self) -> Vec<RemovedImage>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error>;
-    /// The ids of this board's images that these names mean. Lists of images lack the digests of those that users made.
-    async fn image_ids(&self, names: Vec<String>) -> Result<Vec<String>, Error>;
-    /// Checks credentials at their registry.
-    async fn log_in(&self, server: &str, auth: RegistryAuth) -> Result<(), Error>;
 
     /// Installing images on boards.
     fn updates(&self) -> &dyn Updates;

@@ -5,7 +5,7 @@ use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{FromRequestParts as _, Request};
 use axum::response::Response;
 use bytes::Bytes;
-use containers::local::Session;
+use exec::local::Session;
 use futures::stream::SplitStream;
 use futures::{SinkExt as _, StreamExt as _};
 use std::time::Duration;

@@ -17,7 +17,7 @@ pub(crate) async fn add_sizes(
     let all = containers.iter().zip(shown);
     let here = all.filter(|(container, _)| container.state != LocalState::Dead);
     let (containers, shown): (Vec<&LocalContainer>, Vec<&mut Value>) = here.unzip();
-    let sizes = state.backend.sizes(&containers).await?;
+    let sizes = state.runtime.sizes(&containers).await?;
     for (shown, (changed, image)) in shown.into_iter().zip(sizes) {
         shown["SizeRw"] = changed.into();
         shown["SizeRootFs"] = (changed + image).into();

@@ -59,7 +59,7 @@ fn warning(condition: &Condition, own_id: &str) -> String {
 /// Containers and images; what can't be counted now is no reason to say nothing of the board.
 async fn counts(state: &ApiState) -> Value {
     let (containers, images) =
-        futures::join!(listed(state.backend.containers()), listed(state.backend.images()));
+        futures::join!(listed(state.runtime.containers()), listed(state.runtime.images()));
     let count = |fits: fn(LocalState) -> bool| containers.iter().filter(|one| fits(one.state)).count();
     json!({
         "Containers": containers.len(),

@@ -25,7 +25,7 @@ pub(crate) async fn auth(State(state): State<ApiState>, request: Request) -> Res
     let body = body::read(&parts.headers, body).await?;
     let sent: Login = body::json(&body)?;
     let encoded = RegistryAuth::new(BASE64_URL_SAFE.encode(&body));
-    state.backend.log_in(&sent.serveraddress, encoded).await?;
+    state.runtime.log_in(&sent.serveraddress, encoded).await?;
     Ok(Json(json!({ "Status": "Login Succeeded", "IdentityToken": "" })))
 }
 

@@ -25,7 +25,7 @@ pub(crate) async fn disk_usage(
 ) -> Result<Json<Value>, HttpError> {
     let kinds: Vec<&str> = query.values("type").collect();
     let wanted = |kind: &str| kinds.is_empty() || kinds.contains(&kind);
-    let containers = state.backend.containers().await?;
+    let containers = state.runtime.containers().await?;
     let mut shown = json!({ "BuildCache": null, "BuilderSize": 0, "Containers": null, "Images": null, "LayersSize": 0, "Volumes": null });
     if wanted("volume") {
         let mut volumes = state.backend.volumes().usage().await?;
@@ -42,7 +42,7 @@ pub(crate) async fn disk_usage(
         shown["BuildCache"] = cache.into();
     }
     if wanted("image") {
-        let all = state.backend.images().await?;
+        let all = state.runtime.images().await?;
         let lines = all.iter().map(|image| image_line(image, &all, &containers));
         shown["Images"] = lines.collect();
         shown["LayersSize"] = layers_size(&all).into();

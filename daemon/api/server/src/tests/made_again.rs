@@ -149,13 +149,13 @@ async fn every_field_is_shown_and_taken_again() {
     assert_eq!(place["Aliases"], json!(["www"]));
     assert_eq!(place["IPAMConfig"], json!({ "IPv4Address": "10.0.1.9" }));
 
-    let first = mock_backend.made.lock().unwrap().clone().unwrap().0;
+    let first = mock_backend.runtime.made.lock().unwrap().clone().unwrap().0;
     create(&mock_backend, &request(&shown)).await;
     let again = inspect(&mock_backend).await;
     for part in ["Config", "HostConfig", "NetworkSettings"] {
         assert_eq!(again[part], shown[part], "{part}");
     }
-    let second = mock_backend.made.lock().unwrap().clone().unwrap().0;
+    let second = mock_backend.runtime.made.lock().unwrap().clone().unwrap().0;
     let container = |spec: &model::ServiceSpec| spec.task_template.container_spec.clone();
     assert_eq!(container(&second), container(&first));
     // Its hardware address is none that its user has chosen.

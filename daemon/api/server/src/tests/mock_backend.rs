@@ -8,15 +8,17 @@ mod peers;
 
 pub(crate) use cluster::standalone;
 
+use super::mock_runtime::MockRuntime;
 use crate::backend::*;
 use crate::{Backend, Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
 use cluster::node;
 use containers::CreatedContainer;
+use exec::local::LocalRuntime;
 use futures::StreamExt as _;
 use model::*;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
@@ -26,6 +28,7 @@ pub(crate) type Creation = Result<Result<CreatedContainer, Error>, Unanswered>;
 /// A cluster of one node and one service, with one container on this board.
 #[derive(Default)]
 pub(crate) struct MockBackend {
+    pub runtime: Arc<MockRuntime>,
     pub place: Mutex<Option<Place>>,
     pub forwarded: Mutex<Vec<String>>,
     /// The board that is taken for the leader, for one request.
@@ -47,26 +50,19 @@ pub(crate) struct MockBackend {
     pub other_untrusted: bool,
     /// True once a leader was found. Until then a worker knows no containers of other boards.
     pub leader_found: AtomicBool,
-    /// True of a board whose containerd does not answer.
-    pub containerd_hangs: bool,
     /// True of a board that is in no swarm and has containers.
     pub standalone: bool,
-    /// Counts the restarts of the container: each of its processes has another number.
-    pub restarts: AtomicU32,
-    /// Restarts that containerd has noticed. Each time it is asked, it first answers with these, and then notices the others.
-    pub noticed_restarts: AtomicU32,
-    /// Counts the questions for all containers.
-    pub listed: AtomicUsize,
     /// Counts the questions for the other board's images.
     pub images_listed: AtomicUsize,
-    /// The last standalone container that was made.
-    pub made: Mutex<Option<(ServiceSpec, Standalone)>>,
     /// Images that are noted as removed.
     pub removed: Mutex<Vec<RemovedImage>>,
 }
 
 #[async_trait]
 impl Backend for MockBackend {
+    fn runtime(&self) -> Arc<dyn LocalRuntime> {
+        self.runtime.clone()
+    }
     fn volumes(&self) -> &dyn crate::backend::volumes::Volumes {
         self
     }
@@ -142,9 +138,6 @@ impl Backend for MockBackend {
     }
     async fn unlock_key(&self) -> Result<String, Error> {
         Ok(String::new())
-    }
-    async fn log_in(&self, _: &str, _: RegistryAuth) -> Result<(), Error> {
-        Ok(())
     }
     async fn resolve_image(&self, name: &str, _: Option<RegistryAuth>) -> Result<Distribution, Error> {
         Ok(Distribution {
@@ -252,9 +245,6 @@ impl Backend for MockBackend {
     }
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         Ok(spec::ServiceReferences::default())
-    }
-    async fn image_ids(&self, _: Vec<String>) -> Result<Vec<String>, Error> {
-        Ok(Vec::new())
     }
     async fn removed_images(&self) -> Vec<RemovedImage> {
         self.removed.lock().unwrap().clone()

@@ -1,14 +1,17 @@
-//! The mocked backend as a runtime with one container.
+//! A mock runtime with one container and one image.
 
-use super::mock_backend::{MockBackend, standalone};
+use super::mock_backend::standalone;
 use crate::Error;
-use crate::backend::Stream;
 use async_trait::async_trait;
 use bytes::Bytes;
-use containers::local::{Action, Commit, LocalRuntime, Session};
+use exec::local::{
+    Action, Commit, ContainerFiles, ContainerList, ContainerProcesses, Execs, LocalEvents, LocalImages,
+    LocalRuntime, Session, Stream,
+};
 use futures::future::BoxFuture;
 use model::*;
-use std::sync::atomic::Ordering;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 
 /// The one container.
 fn container() -> LocalContainer {
@@ -24,17 +27,33 @@ fn container() -> LocalContainer {
     container
 }
 
-impl MockBackend {
+#[derive(Default)]
+pub(crate) struct MockRuntime {
+    /// True of a board whose containerd does not answer.
+    pub containerd_hangs: AtomicBool,
+    /// Counts the restarts of the container: each of its processes has another number.
+    pub restarts: AtomicU32,
+    /// Restarts that containerd has noticed. Each time it is asked, it first answers with these, and then notices the others.
+    pub noticed_restarts: AtomicU32,
+    /// Counts the questions for all containers.
+    pub listed: AtomicUsize,
+    /// The last standalone container that was made.
+    pub made: Mutex<Option<(ServiceSpec, Standalone)>>,
+}
+
+impl MockRuntime {
     /// Waits for containerd's answer.
     async fn containerd(&self) {
-        if self.containerd_hangs {
+        if self.containerd_hangs.load(Ordering::Relaxed) {
             std::future::pending::<()>().await;
         }
     }
 }
 
+impl LocalRuntime for MockRuntime {}
+
 #[async_trait]
-impl LocalRuntime for MockBackend {
+impl ContainerList for MockRuntime {
     async fn containers(&self) -> Result<Vec<LocalContainer>, Error> {
         self.listed.fetch_add(1, Ordering::Relaxed);
         self.containerd().await;
@@ -56,36 +75,10 @@ impl LocalRuntime for MockBackend {
     async fn sizes(&self, containers: &[&LocalContainer]) -> Result<Vec<(u64, u64)>, Error> {
         Ok(vec![(1, 2); containers.len()])
     }
-    async fn lines(&self, _: &LocalContainer, _: LogOptions) -> Result<Stream<LogLine>, Error> {
-        let line = LogLine {
-            node: NodeId::default(),
-            service: ServiceId::default(),
-            task: "t1234".into(),
-            source: log::Source::Stderr,
-            at: Timestamp::UNIX_EPOCH,
-            data: Bytes::from_static(b"hi\n"),
-        };
-        Ok(Box::pin(futures::stream::iter([Ok(line)])))
-    }
-    async fn attach(&self, _: &LocalContainer, _: bool) -> Result<Session, Error> {
-        let output = futures::stream::iter([Ok((log::Source::Stderr, Bytes::from_static(b"hi\n")))]);
-        Ok(Session {
-            input: None,
-            output: Box::pin(output),
-        })
-    }
-    async fn processes(&self, _: &LocalContainer, _: &str) -> Result<LocalProcesses, Error> {
-        Ok(LocalProcesses::default())
-    }
-    async fn sample(&self, asked: &LocalContainer) -> Result<LocalSample, Error> {
-        let runs = asked.pid == container().pid + self.restarts.load(Ordering::Relaxed);
-        let interface = runs.then(|| ("eth0".to_owned(), [0; 8]));
-        Ok(LocalSample {
-            pids: (3, None),
-            networks: interface.into_iter().collect(),
-            ..LocalSample::default()
-        })
-    }
+}
+
+#[async_trait]
+impl ContainerProcesses for MockRuntime {
     async fn act(&self, container: &LocalContainer, act: Action) -> Result<(), Error> {
         // As the runtime, which does not check the container.
         match act {
@@ -99,6 +92,40 @@ impl LocalRuntime for MockBackend {
     async fn wait_for_exit(&self, _: &LocalContainer, _: WaitCondition) -> Result<i64, Error> {
         Ok(3)
     }
+    fn lines(&self, _: &LocalContainer, _: LogOptions) -> Result<Stream<LogLine>, Error> {
+        let line = LogLine {
+            node: NodeId::default(),
+            service: ServiceId::default(),
+            task: "t1234".into(),
+            source: log::Source::Stderr,
+            at: Timestamp::UNIX_EPOCH,
+            data: Bytes::from_static(b"hi\n"),
+        };
+        Ok(Box::pin(futures::stream::iter([Ok(line)])))
+    }
+    fn attach(&self, _: &LocalContainer, _: bool) -> Session {
+        let output = futures::stream::iter([Ok((log::Source::Stderr, Bytes::from_static(b"hi\n")))]);
+        Session {
+            input: None,
+            output: Box::pin(output),
+        }
+    }
+    async fn processes(&self, _: &LocalContainer, _: &str) -> Result<LocalProcesses, Error> {
+        Ok(LocalProcesses::default())
+    }
+    async fn sample(&self, asked: &LocalContainer) -> Result<LocalSample, Error> {
+        let runs = asked.pid == container().pid + self.restarts.load(Ordering::Relaxed);
+        let interface = runs.then(|| ("eth0".to_owned(), [0; 8]));
+        Ok(LocalSample {
+            pids: (3, None),
+            networks: interface.into_iter().collect(),
+            ..LocalSample::default()
+        })
+    }
+}
+
+#[async_trait]
+impl ContainerFiles for MockRuntime {
     async fn stat_path(&self, _: &LocalContainer, path: &str) -> Result<LocalPath, Error> {
         Ok(LocalPath {
             name: path.to_owned(),
@@ -129,7 +156,11 @@ impl LocalRuntime for MockBackend {
             kind: 1,
         }])
     }
-    async fn create_exec(&self, _: &LocalContainer, exec: LocalExec) -> Result<String, Error> {
+}
+
+#[async_trait]
+impl Execs for MockRuntime {
+    fn create_exec(&self, _: &LocalContainer, exec: LocalExec) -> Result<String, Error> {
         let id = exec.console_size.map_or("e1234", |_| "sized");
         Ok(id.into())
     }
@@ -145,7 +176,7 @@ impl LocalRuntime for MockBackend {
     async fn resize_exec(&self, _: &str, _: u32, _: u32) -> Result<(), Error> {
         Ok(())
     }
-    async fn exec(&self, id: &str) -> Result<LocalExecState, Error> {
+    fn exec(&self, id: &str) -> Result<LocalExecState, Error> {
         let exec = LocalExec {
             stdout: true,
             console_size: (id == "sized").then_some((24, 80)),
@@ -157,6 +188,10 @@ impl LocalRuntime for MockBackend {
             ..LocalExecState::default()
         })
     }
+}
+
+#[async_trait]
+impl LocalImages for MockRuntime {
     async fn images(&self) -> Result<Vec<LocalImage>, Error> {
         self.containerd().await;
         Ok(vec![LocalImage {
@@ -253,6 +288,15 @@ impl LocalRuntime for MockBackend {
     async fn save(&self, _: Vec<(String, Vec<String>)>) -> Result<Stream<Bytes>, Error> {
         Ok(Box::pin(futures::stream::iter([Ok(Bytes::from_static(b"tar"))])))
     }
+    async fn image_ids(&self, _: Vec<String>) -> Result<Vec<String>, Error> {
+        Ok(Vec::new())
+    }
+    async fn log_in(&self, _: &str, _: Hidden<String>) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+impl LocalEvents for MockRuntime {
     fn publish_pruned(&self, _: &'static str, _: u64) {}
     fn publish_event(&self, _: &LocalContainer, _: &str, _: &[(&str, String)]) {}
     fn events_since(&self, since: Option<Timestamp>) -> (Vec<Event>, Stream<Event>) {

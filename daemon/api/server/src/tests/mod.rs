@@ -20,6 +20,7 @@ mod volumes;
 
 use mock_backend::{MockBackend, ask, ask_as, ask_backend};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 #[tokio::test]
@@ -49,10 +50,11 @@ async fn clients_that_want_a_minimum_of_dockers_engine_go_on() {
 
 #[tokio::test(start_paused = true)]
 async fn a_board_whose_containerd_hangs_answers() {
-    let mock_backend = MockBackend {
-        containerd_hangs: true,
-        ..MockBackend::default()
-    };
+    let mock_backend = MockBackend::default();
+    mock_backend
+        .runtime
+        .containerd_hangs
+        .store(true, Ordering::Relaxed);
     let answer = ask_backend(Arc::new(mock_backend), "GET", "/info", "");
     let answer = tokio::time::timeout(Duration::from_secs(60), answer).await;
     let (status, said) = answer.unwrap();

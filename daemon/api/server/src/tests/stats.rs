@@ -24,7 +24,7 @@ async fn following_stats_lists_the_containers_once() {
     let mock_backend = Arc::new(MockBackend::default());
     let lines: Vec<_> = follow(&mock_backend).await.take(5).collect().await;
     assert!(lines.len() == 5 && lines.iter().all(Result::is_ok), "{lines:?}");
-    assert_eq!(mock_backend.listed.load(Ordering::Relaxed), 1);
+    assert_eq!(mock_backend.runtime.listed.load(Ordering::Relaxed), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -34,6 +34,6 @@ async fn a_restarted_containers_network_is_followed() {
     for _ in 0..3 {
         let line = lines.by_ref().skip(2).next().await.unwrap().unwrap();
         assert!(String::from_utf8_lossy(&line).contains("eth0"), "{line:?}");
-        mock_backend.restarts.fetch_add(1, Ordering::Relaxed);
+        mock_backend.runtime.restarts.fetch_add(1, Ordering::Relaxed);
     }
 }

@@ -1,10 +1,8 @@
 //! `docker diff`: what a container changed of its image.
 
-use super::Local;
 use fsutil::root::Root;
 use fsutil::rootfs::RootFs;
-use model::errdefs;
-use model::{LocalChange, LocalContainer, LocalLayers};
+use model::{LocalChange, LocalLayers};
 use std::collections::HashSet;
 use std::fs::Metadata;
 use std::io::{Error, Result};
@@ -27,33 +25,22 @@ const PLACES: [&str; 10] = [
     "/sys",
 ];
 
-impl Local {
-    /// Lists what a container changed of its root.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::Unavailable`], or if its layers can't be read.
-    pub async fn changes(
-        &self,
-        container: &LocalContainer,
-    ) -> std::result::Result<Vec<LocalChange>, errdefs::Error> {
-        let LocalLayers { upper, mut lower, .. } = self.layers(&container.id).await?;
-        let compared = self.transfer_thread().await?.run(move || {
-            let own = Root::at(Path::new(&upper))?;
-            if lower.is_empty() {
-                return changed(&own, None);
-            }
-            let image = RootFs {
-                layers: LocalLayers {
-                    upper: lower.remove(0),
-                    lower,
-                    ..LocalLayers::default()
-                },
-                ..RootFs::default()
-            };
-            changed(&own, Some(&image.open()?))
-        });
-        Ok(compared.await??)
+/// Compares the writable layer of a container with the layers below. Blocks.
+pub(super) fn of(layers: LocalLayers) -> Result<Vec<LocalChange>> {
+    let LocalLayers { upper, mut lower, .. } = layers;
+    let own = Root::at(Path::new(&upper))?;
+    if lower.is_empty() {
+        return changed(&own, None);
     }
+    let image = RootFs {
+        layers: LocalLayers {
+            upper: lower.remove(0),
+            lower,
+            ..LocalLayers::default()
+        },
+        ..RootFs::default()
+    };
+    changed(&own, Some(&image.open()?))
 }
 
 /// Something in a container's own layer.

@@ -4,6 +4,7 @@ use super::Local;
 use crate::exec_store::Exec;
 use crate::oci;
 use crate::oci::User;
+use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use model::{ContainerSpec, LocalLayers, errdefs};
 use oci_spec::runtime::Process;

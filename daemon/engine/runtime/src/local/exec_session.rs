@@ -8,6 +8,8 @@ use containerd::{Client, ignore_not_found};
 use containerd_client::services::v1::{
     CloseIoRequest, DeleteProcessRequest, ExecProcessRequest, StartRequest, WaitRequest,
 };
+use exec::local::{LocalEvents as _, Session};
+use futures::StreamExt as _;
 use model::errdefs;
 use model::log::Source;
 use nix::sys::stat::Mode;
@@ -15,21 +17,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::unix::pipe::{OpenOptions, Receiver, Sender};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
+use tokio_stream::wrappers::ReceiverStream;
 
 /// Pieces that may wait for a reader: a slow one slows the command down.
 const QUEUE: usize = 16;
 const CHUNK_SIZE: usize = 32 << 10;
-
-/// The input and output of a running command.
-pub struct Session {
-    /// Takes what it reads; dropping it is the end of that. None if nobody writes to it.
-    pub input: Option<mpsc::Sender<Bytes>>,
-    /// Its output; ends with it.
-    pub output: mpsc::Receiver<(Source, Bytes)>,
-    /// Dropped with the rest when the client is gone.
-    pub alive: Option<oneshot::Sender<()>>,
-}
 
 /// Removes the pipes' files.
 struct Pipes(PathBuf);
@@ -113,15 +106,14 @@ pub(super) async fn start(
         let code = listen(&local.engine.client, &exec, [&stdout, &stderr], &out).await;
         exec.end(code);
         let more = [("execID", exec.id.clone()), ("exitCode", code.to_string())];
-        local.publish(&exec.container, "exec_die", &more);
+        local.publish_event(&exec.container, "exec_die", &more);
         let _ = done.send(true);
         // Only now: the reader's end of the stream means that the exit code can be asked for.
         drop((out, pipes));
     });
     Ok(Session {
         input,
-        output,
-        alive: None,
+        output: Box::pin(ReceiverStream::new(output).map(Ok)),
     })
 }
 

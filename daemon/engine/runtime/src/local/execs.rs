@@ -1,9 +1,11 @@
 //! `docker exec`: creating, starting and inspecting commands in containers.
 
 use super::Local;
-use super::exec_session::{self, Session};
+use super::exec_session;
 use crate::exec_store::Exec;
 use crate::probe::{self, Answer};
+use async_trait::async_trait;
+use exec::local::{Execs, LocalEvents as _, Session};
 use model::errdefs;
 use model::{LocalContainer, LocalExec, LocalExecState, LocalState};
 use std::time::Duration;
@@ -12,15 +14,35 @@ use std::time::Duration;
 const MAX_COMMAND: usize = 128 << 10;
 
 impl Local {
-    /// Notes a command that is to be run in a container; its id.
+    /// Runs a line of a shell in a container, as the container's own user, and waits for its end.
     ///
     /// # Errors
-    /// [`errdefs::Error::Conflict`] if the container does not run.
-    pub fn create_exec(
+    /// If it can't be run, takes longer than `limit`, or ends with another code than 0: with what it said.
+    pub async fn run_line(
         &self,
         container: &LocalContainer,
-        wanted: LocalExec,
-    ) -> Result<String, errdefs::Error> {
+        line: &str,
+        limit: Duration,
+    ) -> Result<(), String> {
+        let args = ["/bin/sh", "-c", line].map(str::to_owned);
+        let folder = self.engine.run_folder(&container.id);
+        let answer = probe::run(&self.engine.client, &container.id, &folder, &args, limit).await;
+        match answer.map_err(|error| error.to_string())? {
+            Answer { code: Some(0), .. } => Ok(()),
+            Answer {
+                code: Some(code),
+                output,
+            } => Err(format!("it ended with code {code}: {output}")),
+            Answer { code: None, output } => {
+                Err(format!("it was killed after {} s: {output}", limit.as_secs()))
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Execs for Local {
+    fn create_exec(&self, container: &LocalContainer, wanted: LocalExec) -> Result<String, errdefs::Error> {
         may_exec(container)?;
         if wanted.args.first().is_none_or(String::is_empty) {
             return Err(errdefs::Error::Invalid("No exec command specified".to_owned()));
@@ -50,7 +72,7 @@ impl Local {
         self.engine
             .execs
             .add(Exec::new(id.clone(), container.clone(), wanted))?;
-        self.publish(
+        self.publish_event(
             container,
             &format!("exec_create: {line}"),
             &[("execID", id.clone())],
@@ -58,41 +80,12 @@ impl Local {
         Ok(id)
     }
 
-    /// Runs a line of a shell in a container, as the container's own user, and waits for its end.
-    ///
-    /// # Errors
-    /// If it can't be run, takes longer than `limit`, or ends with another code than 0: with what it said.
-    pub async fn run_line(
-        &self,
-        container: &LocalContainer,
-        line: &str,
-        limit: Duration,
-    ) -> Result<(), String> {
-        let args = ["/bin/sh", "-c", line].map(str::to_owned);
-        let folder = self.engine.run_folder(&container.id);
-        let answer = probe::run(&self.engine.client, &container.id, &folder, &args, limit).await;
-        match answer.map_err(|error| error.to_string())? {
-            Answer { code: Some(0), .. } => Ok(()),
-            Answer {
-                code: Some(code),
-                output,
-            } => Err(format!("it ended with code {code}: {output}")),
-            Answer { code: None, output } => {
-                Err(format!("it was killed after {} s: {output}", limit.as_secs()))
-            }
-        }
-    }
-
-    /// Starts a command. Dropping the session leaves it running.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::Invalid`] if there is no such program, [`errdefs::Error::Conflict`] if it was started before.
-    pub async fn start_exec(&self, id: &str, size: Option<(u32, u32)>) -> Result<Session, errdefs::Error> {
+    async fn start_exec(&self, id: &str, size: Option<(u32, u32)>) -> Result<Session, errdefs::Error> {
         let exec = self.engine.execs.find(id)?;
         may_exec(&exec.container)?;
         exec.start()?;
         let line = exec.wanted.args.join(" ");
-        self.publish(
+        self.publish_event(
             &exec.container,
             &format!("exec_start: {line}"),
             &[("execID", id.to_owned())],
@@ -112,11 +105,7 @@ impl Local {
         started.unwrap_or_else(|error| Err(errdefs::Error::Internal(error.to_string())))
     }
 
-    /// Gives a command's terminal another size.
-    ///
-    /// # Errors
-    /// If there is no such command, or it does not run.
-    pub async fn resize_exec(&self, id: &str, height: u32, width: u32) -> Result<(), errdefs::Error> {
+    async fn resize_exec(&self, id: &str, height: u32, width: u32) -> Result<(), errdefs::Error> {
         let exec = self.engine.execs.find(id)?;
         if !exec.state().running() {
             return Err(errdefs::Error::Conflict(format!(
@@ -126,11 +115,7 @@ impl Local {
         self.resize(&exec.container, id, height, width).await
     }
 
-    /// A command and how far it came.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::NotFound`]
-    pub fn exec(&self, id: &str) -> Result<LocalExecState, errdefs::Error> {
+    fn exec(&self, id: &str) -> Result<LocalExecState, errdefs::Error> {
         let exec = self.engine.execs.find(id)?;
         let state = exec.state();
         Ok(LocalExecState {

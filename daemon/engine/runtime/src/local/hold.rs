@@ -44,7 +44,7 @@ impl Local {
                 let _ = hold.wait_for(|stage| *stage != Hold::Ending).await;
             }
             if let Some(process) = &process {
-                self.wait_for_exit(container, WaitCondition::NotRunning).await?;
+                self.exit_code(container, WaitCondition::NotRunning).await?;
                 process.record_exit().await?;
             }
             Ok::<_, errdefs::Error>(())

@@ -9,10 +9,12 @@ use crate::holds;
 use crate::layers::layers;
 use crate::oci::StoredSpec;
 use crate::standalone::{RestartState, will_restart};
+use async_trait::async_trait;
 use containerd::{SNAPSHOTTER, ignore_not_found, snapshot, status_error};
 use containerd_client::services::v1::snapshots::UsageRequest;
 use containerd_client::services::v1::{Container as Record, GetRequest};
 use containerd_client::types::v1::{Process, Status};
+use exec::local::ContainerList;
 use fsutil::threads::run_blocking;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use model::errdefs;
@@ -28,36 +30,17 @@ use tonic::Code;
 const BATCH: usize = 64;
 /// Containers whose processes are asked for at the same time.
 const AT_ONCE: usize = 16;
+/// Containers whose sizes are measured concurrently.
+const SIZES_AT_ONCE: usize = 8;
 
-impl Local {
-    /// All containers of this board, newest first.
-    ///
-    /// # Errors
-    /// If containerd can't be asked.
-    pub async fn containers(&self) -> Result<Vec<LocalContainer>, errdefs::Error> {
+#[async_trait]
+impl ContainerList for Local {
+    async fn containers(&self) -> Result<Vec<LocalContainer>, errdefs::Error> {
         let listed = Box::pin(self.list());
         self.engine.client.unless_silent(listed).await
     }
 
-    async fn list(&self) -> Result<Vec<LocalContainer>, errdefs::Error> {
-        let mut records = self.engine.client.records().await?;
-        let (mut images, mut all, mut batch) = (HashMap::new(), Vec::new(), Vec::new());
-        while let Some(record) = records.try_next().await? {
-            batch.push(record);
-            if batch.len() == BATCH {
-                all.extend(self.describe_all(std::mem::take(&mut batch), &mut images).await?);
-            }
-        }
-        all.extend(self.describe_all(batch, &mut images).await?);
-        all.sort_by_key(|container| std::cmp::Reverse(container.created));
-        Ok(all)
-    }
-
-    /// One container by its whole id.
-    ///
-    /// # Errors
-    /// If containerd can't be asked.
-    pub async fn container(&self, id: &str) -> Result<Option<LocalContainer>, errdefs::Error> {
+    async fn container(&self, id: &str) -> Result<Option<LocalContainer>, errdefs::Error> {
         let Some(record) = self.engine.client.record(id).await? else {
             return Ok(None);
         };
@@ -65,11 +48,7 @@ impl Local {
         Ok(shown.into_iter().next())
     }
 
-    /// One container by its whole id, as soon as this board has taken the change `edition` of a standalone one.
-    ///
-    /// # Errors
-    /// If containerd can't be asked.
-    pub async fn container_since(
+    async fn container_since(
         &self,
         id: &str,
         edition: u64,
@@ -92,6 +71,49 @@ impl Local {
                 return Ok(found);
             }
         }
+    }
+
+    async fn layers(&self, id: &str) -> Result<LocalLayers, errdefs::Error> {
+        Ok(layers(&snapshot::mounts(&self.engine.client, id).await?))
+    }
+
+    async fn sizes(&self, containers: &[&LocalContainer]) -> Result<Vec<(u64, u64)>, errdefs::Error> {
+        // Many containers share an image, and measuring an image takes one call to containerd for each layer.
+        let mut images: HashMap<&str, u64> = HashMap::new();
+        for container in containers {
+            let id = container.image_id.as_str();
+            if !images.contains_key(id) {
+                images.insert(id, self.engine.images.size(id).await?);
+            }
+        }
+        let changed = containers
+            .iter()
+            .map(|container| self.changed_bytes(&container.id));
+        let changed: Vec<_> = changed.collect();
+        let changed: Vec<u64> = stream::iter(changed)
+            .buffered(SIZES_AT_ONCE)
+            .try_collect()
+            .await?;
+        let images = containers
+            .iter()
+            .map(|container| images[container.image_id.as_str()]);
+        Ok(changed.into_iter().zip(images).collect())
+    }
+}
+
+impl Local {
+    async fn list(&self) -> Result<Vec<LocalContainer>, errdefs::Error> {
+        let mut records = self.engine.client.records().await?;
+        let (mut images, mut all, mut batch) = (HashMap::new(), Vec::new(), Vec::new());
+        while let Some(record) = records.try_next().await? {
+            batch.push(record);
+            if batch.len() == BATCH {
+                all.extend(self.describe_all(std::mem::take(&mut batch), &mut images).await?);
+            }
+        }
+        all.extend(self.describe_all(batch, &mut images).await?);
+        all.sort_by_key(|container| std::cmp::Reverse(container.created));
+        Ok(all)
     }
 
     /// Those of containerd's containers that are ours, with all that is kept of them. `images`: what those say of containers that
@@ -134,10 +156,7 @@ impl Local {
     }
 
     /// The size of a container's changes to its root, in bytes.
-    ///
-    /// # Errors
-    /// If containerd can't be asked.
-    pub async fn changed_bytes(&self, id: &str) -> Result<u64, errdefs::Error> {
+    async fn changed_bytes(&self, id: &str) -> Result<u64, errdefs::Error> {
         let request = UsageRequest {
             snapshotter: SNAPSHOTTER.to_owned(),
             key: id.to_owned(),
@@ -145,14 +164,6 @@ impl Local {
         let usage = ignore_not_found(self.engine.client.snapshots().usage(request).await)
             .map_err(status_error("size"))?;
         Ok(usage.map_or(0, |usage| u64::try_from(usage.into_inner().size).unwrap_or(0)))
-    }
-
-    /// The folders that make up a container's root.
-    ///
-    /// # Errors
-    /// If containerd can't be asked.
-    pub async fn layers(&self, id: &str) -> Result<LocalLayers, errdefs::Error> {
-        Ok(layers(&snapshot::mounts(&self.engine.client, id).await?))
     }
 
     /// The containers' first processes. containerd's own list asks one shim after the other, and waits up to two seconds for each that is

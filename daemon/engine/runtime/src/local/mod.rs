@@ -1,26 +1,24 @@
-//! Requests of users to this very board: `docker ps`, `exec`, `cp` and their like.
+//! The runtime's side of `exec::local`: `docker ps`, `exec`, `cp` and other requests to this board.
 //!
-//! Containers here are tasks': they are looked at, entered and ended here, but made and removed by the managers alone. Standalone ones are
-//! started here, too.
+//! Users inspect, enter and stop containers here, and start standalone ones. Only the managers create and remove containers.
 
 mod archive;
-mod attach;
 mod changes;
-mod commit;
-mod events_since;
+mod events;
 mod exec_process;
 mod exec_session;
 mod execs;
 mod hold;
+mod images;
 mod list;
-mod logs;
 mod ports;
+mod processes;
 mod signals;
 mod stats;
 mod top;
 mod wait;
 
-pub use exec_session::Session;
+pub use self::images::credentials;
 pub use hold::Held;
 
 use crate::engine::Engine;
@@ -31,3 +29,5 @@ use std::sync::Arc;
 pub struct Local {
     pub(crate) engine: Arc<Engine>,
 }
+
+impl exec::local::LocalRuntime for Local {}

@@ -2,11 +2,12 @@
 //! container is started here too, and stays as people leave it.
 
 use super::Local;
-use crate::container::{Container, container_event};
+use crate::container::Container;
 use crate::errors::not_running;
 use crate::standalone::Process;
 use containerd_client::services::v1::{KillRequest, PauseTaskRequest, ResizePtyRequest};
 use exec::Error;
+use exec::local::LocalEvents as _;
 use model::errdefs;
 use model::{LocalContainer, LocalState, WaitCondition};
 use std::sync::Arc;
@@ -38,7 +39,7 @@ impl Local {
             // No process runs that could get the signal. If it was to end the container, nothing is started again.
             return Ok(());
         }
-        self.publish(container, "kill", &[("signal", number.to_string())]);
+        self.publish_event(container, "kill", &[("signal", number.to_string())]);
         self.send(container, number).await?;
         if ends {
             self.thaw(container).await;
@@ -97,7 +98,7 @@ impl Local {
         let _restarting = self.standalone(container).map(|process| process.lock.restart());
         self.stop(container, signal, grace).await?;
         self.start(container).await?;
-        self.publish(container, "restart", &[]);
+        self.publish_event(container, "restart", &[]);
         Ok(())
     }
 
@@ -118,7 +119,7 @@ impl Local {
         container: &LocalContainer,
         signal: u32,
     ) -> Result<bool, errdefs::Error> {
-        self.publish(container, "kill", &[("signal", signal.to_string())]);
+        self.publish_event(container, "kill", &[("signal", signal.to_string())]);
         match self.send(container, signal).await {
             Ok(()) => {
                 self.thaw(container).await;
@@ -182,13 +183,13 @@ impl Local {
             return Ok(());
         }
         let grace = grace.unwrap_or_else(|| own.grace());
-        let ended = self.wait_for_exit(container, WaitCondition::NotRunning);
+        let ended = self.exit_code(container, WaitCondition::NotRunning);
         self.kill_after(grace, container, ended).await?;
         if let Some(process) = process {
             // The next `docker inspect` is to show its exit code.
             process.record_exit().await?;
         }
-        self.publish(container, "stop", &[]);
+        self.publish_event(container, "stop", &[]);
         Ok(())
     }
 
@@ -210,7 +211,7 @@ impl Local {
                     .pause(request)
                     .await
                     .map_err(not_running(id))?;
-                self.publish(container, "pause", &[]);
+                self.publish_event(container, "pause", &[]);
             }
             (LocalState::Paused, false) => own.resume().await.map_err(not_running(id))?,
             (LocalState::Paused, true) => {
@@ -250,14 +251,8 @@ impl Local {
         // As with Docker, a command's terminal has no such event.
         if exec.is_empty() {
             let size = [("height", height.to_string()), ("width", width.to_string())];
-            self.publish(container, "resize", &size);
+            self.publish_event(container, "resize", &size);
         }
         Ok(())
-    }
-
-    /// Publishes an event of a container.
-    pub fn publish(&self, container: &LocalContainer, action: &str, more: &[(&str, String)]) {
-        let event = container_event(&container.id, &container.task, action, more);
-        self.engine.events.publish(event);
     }
 }

@@ -1,35 +1,14 @@
 //! `docker stats`: from control groups of either version, and the counters of a container's interfaces.
 
-use super::Local;
-use crate::oci;
-use model::errdefs;
-use model::{LocalContainer, LocalSample, Timestamp};
+use model::{LocalSample, Timestamp};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Nanoseconds in the kernel's ticks (USER_HZ is 100 on all platforms of Linux).
 const TICK: u64 = 10_000_000;
 
-impl Local {
-    /// Reads the resources that a container has used up to now; none if it does not run.
-    ///
-    /// # Errors
-    /// If the kernel's files can't be read.
-    pub async fn sample(&self, container: &LocalContainer) -> Result<LocalSample, errdefs::Error> {
-        let group = oci::control_group(&container.task, &container.id);
-        let pid = container.pid;
-        let sample = tokio::task::spawn_blocking(move || sample(Path::new("/"), &group, pid)).await;
-        let mut sample = sample.map_err(|error| errdefs::Error::Internal(error.to_string()))?;
-        if container.task.is_on_host() {
-            // What all of the board sends and receives is not the container's.
-            sample.networks.clear();
-        }
-        Ok(sample)
-    }
-}
-
 /// `group` is the path of its control group in each hierarchy.
-fn sample(root: &Path, group: &str, pid: u32) -> LocalSample {
+pub(super) fn sample(root: &Path, group: &str, pid: u32) -> LocalSample {
     let mut sample = LocalSample {
         at: Timestamp::now(),
         ..LocalSample::default()
@@ -189,6 +168,7 @@ fn networks(text: &str) -> Vec<(String, [u64; 8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::oci;
 
     fn write(root: &Path, files: &[(&str, &str)]) {
         for (path, text) in files {

@@ -1,10 +1,7 @@
 //! `docker top`: as `ps -ef` has it, from `/proc`; other columns come from the board's own `ps`.
 
-use super::Local;
-use crate::errors::not_running;
-use containerd_client::services::v1::ListPidsRequest;
 use model::errdefs;
-use model::{LocalContainer, LocalProcesses, LocalState, Timestamp};
+use model::{LocalProcesses, Timestamp};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::time::Duration;
@@ -14,51 +11,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The kernel's ticks in a second.
 const TICKS: u64 = 100;
 
-impl Local {
-    /// Lists the processes of a container; `args` are those of `ps`.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::Conflict`] if it does not run, [`errdefs::Error::Invalid`] for arguments that can't be.
-    pub async fn processes(
-        &self,
-        container: &LocalContainer,
-        args: &str,
-    ) -> Result<LocalProcesses, errdefs::Error> {
-        let id = &container.id;
-        if !matches!(container.state, LocalState::Running | LocalState::Paused) {
-            return Err(errdefs::Error::Conflict(format!("container {id} is not running")));
-        }
-        let request = ListPidsRequest {
-            container_id: id.clone(),
-        };
-        let answer = self
-            .engine
-            .client
-            .tasks()
-            .list_pids(request)
-            .await
-            .map_err(not_running(id))?;
-        let pids: BTreeSet<u32> = answer
-            .into_inner()
-            .processes
-            .iter()
-            .map(|process| process.pid)
-            .collect();
-        let shown = match args.trim() {
-            "" | "-ef" => {
-                tokio::task::spawn_blocking(move || from_proc(Path::new("/"), &pids, Timestamp::now()))
-                    .await
-                    .map_err(|error| errdefs::Error::Internal(error.to_string()))?
-            }
-            args => from_ps(args, &pids).await?,
-        };
-        self.publish(container, "top", &[]);
-        Ok(shown)
-    }
-}
-
 /// The columns of `ps -ef`.
-fn from_proc(root: &Path, pids: &BTreeSet<u32>, now: Timestamp) -> LocalProcesses {
+pub(super) fn from_proc(root: &Path, pids: &BTreeSet<u32>, now: Timestamp) -> LocalProcesses {
     // Programs choose their names and arguments, which may be no UTF-8.
     let read = |path: &str| {
         let bytes = std::fs::read(root.join(path)).unwrap_or_default();
@@ -144,7 +98,7 @@ fn names(passwd: &str) -> HashMap<String, String> {
 }
 
 /// The board's own `ps`, of which only the container's lines are shown (Docker's way).
-async fn from_ps(args: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, errdefs::Error> {
+pub(super) async fn from_ps(args: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, errdefs::Error> {
     let words: Vec<&str> = args.split_whitespace().collect();
     let ran = tokio::process::Command::new("ps")
         .args(&words)

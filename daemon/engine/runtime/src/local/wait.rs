@@ -5,18 +5,14 @@ use crate::exit_status::ExitStatus;
 use containerd_client::services::v1::WaitRequest;
 use model::errdefs;
 use model::{LocalContainer, LocalState, WaitCondition};
-use std::time::Duration;
 use tokio::sync::broadcast::error::RecvError;
 
-/// For the last lines of a container that has ended to be in its log.
-const LOG_TIMEOUT: Duration = Duration::from_secs(10);
-
 impl Local {
-    /// Waits for a container; the code that it ended with.
+    /// Waits for a container's exit code.
     ///
     /// # Errors
     /// If containerd can't be asked.
-    pub async fn wait_for_exit(
+    pub(super) async fn exit_code(
         &self,
         container: &LocalContainer,
         until: WaitCondition,
@@ -54,21 +50,6 @@ impl Local {
                 Err(RecvError::Closed) => break,
             }
         }
-        Ok(code)
-    }
-
-    /// The same as `docker wait` has it: all that the container wrote is in its log then.
-    ///
-    /// # Errors
-    /// Those of [`Local::wait_for_exit`].
-    pub async fn wait(
-        &self,
-        container: &LocalContainer,
-        until: WaitCondition,
-    ) -> Result<i64, errdefs::Error> {
-        let code = self.wait_for_exit(container, until).await?;
-        // One that is started again at once may have a new log by now, which goes on.
-        let _ = tokio::time::timeout(LOG_TIMEOUT, self.engine.logs.closed(&container.id)).await;
         Ok(code)
     }
 

@@ -10,7 +10,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use bytes::Bytes;
-use containers::local::Action;
+use exec::local::Action;
 use futures::FutureExt as _;
 use model::WaitCondition;
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ pub(super) async fn top(
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
     let shown = state
-        .backend
+        .runtime
         .processes(&container, query.text("ps_args").unwrap_or_default())
         .await?;
     Ok(Json(json!({ "Titles": shown.titles, "Processes": shown.rows })))
@@ -137,7 +137,7 @@ pub(super) async fn wait(
     };
     let container = state.local.find(&id).await?;
     let answer = async move {
-        let answer = match state.backend.wait_for_exit(&container, until).await {
+        let answer = match state.runtime.wait_for_exit(&container, until).await {
             Ok(code) => json!({ "StatusCode": code, "Error": null }),
             Err(error) => json!({ "StatusCode": -1, "Error": { "Message": error.to_string() } }),
         };

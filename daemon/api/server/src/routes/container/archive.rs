@@ -41,7 +41,7 @@ pub(super) async fn look(
     OwnContainer(container): OwnContainer,
     query: Query,
 ) -> Result<Response, HttpError> {
-    let found = state.backend.stat_path(&container, path(&query)?).await?;
+    let found = state.runtime.stat_path(&container, path(&query)?).await?;
     Ok(([stat_header(&found)], "").into_response())
 }
 
@@ -51,7 +51,7 @@ pub(super) async fn read(
     OwnContainer(container): OwnContainer,
     query: Query,
 ) -> Result<Response, HttpError> {
-    let (found, archive) = state.backend.read(&container, path(&query)?).await?;
+    let (found, archive) = state.runtime.read(&container, path(&query)?).await?;
     let kind = (
         header::CONTENT_TYPE,
         HeaderValue::from_static("application/x-tar"),
@@ -72,7 +72,7 @@ pub(super) async fn write(
         to_user: query.flag("copyUIDGID"),
     };
     state
-        .backend
+        .runtime
         .write(&container, path(&query)?, how, archive)
         .await?;
     Ok(StatusCode::OK)
@@ -83,7 +83,7 @@ pub(super) async fn export(
     State(state): State<ApiState>,
     OwnContainer(container): OwnContainer,
 ) -> Result<Response, HttpError> {
-    let archive = state.backend.export(&container).await?;
+    let archive = state.runtime.export(&container).await?;
     let kind = (
         header::CONTENT_TYPE,
         HeaderValue::from_static("application/octet-stream"),
@@ -96,7 +96,7 @@ pub(super) async fn changes(
     State(state): State<ApiState>,
     OwnContainer(container): OwnContainer,
 ) -> Result<Json<Value>, HttpError> {
-    let all = state.backend.changes(&container).await?;
+    let all = state.runtime.changes(&container).await?;
     Ok(Json(
         all.iter()
             .map(|change| json!({ "Path": change.path, "Kind": change.kind }))

@@ -27,7 +27,7 @@ pub(super) async fn logs(
     let container = state.local.find(&id).await?;
     let framing = Framing::of(container.terminal);
     let (timestamps, details) = (query.flag("timestamps"), query.flag("details"));
-    let lines = state.backend.lines(&container, options).await?;
+    let lines = state.runtime.lines(&container, options)?;
     let pieces = lines.map(move |line| {
         line.map(|line| {
             let mut before = String::new();

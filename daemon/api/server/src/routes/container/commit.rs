@@ -9,7 +9,7 @@ use axum::Json;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
-use containers::local::Commit;
+use exec::local::Commit;
 use model::{CreateRequest, LocalContainer, Node};
 use serde_json::{Value, json};
 use spec::ImageChanges;
@@ -89,9 +89,9 @@ pub(super) async fn on_untrusted(state: &ApiState, node: &Node, request: Request
             node.description.hostname
         ))
     })?;
-    state.backend.copy_image(id, id).await?;
+    state.runtime.copy_image(id, id).await?;
     if let Some(name) = name {
-        state.backend.tag(&images::find(state, id).await?, &name).await?;
+        state.runtime.tag(&images::find(state, id).await?, &name).await?;
     }
     Ok((StatusCode::CREATED, Json(json!({ "Id": id }))).into_response())
 }

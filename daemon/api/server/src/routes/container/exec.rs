@@ -61,7 +61,7 @@ pub(super) async fn create(
         privileged: wanted.privileged,
         detach_keys,
     };
-    let id = state.backend.create_exec(&container, exec).await?;
+    let id = state.runtime.create_exec(&container, exec)?;
     Ok((StatusCode::CREATED, Json(json!({ "Id": id }))).into_response())
 }
 
@@ -79,14 +79,14 @@ pub(super) async fn start(
     } else {
         body::json(&content)?
     };
-    let known = state.backend.exec(&id).await?;
+    let known = state.runtime.exec(&id)?;
     // Whoever starts it says what is to be read, also of a command that was made with a terminal.
     let framing = Framing::of(wanted.tty);
     let sizes = [wanted.console_size, known.exec.console_size];
     let size = sizes.into_iter().flatten().find(|size| *size != (0, 0));
     if wanted.detach {
         // Dropping the session leaves the command running.
-        state.backend.start_exec(&id, size).await?;
+        state.runtime.start_exec(&id, size).await?;
         return Ok(StatusCode::OK.into_response());
     }
     // As with Docker, errors from here on go to the stream.
@@ -101,7 +101,7 @@ pub(super) async fn resize(
     query: Query,
 ) -> Result<StatusCode, HttpError> {
     let (height, width) = query.terminal_size()?;
-    state.backend.resize_exec(&id, height, width).await?;
+    state.runtime.resize_exec(&id, height, width).await?;
     Ok(StatusCode::OK)
 }
 
@@ -110,7 +110,7 @@ pub(super) async fn inspect(
     State(state): State<ApiState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, HttpError> {
-    let state = state.backend.exec(&id).await?;
+    let state = state.runtime.exec(&id)?;
     let exec = &state.exec;
     let mut process = json!({
         "tty": exec.tty,

@@ -24,7 +24,7 @@ pub(super) async fn inspect(
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
     let mut container = state.local.find(&id).await?;
-    container.layers = state.backend.layers(&container.id).await?;
+    container.layers = state.runtime.layers(&container.id).await?;
     let facts = state.backend.facts().await;
     let mut shown = containers::inspect(&container, &facts.cgroup_version);
     if let Some(standalone) = &container.task.origin.standalone {

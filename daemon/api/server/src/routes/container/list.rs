@@ -34,7 +34,7 @@ pub(super) async fn list(
         Some(known) => of_others(&state, known, &query).await?,
         None => Default::default(),
     };
-    let mut own = state.backend.containers().await?;
+    let mut own = state.runtime.containers().await?;
     let time = options.creation_time(&own, known.as_deref().unwrap_or_default())?;
     let known = known.as_deref().map(by_id);
     if let Some(known) = &known {

@@ -23,7 +23,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use containers::ClusterContainer;
-use containers::local::Session;
+use exec::local::Session;
 use futures::StreamExt as _;
 use model::Node;
 use model::log::Source;

@@ -35,7 +35,7 @@ pub(super) async fn prune(State(state): State<ApiState>, query: Query) -> Result
     let fits =
         |task: &Task| filters.prunes(&container_labels(task)) && !state.builds.has_container(&task.name());
     let pruned = state.containers.prune(until, fits).await?;
-    state.backend.publish_pruned("container", pruned.reclaimed);
+    state.runtime.publish_pruned("container", pruned.reclaimed);
     let deleted = Some(pruned.ids).filter(|deleted| !deleted.is_empty());
     Ok(Json(
         json!({ "ContainersDeleted": deleted, "SpaceReclaimed": pruned.reclaimed }),

@@ -47,7 +47,7 @@ pub(crate) async fn follow(
     let asked_by_board = forwarded.is_some();
     // A worker asks the leader for what happens in the cluster, and every board for its own containers.
     let of_cluster = asked_by_board && query.flag(others::OF_CLUSTER);
-    let (here, coming_here) = state.backend.events_since(since);
+    let (here, coming_here) = state.runtime.events_since(since);
     let mut past: Vec<_> = here.into_iter().map(ScopedEvent::of_board).collect();
     let mut coming = coming_here.map_ok(ScopedEvent::of_board).boxed();
     // Only managers know what happens in the cluster; a board that is none tells of itself, as with Docker.

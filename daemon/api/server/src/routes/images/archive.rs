@@ -50,7 +50,7 @@ pub(super) async fn save(
         let Found { image, node } = images.find(&name)?;
         platforms::check(&image, &name, query, "platform")?;
         if node.is_some() {
-            state.backend.copy_image(&name, &image.id).await?;
+            state.runtime.copy_image(&name, &image.id).await?;
         }
         // An id or a digest is no name that it could be loaded under.
         let tag = meant(&image, &name)
@@ -58,7 +58,7 @@ pub(super) async fn save(
             .map(|_| familiar(&name));
         add(&mut wanted, image.id, tag);
     }
-    let archive = state.backend.save(wanted).await?;
+    let archive = state.runtime.save(wanted).await?;
     let mut response = stream(archive).into_response();
     response.headers_mut().insert(
         header::CONTENT_TYPE,
@@ -95,7 +95,7 @@ fn with_tags(all: &[LocalImage], name: &str) -> Vec<String> {
 /// `POST /images/load`
 pub(super) async fn load(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
     let loaded = match state
-        .backend
+        .runtime
         .load(decompressed(incoming(request.into_body())))
         .await
     {

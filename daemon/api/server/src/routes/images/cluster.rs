@@ -98,7 +98,7 @@ impl ClusterImages {
     /// # Errors
     /// If this board's own images can't be told.
     pub async fn read(state: &ApiState, forwarded: bool) -> Result<Self, Error> {
-        let own = state.backend.images().await?;
+        let own = state.runtime.images().await?;
         let others = match forwarded {
             true => Vec::new(),
             false => others(state).await,
@@ -178,7 +178,7 @@ fn is_referenced(image: &LocalImage, references: &ServiceReferences) -> bool {
 /// # Errors
 /// 404 if there is none.
 pub(super) async fn find(state: &ApiState, wanted: &str, forwarded: bool) -> Result<Found, Error> {
-    let own = state.backend.images().await?;
+    let own = state.runtime.images().await?;
     if let Some(image) = find_settled(&own, wanted) {
         return Ok(Found { image, node: None });
     }

@@ -41,7 +41,7 @@ pub(super) async fn list(
     let filters = query.filters(&KNOWN)?;
     let mut all = cluster::list(&state, forwarded.is_some()).await?;
     if client_version >= HAS_CONTAINERS {
-        count_containers(&mut all, &state.backend.containers().await?);
+        count_containers(&mut all, &state.runtime.containers().await?);
     }
     let place = |key: &str| {
         let named = filters.values(key).next();

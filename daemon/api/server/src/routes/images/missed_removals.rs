@@ -48,7 +48,7 @@ async fn remove_left_images(backend: Arc<dyn Backend>) -> Result<(), Error> {
     let answers = answers.into_iter().filter_map(|(_, answer)| answer.ok());
     let own = state.backend.removed_images().await;
     let removed = earliest(answers.flatten(), own);
-    for image in state.backend.images().await? {
+    for image in state.runtime.images().await? {
         for one in removed.iter().filter(|one| is_left(&image, one)) {
             remove_if_unused(&state, &image, &one.name).await?;
         }

@@ -115,7 +115,7 @@ async fn tag(state: &ApiState, image: &LocalImage, query: &Query) -> Result<Resp
         Some(tag) => format!("{repo}:{tag}"),
         None => repo.to_owned(),
     };
-    state.backend.tag(image, &to).await?;
+    state.runtime.tag(image, &to).await?;
     Ok(StatusCode::CREATED.into_response())
 }
 
@@ -142,7 +142,7 @@ async fn search() -> HttpError {
 /// # Errors
 /// 404 if there is none.
 pub(crate) async fn find(state: &ApiState, wanted: &str) -> Result<LocalImage, Error> {
-    containers::images::find(state.backend.images().await?, wanted)
+    containers::images::find(state.runtime.images().await?, wanted)
 }
 
 /// True for an image without a tag, such as one that was pulled by its digest for a service.

@@ -66,7 +66,7 @@ async fn pull(state: ApiState, name: &str, query: &Query, headers: &HeaderMap) -
     let (platform, auth) = (platform(query)?, registry_auth(headers));
     let shown = familiar(&full);
     // Docker, too, says that there is no such image before anything else.
-    let (digest, mut pulling) = state.backend.pull(&full, platform, auth).await?;
+    let (digest, mut pulling) = state.runtime.pull(&full, platform, auth).await?;
     let (out, pieces) = mpsc::channel(8);
     tokio::spawn(async move {
         let version = full.rsplit_once('@').map_or_else(
@@ -85,7 +85,7 @@ async fn pull(state: ApiState, name: &str, query: &Query, headers: &HeaderMap) -
                 () = out.closed() => return,
                 _ = looks.tick() => {}
             }
-            if let Some((current, total)) = state.backend.pulled_bytes(&full) {
+            if let Some((current, total)) = state.runtime.pulled_bytes(&full) {
                 let detail = json!({ "current": current, "total": total });
                 let part = json!({ "status": "Downloading", "progressDetail": detail, "id": version });
                 // A client that reads slowly misses some: the pull does not wait for it.
@@ -134,7 +134,7 @@ async fn import(state: ApiState, query: &Query, request: Request) -> Result<Resp
         (Some(repo), Some(tag)) => vec![format!("{repo}:{tag}")],
     };
     let (archive, platform) = (decompressed(incoming(request.into_body())), platform(query)?);
-    let id = state.backend.import(archive, config, names, platform).await?;
+    let id = state.runtime.import(archive, config, names, platform).await?;
     Ok(lines(Box::pin(futures::stream::iter([Ok(line(
         &json!({ "status": id }),
     ))]))))

@@ -89,7 +89,6 @@ impl Push {
     }
 
     async fn one(&self, images: &ClusterImages, name: &str) -> Result<(), Error> {
-        let backend = &self.state.backend;
         let Found { image, node } = images.find(name).map_err(|error| match error {
             Error::NotFound(_) => Error::NotFound(format!("tag does not exist: {}", familiar(name))),
             error => error,
@@ -101,9 +100,12 @@ impl Push {
         if let Some(node) = node {
             let copying = format!("Copying the image from {}", node.description.hostname);
             self.say(&json!({ "status": copying })).await?;
-            backend.copy_image(name, &image.id).await?;
+            self.state.runtime.copy_image(name, &image.id).await?;
         }
-        let pushing = backend.push(&image, name, self.platform.clone(), self.auth.clone());
+        let pushing = self
+            .state
+            .runtime
+            .push(&image, name, self.platform.clone(), self.auth.clone());
         let mut steps = pushing.await?;
         while let Some(step) = steps.next().await {
             let step = step.map_err(Error::Internal)?;

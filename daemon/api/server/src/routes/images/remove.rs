@@ -50,8 +50,8 @@ pub(super) async fn remove(
     // The beginning of an id may fit another image elsewhere.
     let name = meant(&found, wanted).unwrap_or(&found.id);
     let mut own = None;
-    if let Ok(image) = images::find(state.backend.images().await?, name) {
-        let containers = state.backend.containers().await?;
+    if let Ok(image) = images::find(state.runtime.images().await?, name) {
+        let containers = state.runtime.containers().await?;
         own = Some((plan(&image, wanted, force, &containers)?, image));
     }
     let elsewhere = if forwarded {
@@ -91,13 +91,13 @@ pub(super) async fn check(
     wanted: &str,
     force: bool,
 ) -> Result<(), Error> {
-    let containers = state.backend.containers().await?;
+    let containers = state.runtime.containers().await?;
     plan(image, wanted, force, &containers).map(drop)
 }
 
 /// Removes an image of this board by a name or its id, unless a container needs it.
 pub(super) async fn remove_if_unused(state: &ApiState, image: &LocalImage, name: &str) -> Result<(), Error> {
-    let containers = state.backend.containers().await?;
+    let containers = state.runtime.containers().await?;
     if let Ok(plan) = plan(image, name, false, &containers) {
         carry_out(state, image, &plan).await?;
     }
@@ -105,10 +105,10 @@ pub(super) async fn remove_if_unused(state: &ApiState, image: &LocalImage, name:
 }
 
 async fn carry_out(state: &ApiState, image: &LocalImage, plan: &Plan) -> Result<Vec<Value>, Error> {
-    let before = state.backend.images().await?;
+    let before = state.runtime.images().await?;
     let mut removed = Vec::new();
     for name in &plan.names {
-        state.backend.untag(image, name).await?;
+        state.runtime.untag(image, name).await?;
         if *name != image.id {
             removed.push(json!({ "Untagged": name }));
         }
@@ -193,14 +193,14 @@ pub(super) async fn prune(
     let mut references = state.backend.service_references().await?;
     let mut pinned: Vec<String> = references.images.iter().cloned().collect();
     pinned.retain(|name| name.contains('@'));
-    let ids = state.backend.image_ids(pinned).await?;
+    let ids = state.runtime.image_ids(pinned).await?;
     references.images.extend(ids);
     let (mut removed, mut bytes) = prune_own(&state, &query, &references).await?;
     if forwarded.is_none() {
         let (elsewhere, more) = cluster::prune_elsewhere(&state, &query, &references).await;
         removed.extend(elsewhere);
         bytes += more;
-        state.backend.publish_pruned("image", bytes);
+        state.runtime.publish_pruned("image", bytes);
     }
     let removed = if removed.is_empty() {
         Value::Null
@@ -222,8 +222,8 @@ async fn prune_own(
     );
     // Other boards are asked first, as that takes time: an image that gets a tag or a container meanwhile stays.
     let others = cluster::others_for_prune(state).await;
-    let containers = state.backend.containers().await?;
-    let own = state.backend.images().await?;
+    let containers = state.runtime.containers().await?;
+    let own = state.runtime.images().await?;
     let prunable = cluster::prunable(&own, others, only_dangling, references);
     let (mut removed, mut bytes) = (Vec::new(), 0);
     for image in own {

@@ -206,7 +206,7 @@ async fn prune(
             bytes += pruned.space_reclaimed;
         }
         let reclaimed = u64::try_from(bytes).unwrap_or_default();
-        state.backend.publish_pruned("volume", reclaimed);
+        state.runtime.publish_pruned("volume", reclaimed);
     }
     Ok(Json(json!({ "VolumesDeleted": names, "SpaceReclaimed": bytes })))
 }

@@ -131,7 +131,7 @@ impl containers::Cluster for MockBackend {
         standalone: Standalone,
         _: Option<&str>,
     ) -> Result<Task, Error> {
-        *self.made.lock().unwrap() = Some((spec.clone(), standalone));
+        *self.runtime.made.lock().unwrap() = Some((spec.clone(), standalone));
         let mut task = one_task();
         task.status.container_status = Some(ContainerStatus {
             container_id: Some(format!("made {}", spec.name)),

@@ -6,20 +6,22 @@ mod pack;
 mod path;
 mod unpack;
 
-use super::Local;
+use super::{Local, changes};
 use crate::container::Container;
 use crate::locks::Guard;
 use crate::oci;
+use async_trait::async_trait;
 use bytes::Bytes;
 use containerd_client::types::v1::Status as State;
 use devices::Devices;
+use exec::local::{ContainerFiles, ContainerList as _, LocalEvents as _};
 use fsutil::root::{Root, go_mode, invalid};
 use fsutil::rootfs::{InnerMount, RootFs, Source};
 use fsutil::subpath::Subpath;
 use fsutil::threads::{Permit, ThreadPool, run_blocking};
 use images::ByteStream;
 use model::errdefs;
-use model::{LocalContainer, LocalPath, LocalUnpack, Timestamp};
+use model::{LocalChange, LocalContainer, LocalPath, LocalUnpack, Timestamp};
 use pack::pack;
 use std::io::{Error, ErrorKind, Result, Write};
 use std::ops::Deref;
@@ -102,111 +104,6 @@ impl Local {
         }))
     }
 
-    /// Looks at a path of a container.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::NotFound`], or [`errdefs::Error::Unavailable`].
-    pub async fn look(
-        &self,
-        container: &LocalContainer,
-        path: &str,
-    ) -> std::result::Result<LocalPath, errdefs::Error> {
-        let (root, wanted) = (self.root(container, false).await?, path.to_owned());
-        let found = self.transfer_thread().await?.run(move || {
-            let root = root()?;
-            look(&root, &wanted)
-        });
-        found.await?.map_err(missing(container, path))
-    }
-
-    /// Files of a container as an archive.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::NotFound`], or [`errdefs::Error::Unavailable`].
-    pub async fn read(
-        &self,
-        container: &LocalContainer,
-        path: &str,
-    ) -> std::result::Result<(LocalPath, ByteStream), errdefs::Error> {
-        let (root, wanted) = (self.root(container, false).await?, path.to_owned());
-        let (reply, found) = oneshot::channel();
-        let archive = self.packed(self.transfer_thread().await?, move |out| {
-            let looked = root().and_then(|root| look(&root, &wanted).map(|found| (root, found)));
-            let (root, found) = match looked {
-                Ok(looked) => looked,
-                Err(error) => {
-                    let _ = reply.send(Err(error));
-                    return Ok(());
-                }
-            };
-            let name = found.name.clone();
-            let _ = reply.send(Ok(found));
-            pack(&root, &wanted, &name, out)
-        })?;
-        let found = found
-            .await
-            .map_err(|_| errdefs::Error::Internal("the files can't be read".to_owned()))?;
-        let found = found.map_err(missing(container, path))?;
-        self.publish(container, "archive-path", &[]);
-        Ok((found, archive))
-    }
-
-    /// All of a container's root as an archive, without its volumes.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::Unavailable`], or if its layers can't be put together.
-    pub async fn export(
-        &self,
-        container: &LocalContainer,
-    ) -> std::result::Result<ByteStream, errdefs::Error> {
-        let rootfs = RootFs {
-            layers: self.layers(&container.id).await?,
-            ..RootFs::default()
-        };
-        let archive = self.packed(self.transfer_thread().await?, move |out| {
-            pack(&rootfs.open()?, "/", "", out)
-        })?;
-        self.publish(container, "export", &[]);
-        Ok(archive)
-    }
-
-    /// Unpacks an archive into a folder of a container.
-    ///
-    /// # Errors
-    /// [`errdefs::Error::NotFound`], [`errdefs::Error::Unavailable`], or what is wrong with the archive.
-    pub async fn write(
-        &self,
-        container: &LocalContainer,
-        path: &str,
-        how: LocalUnpack,
-        archive: ByteStream,
-    ) -> std::result::Result<(), errdefs::Error> {
-        let owner = match how.to_user {
-            true => self.user(container).await?,
-            false => None,
-        };
-        let permit = self.transfer_thread().await?;
-        let root = self.root(container, true).await?;
-        let spec = container.task.spec.container_spec.as_ref();
-        let read_only = spec.and_then(|spec| spec.read_only).unwrap_or(false);
-        let (into, mounts) = (PathBuf::from(path), container.mounts.clone());
-        let sent = Box::pin(self.engine.transfers.limit_stalls(archive));
-        let bridge = SyncIoBridge::new(StreamReader::new(sent));
-        let done = permit.run(move || {
-            let root = root()?;
-            let unpack_it = Unpack {
-                root: &root,
-                into: &unpack::writable(&root, &into, &mounts, read_only)?,
-                keep_kinds: how.keep_kinds,
-                owner,
-            };
-            unpack(&unpack_it, bridge)
-        });
-        done.await?.map_err(missing(container, path))?;
-        self.publish(container, "extract-to-dir", &[]);
-        Ok(())
-    }
-
     /// The user and group of a container's process; none if neither it nor its image names one.
     async fn user(
         &self,
@@ -257,6 +154,104 @@ impl Local {
             }
         })?;
         Ok(Box::pin(ReceiverStream::new(pieces)))
+    }
+}
+
+#[async_trait]
+impl ContainerFiles for Local {
+    async fn stat_path(
+        &self,
+        container: &LocalContainer,
+        path: &str,
+    ) -> std::result::Result<LocalPath, errdefs::Error> {
+        let (root, wanted) = (self.root(container, false).await?, path.to_owned());
+        let found = self.transfer_thread().await?.run(move || {
+            let root = root()?;
+            look(&root, &wanted)
+        });
+        found.await?.map_err(missing(container, path))
+    }
+
+    async fn read(
+        &self,
+        container: &LocalContainer,
+        path: &str,
+    ) -> std::result::Result<(LocalPath, ByteStream), errdefs::Error> {
+        let (root, wanted) = (self.root(container, false).await?, path.to_owned());
+        let (reply, found) = oneshot::channel();
+        let archive = self.packed(self.transfer_thread().await?, move |out| {
+            let looked = root().and_then(|root| look(&root, &wanted).map(|found| (root, found)));
+            let (root, found) = match looked {
+                Ok(looked) => looked,
+                Err(error) => {
+                    let _ = reply.send(Err(error));
+                    return Ok(());
+                }
+            };
+            let name = found.name.clone();
+            let _ = reply.send(Ok(found));
+            pack(&root, &wanted, &name, out)
+        })?;
+        let found = found
+            .await
+            .map_err(|_| errdefs::Error::Internal("the files can't be read".to_owned()))?;
+        let found = found.map_err(missing(container, path))?;
+        self.publish_event(container, "archive-path", &[]);
+        Ok((found, archive))
+    }
+
+    async fn export(&self, container: &LocalContainer) -> std::result::Result<ByteStream, errdefs::Error> {
+        let rootfs = RootFs {
+            layers: self.layers(&container.id).await?,
+            ..RootFs::default()
+        };
+        let archive = self.packed(self.transfer_thread().await?, move |out| {
+            pack(&rootfs.open()?, "/", "", out)
+        })?;
+        self.publish_event(container, "export", &[]);
+        Ok(archive)
+    }
+
+    async fn write(
+        &self,
+        container: &LocalContainer,
+        path: &str,
+        how: LocalUnpack,
+        archive: ByteStream,
+    ) -> std::result::Result<(), errdefs::Error> {
+        let owner = match how.to_user {
+            true => self.user(container).await?,
+            false => None,
+        };
+        let permit = self.transfer_thread().await?;
+        let root = self.root(container, true).await?;
+        let spec = container.task.spec.container_spec.as_ref();
+        let read_only = spec.and_then(|spec| spec.read_only).unwrap_or(false);
+        let (into, mounts) = (PathBuf::from(path), container.mounts.clone());
+        let sent = Box::pin(self.engine.transfers.limit_stalls(archive));
+        let bridge = SyncIoBridge::new(StreamReader::new(sent));
+        let done = permit.run(move || {
+            let root = root()?;
+            let unpack_it = Unpack {
+                root: &root,
+                into: &unpack::writable(&root, &into, &mounts, read_only)?,
+                keep_kinds: how.keep_kinds,
+                owner,
+            };
+            unpack(&unpack_it, bridge)
+        });
+        done.await?.map_err(missing(container, path))?;
+        self.publish_event(container, "extract-to-dir", &[]);
+        Ok(())
+    }
+
+    async fn changes(
+        &self,
+        container: &LocalContainer,
+    ) -> std::result::Result<Vec<LocalChange>, errdefs::Error> {
+        let layers = self.layers(&container.id).await?;
+        let compared = self.transfer_thread().await?.run(move || changes::of(layers));
+        Ok(compared.await??)
     }
 }
 

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use containerd::Client;
 use containerd::testing::Containerd;
 use containerd_client::services::v1::{Container as Record, CreateTaskRequest, UpdateContainerRequest};
+use exec::local::ContainerList as _;
 use exec::{Controller as _, Error, NetworkFailure, Networking, Sandbox, SandboxOptions, VolumeMounts};
 use futures::StreamExt as _;
 use model::network_map::NetworkMap;

@@ -141,7 +141,7 @@ async fn inspect(
     }
     // A service may be on a board's own network, which the docker command looks for among the swarm's.
     if let Some(name) = PREDEFINED.into_iter().find(|name| *name == id) {
-        let mut shown = show::of_board(name, &state.backend.containers().await?);
+        let mut shown = show::of_board(name, &state.runtime.containers().await?);
         if name == model::BRIDGE {
             default_network::add_other_boards(&state, &mut shown).await;
         }

@@ -38,6 +38,6 @@ pub(super) async fn prune(State(state): State<ApiState>, query: Query) -> Result
             Err(error) => return Err(error.into()),
         }
     }
-    state.backend.publish_pruned("network", 0);
+    state.runtime.publish_pruned("network", 0);
     Ok(Json(json!({ "NetworksDeleted": deleted })))
 }
