@@ -27,6 +27,7 @@
 
 pub mod access;
 pub mod any_case;
+mod backoff;
 pub mod board;
 pub mod cluster;
 mod condition;
@@ -86,6 +87,7 @@ mod volume_driver;
 pub mod wireguard;
 
 pub use access::*;
+pub use backoff::Backoff;
 pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit};
 pub use cluster::*;
 pub use condition::{

@@ -13,7 +13,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("admission", &[]),
     ("rpc", &["model", "pki", "admission"]),
     ("pki", &["model", "atomicfile"]),
-    ("discovery", &[]),
+    ("discovery", &["model"]),
     ("store", &["model", "state"]),
     ("controlapi", &["model", "spec", "plan", "state", "pki"]),
     (
@@ -36,7 +36,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("drbd", &["model", "exec", "fsutil", "atomicfile"]),
     ("backup", &["fsutil", "resolver"]),
     ("fsutil", &["model", "exec"]),
-    ("containerd", &["exec", "atomicfile"]),
+    ("containerd", &["model", "exec", "atomicfile"]),
     ("registry", &["model", "exec", "fsutil", "resolver"]),
     ("images", &["model", "exec", "fsutil", "containerd", "registry"]),
     (

@@ -1,5 +1,6 @@
 //! Wrong passwords by the address that they came from: after some of them it has to wait, longer each time.
 
+use model::Backoff;
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -22,8 +23,7 @@ impl SignInThrottle {
     /// The time that an address has to wait before it may try again.
     pub fn wait(&self, from: IpAddr, now: Instant) -> Option<Duration> {
         let (wrong, last) = self.0.get(&network(from))?;
-        let doublings = wrong.checked_sub(FREE)?.min(10);
-        let pause = Duration::from_secs(1 << doublings).min(MAX_DELAY);
+        let pause = Backoff::new(Duration::from_secs(1), MAX_DELAY).nth(wrong.checked_sub(FREE)?);
         let left = pause.saturating_sub(now.saturating_duration_since(*last));
         (!left.is_zero()).then_some(left)
     }

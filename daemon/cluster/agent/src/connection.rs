@@ -1,10 +1,11 @@
-//! The connection to the leader: a session is kept up for ever, with pauses that grow.
+//! The connection to the leader: reopens the session with backoff whenever it ends.
 
 use crate::node_info::NodeInfo;
 use crate::session::session;
 use crate::session_state::SessionState;
 use crate::worker::Worker;
 use async_trait::async_trait;
+use model::Backoff;
 use rand::RngExt as _;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,11 +14,9 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// Between two tries to reach the leader. Swarm's grow to 8 s, which a cluster that was without a network would
-/// wait for after it is back.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const MAX_PAUSE: Duration = Duration::from_secs(3);
-/// A session that lasted so long was a good one.
+/// Between attempts to reach the leader. Swarm's grows to 8 s, which delays recovery from a network outage.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));
+/// A session that lasts this long resets the backoff.
 const STABLE: Duration = Duration::from_secs(8);
 
 /// Connects the node to its managers.
@@ -50,7 +49,7 @@ pub async fn run(
     uplink: &dyn Uplink,
     session_state: &watch::Sender<SessionState>,
 ) -> Ended {
-    let (mut pause, mut hint, mut followed) = (FIRST_PAUSE, None, None);
+    let (mut backoff, mut hint, mut followed) = (BACKOFF, None, None);
     loop {
         me.turns.one_more();
         let begun = Instant::now();
@@ -93,19 +92,18 @@ pub async fn run(
             continue;
         }
         if begun.elapsed() > STABLE {
-            pause = FIRST_PAUSE;
+            backoff.reset();
         }
-        // Spread: all nodes lose their session at once when the leader goes.
-        let waiting = tokio::time::sleep(pause.mul_f64(rand::rng().random_range(0.5..1.0)));
+        // Jitter: all nodes lose their session at once when the leader goes.
+        let waiting = tokio::time::sleep(backoff.advance().mul_f64(rand::rng().random_range(0.5..1.0)));
         tokio::select! {
             () = waiting => {}
             ((), ()) = async { tokio::join!(continue_soon(), uplink.news()) } => {}
         }
-        pause = (pause * 2).min(MAX_PAUSE);
     }
 }
 
 /// Two managers that take each other for the leader must not keep us spinning.
 async fn continue_soon() {
-    tokio::time::sleep(FIRST_PAUSE).await;
+    tokio::time::sleep(BACKOFF.delay()).await;
 }

@@ -3,7 +3,7 @@
 
 use exec::{NetworkFailure, Networking};
 use model::network_map::NetworkMap;
-use model::{NetworkId, NodeId, Task};
+use model::{Backoff, NetworkId, NodeId, Task};
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -11,8 +11,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// Pauses between tries.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const MAX_PAUSE: Duration = Duration::from_secs(8);
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(8));
 
 /// The networks that the node is to have, and those that it has.
 pub(crate) struct NetworkState {
@@ -202,7 +201,7 @@ pub(crate) async fn ready(applied: &mut watch::Receiver<Applied>, task: &Task) {
 /// Applies maps until the worker closes. One that is received while another is applied comes next; those in between never do.
 pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
     let mut target = state.target.subscribe();
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = BACKOFF;
     loop {
         let now = target.borrow_and_update().clone();
         let outcome = match now.network_map() {
@@ -212,7 +211,7 @@ pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
         let is_complete = outcome.as_ref().is_ok_and(Vec::is_empty);
         match outcome {
             // Most failures pass by the second try: until then the map does not count as applied.
-            Ok(_) if !is_complete && pause == FIRST_PAUSE => {}
+            Ok(_) if !is_complete && backoff.is_reset() => {}
             Ok(failures) => state.set_applied(Applied {
                 network_map: now.received,
                 failures,
@@ -229,7 +228,7 @@ pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
             }
         }
         if is_complete {
-            pause = FIRST_PAUSE;
+            backoff.reset();
             if target.changed().await.is_err() {
                 return;
             }
@@ -237,9 +236,8 @@ pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
         }
         tokio::select! {
             changed = target.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(pause) => {}
+            () = tokio::time::sleep(backoff.advance()) => {}
         }
-        pause = (pause * 2).min(MAX_PAUSE);
     }
 }
 

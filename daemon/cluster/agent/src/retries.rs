@@ -1,32 +1,27 @@
-//! Tries of something that has to succeed, however long that takes.
+//! Retries of a step that must succeed eventually.
 
-use model::LastMessage;
+use model::{Backoff, LastMessage};
 use std::fmt::Display;
-use std::time::Duration;
 
-/// The pauses between such tries, each twice as long as the one before.
+/// A backoff that logs each distinct error once.
 pub(crate) struct Retries {
-    pause: Duration,
-    longest: Duration,
+    backoff: Backoff,
     last_error: LastMessage,
 }
 
 impl Retries {
-    /// `pauses`: the first and the longest.
-    pub fn new(pauses: (Duration, Duration)) -> Self {
+    pub fn new(backoff: Backoff) -> Self {
         Self {
-            pause: pauses.0,
-            longest: pauses.1,
+            backoff,
             last_error: LastMessage::default(),
         }
     }
 
-    /// Waits after a try that failed. Logs its error, if the last one was another.
+    /// Waits after a failed attempt.
     pub async fn pause(&mut self, what: &str, error: &impl Display) {
         if self.last_error.is_news(&error.to_string()) {
             tracing::warn!(%error, "{what} failed, retrying");
         }
-        tokio::time::sleep(self.pause).await;
-        self.pause = (self.pause * 2).min(self.longest);
+        tokio::time::sleep(self.backoff.advance()).await;
     }
 }

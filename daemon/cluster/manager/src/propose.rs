@@ -1,7 +1,7 @@
 //! Commits a plan in parts, and says when to plan again.
 
 use crate::ManagerContext;
-use model::{LastMessage, Timestamp};
+use model::{Backoff, LastMessage, Timestamp};
 use plan::{Limits, Part};
 use state::{Change, Key, Object, Transaction};
 use std::collections::BTreeSet;
@@ -130,8 +130,7 @@ impl Proposer {
         if conflicts > 0 && self.fruitless < 4 {
             return NextPlan::Now;
         }
-        let pause = RETRY_DELAY * 2u32.saturating_pow(self.fruitless.min(10));
-        NextPlan::News(pause.min(MAX_PAUSE))
+        NextPlan::News(Backoff::new(RETRY_DELAY, MAX_PAUSE).nth(self.fruitless))
     }
 
     /// There was nothing to commit: the plan wants to look again at `wake_at`.

@@ -7,38 +7,27 @@ use crate::joining;
 use crate::node::{Node, changed, subscribe};
 use crate::uplink::Uplink;
 use anyhow::Context as _;
-use model::{LastMessage, Timestamp};
+use model::{Backoff, LastMessage, Timestamp};
 use pki::{Clock, Identity, Role};
 use rpc::proto;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Between two tries to renew a certificate.
-const FIRST_PAUSE: Duration = Duration::from_secs(5);
-const MAX_PAUSE: Duration = Duration::from_secs(3600);
-/// The longest pause once it has expired: its board is out of the cluster until then.
-const EXPIRED_PAUSE: Duration = Duration::from_secs(20);
+/// The longest delay between attempts to renew a certificate.
+const MAX_PAUSE: Duration = Duration::from_secs(1800);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), MAX_PAUSE);
+/// The longest delay once the certificate has expired, as the node is out of the cluster until the renewal.
+const EXPIRED_PAUSE: Duration = Duration::from_secs(10);
 /// Between two looks at the time: when clocks are set, certificates may expire in one moment, on all boards.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Pauses after tries to renew a certificate. There are some after those that succeed as well: what a leader signs whose clock is months behind, as
-/// it has no battery and no time server yet, may be due again at once, and each try writes to the card.
-struct Pauses(Duration);
-
-impl Default for Pauses {
-    fn default() -> Self {
-        Self(FIRST_PAUSE)
-    }
-}
-
-impl Pauses {
-    /// The pause after one more try. `valid_for`: the time until the certificate expires. The next try comes before that: else a board that was cut
-    /// off for weeks would be out of the cluster for up to half an hour once it is back.
-    fn after_try(&mut self, valid_for: Duration) -> Duration {
-        self.0 = (self.0 * 2).min(valid_for.clamp(EXPIRED_PAUSE, MAX_PAUSE));
-        self.0 / 2
-    }
+/// The delay after an attempt to renew a certificate that is `valid_for` some more time.
+///
+/// Successful attempts back off too: a certificate from a leader whose clock is months behind may be due again at once, and each renewal writes
+/// to the card. The next attempt comes before the expiry, or a node that was offline for weeks would stay out for up to half an hour.
+fn next_pause(backoff: &mut Backoff, valid_for: Duration) -> Duration {
+    backoff.advance().min(EXPIRED_PAUSE.max(valid_for / 2))
 }
 
 /// Waits for a pause, but no longer than a certificate lasts that was valid at the last look. It may expire in one moment: a board without a battery
@@ -78,7 +67,7 @@ impl Renewal {
     /// Renews the certificate at some point between 50 and 80 % of its life, over and over.
     pub async fn in_time(&self) -> Infallible {
         let (mut identities, mut last_error) = (self.credentials.subscribe(), LastMessage::default());
-        let mut pauses = Pauses::default();
+        let mut backoff = BACKOFF;
         loop {
             let identity = identities.borrow_and_update().clone();
             // Drawn once a certificate, so that a cluster does not renew all at once.
@@ -88,7 +77,7 @@ impl Renewal {
                 let pause = if identity.is_due(now, fraction) {
                     let renewed = self.renew().await;
                     let valid_for = Duration::try_from(identity.not_after().duration_since(now));
-                    let pause = pauses.after_try(valid_for.unwrap_or_default());
+                    let pause = next_pause(&mut backoff, valid_for.unwrap_or_default());
                     match renewed {
                         Ok(_) => {
                             last_error.clear();
@@ -105,7 +94,7 @@ impl Renewal {
                     }
                     pause
                 } else {
-                    pauses = Pauses::default();
+                    backoff.reset();
                     let left = identity.renew_at(now, fraction).duration_since(now);
                     Duration::try_from(left).unwrap_or_default().min(CHECK_INTERVAL)
                 };
@@ -120,7 +109,7 @@ impl Renewal {
     /// Trusts whom the managers say: when a new root takes over, the certificate is renewed, and later the old root dropped.
     pub async fn follow_trust(&self) -> Infallible {
         let mut session_state = subscribe(&self.node.session_state);
-        let (mut pause, mut last_error) = (FIRST_PAUSE, LastMessage::default());
+        let (mut backoff, mut last_error) = (BACKOFF, LastMessage::default());
         loop {
             let wanted = session_state.borrow_and_update().trust.clone();
             let done = match wanted {
@@ -129,7 +118,7 @@ impl Renewal {
             };
             let again = match done {
                 Ok(()) => {
-                    pause = FIRST_PAUSE;
+                    backoff.reset();
                     last_error.clear();
                     None
                 }
@@ -138,8 +127,7 @@ impl Renewal {
                     if last_error.is_news(&error) {
                         tracing::warn!(error, "following the new certificate authority failed, retrying");
                     }
-                    pause = (pause * 2).min(MAX_PAUSE);
-                    Some(pause / 2)
+                    Some(backoff.advance())
                 }
             };
             tokio::select! {
@@ -208,14 +196,15 @@ mod tests {
 
     #[test]
     fn certificates_that_are_due_at_once_are_renewed_ever_more_seldom() {
-        let mut pauses = Pauses::default();
-        let seconds = [pki::DEFAULT_VALIDITY; 12].map(|valid_for| pauses.after_try(valid_for).as_secs());
+        let mut backoff = BACKOFF;
+        let seconds =
+            [pki::DEFAULT_VALIDITY; 12].map(|valid_for| next_pause(&mut backoff, valid_for).as_secs());
         assert_eq!(seconds[..4], [5, 10, 20, 40]);
-        assert_eq!(seconds[11], MAX_PAUSE.as_secs() / 2);
+        assert_eq!(seconds[11], MAX_PAUSE.as_secs());
         // Its board will be out of the cluster, and then is.
         let soon = Duration::from_secs(60);
-        assert!(pauses.after_try(soon) < soon);
-        assert_eq!(pauses.after_try(Duration::ZERO), EXPIRED_PAUSE / 2);
+        assert!(next_pause(&mut backoff, soon) < soon);
+        assert_eq!(next_pause(&mut backoff, Duration::ZERO), EXPIRED_PAUSE);
     }
 
     #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@
 use crate::choice::{self, Choice};
 use crate::client::{answers, dial_later};
 use crate::{Client, Config};
+use model::Backoff;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::process::{Child, Command};
@@ -16,7 +17,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval of checks of one that another started.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// Between two starts of one that ends at once; grows to the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(10));
 /// One that ran for so long did not end at once.
 const STABLE: Duration = Duration::from_secs(60);
 /// The log of our own, by its folder. Bytes that it may have, and the interval of checks.
@@ -103,7 +104,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
 }
 
 async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
-    let mut pause = PAUSES.0;
+    let mut backoff = BACKOFF;
     loop {
         let begun = Instant::now();
         match &mut child {
@@ -117,8 +118,7 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
                 }
             }
         }
-        pause = next_pause(pause, begun.elapsed());
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(restart_delay(&mut backoff, begun.elapsed())).await;
         child = match start(&config, &socket).await {
             Ok(child) => Some(child),
             Err(error) => {
@@ -153,12 +153,13 @@ async fn empty_long(log: &Path) {
     }
 }
 
-/// The pause before the next start: twice the last one, but the shortest after one that ran well.
-fn next_pause(last: Duration, ran: Duration) -> Duration {
+/// The delay before the next start. A process that `ran` long enough resets the backoff.
+fn restart_delay(backoff: &mut Backoff, ran: Duration) -> Duration {
+    backoff.advance();
     if ran >= STABLE {
-        return PAUSES.0;
+        backoff.reset();
     }
-    (last * 2).min(PAUSES.1)
+    backoff.delay()
 }
 
 /// Only what we use: no Kubernetes, no snapshotters but one.
@@ -194,10 +195,9 @@ mod tests {
     #[test]
     fn an_engine_that_ran_for_long_is_started_again_at_once() {
         let at_once = Duration::from_secs(1);
-        let third = next_pause(next_pause(PAUSES.0, at_once), at_once);
-        assert_eq!(third, PAUSES.0 * 4);
-        assert_eq!(next_pause(PAUSES.1, at_once), PAUSES.1);
-        assert_eq!(next_pause(PAUSES.1, STABLE), PAUSES.0);
+        let mut backoff = BACKOFF;
+        let millis = [at_once, at_once, STABLE].map(|ran| restart_delay(&mut backoff, ran).as_millis());
+        assert_eq!(millis, [400, 800, 200]);
     }
 
     #[test]

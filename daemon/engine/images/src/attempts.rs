@@ -1,11 +1,12 @@
 //! Attempts to pull images before a task needs them: how long to wait after each.
 
+use model::Backoff;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After the first failure. Each further one in a row doubles it.
-const FIRST_PAUSE: Duration = Duration::from_secs(60);
+/// After consecutive failures.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(60), MAX_PAUSE);
 /// The longest pause after failures. An image that is here is looked for again after the same time: somebody may have removed it.
 const MAX_PAUSE: Duration = Duration::from_secs(10 * 60);
 
@@ -45,7 +46,7 @@ impl PullAttempts {
 fn pause(failures: u32) -> Duration {
     match failures.checked_sub(1) {
         None => MAX_PAUSE,
-        Some(more) => FIRST_PAUSE.saturating_mul(1 << more.min(8)).min(MAX_PAUSE),
+        Some(more) => BACKOFF.nth(more),
     }
 }
 
@@ -65,10 +66,10 @@ mod tests {
         let (mut attempts, now) = (PullAttempts::default(), Instant::now());
         assert!(attempts.is_due("web:1", now));
         attempts.note("web:1".to_owned(), false, now);
-        assert!(!attempts.is_due("web:1", now + FIRST_PAUSE / 2));
-        assert!(attempts.is_due("web:1", now + FIRST_PAUSE));
+        assert!(!attempts.is_due("web:1", now + BACKOFF.delay() / 2));
+        assert!(attempts.is_due("web:1", now + BACKOFF.delay()));
         attempts.note("web:1".to_owned(), true, now);
-        assert!(!attempts.is_due("web:1", now + FIRST_PAUSE));
+        assert!(!attempts.is_due("web:1", now + BACKOFF.delay()));
         assert!(attempts.is_due("web:1", now + MAX_PAUSE));
         attempts.retain(|name| name != "web:1");
         assert!(attempts.is_due("web:1", now));

@@ -1,17 +1,14 @@
-//! Pauses between tries to fetch or to push a part of an image.
+//! Retries of fetching or pushing a part of an image.
 
-use std::iter::successors;
+use model::Backoff;
 use std::time::Duration;
 
-/// After the first try.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// After the last but one.
-const MAX_PAUSE: Duration = Duration::from_secs(8);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(8));
+const RETRIES: u32 = 4;
 
-/// The pauses after tries that failed, each twice as long as the one before. There is no further try after the last one.
+/// The delay before each retry.
 pub(crate) fn pauses() -> impl Iterator<Item = Duration> {
-    let all = successors(Some(FIRST_PAUSE), |pause| pause.checked_mul(2));
-    all.take_while(|pause| *pause <= MAX_PAUSE)
+    (0..RETRIES).map(|retries| BACKOFF.nth(retries))
 }
 
 #[cfg(test)]

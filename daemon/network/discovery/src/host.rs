@@ -7,6 +7,7 @@
 use crate::addresses;
 use crate::query::{FreshDaemon, addresses_of};
 use mdns_sd::{DaemonEvent, IfPredicate, Receiver, ServiceDaemon, ServiceInfo};
+use model::Backoff;
 use std::net::IpAddr;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -21,7 +22,7 @@ const MAX_LABEL: usize = 63;
 /// So much of a board's key tells boards of one name apart.
 const TELLING: usize = 6;
 /// The first and the longest pause after an announcement that failed.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(300));
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 /// Between two questions whether another machine still has the host name.
 const ASK_INTERVAL: Duration = Duration::from_secs(300);
 /// Questions in a row that nobody answers before the name is free: whoever had it may only restart.
@@ -105,19 +106,19 @@ async fn announce(daemon: &ServiceDaemon, events: &Receiver<DaemonEvent>, host: 
         return std::future::pending().await;
     };
     let own = (!is_taken).then_some(name.as_str());
-    let mut pause = PAUSES.0;
+    let mut backoff = BACKOFF;
     loop {
         let announced = register(daemon, host, &name);
         match &announced {
-            Ok(()) => pause = PAUSES.0,
-            Err(error) if pause == PAUSES.0 => {
+            Ok(()) => backoff.reset(),
+            Err(error) if backoff.is_reset() => {
                 tracing::warn!(%error, name, "announcing the host name by mDNS failed, retrying");
             }
             Err(_) => {}
         }
         tokio::select! {
             lost = is_lost(events, own) => if lost { return },
-            () = sleep(pause), if announced.is_err() => pause = (pause * 2).min(PAUSES.1),
+            () = sleep(backoff.delay()), if announced.is_err() => { backoff.advance(); }
         }
     }
 }

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use model::{LastMessage, TaskId, network_map::NetworkMap};
+use model::{Backoff, LastMessage, TaskId, network_map::NetworkMap};
 use tokio::{
     net::UnixStream,
     process::Command,
@@ -27,7 +27,7 @@ use tokio::{
 use crate::{connection::Connection, state::State};
 
 /// Between two tries, or two starts of a process that does not live long.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(250), Duration::from_secs(8));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(8));
 /// A process that lived so long is started again at once.
 const STABLE: Duration = Duration::from_secs(10);
 /// This very program, also if another file has taken its place since.
@@ -81,7 +81,7 @@ impl Supervisor {
 
     /// Works until the last [`Names`](crate::Names) is dropped: the process then goes on by itself.
     pub async fn run(mut self, mut desired: watch::Receiver<Desired>, report: watch::Sender<Applied>) {
-        let mut pause = BACKOFF.0;
+        let mut backoff = BACKOFF;
         let (mut alone, mut last_failed) = (false, LastMessage::default());
         loop {
             let now = desired.borrow_and_update().clone();
@@ -115,14 +115,13 @@ impl Supervisor {
                     tracing::warn!("the names process ended: it is started again");
                     self.forget_process();
                     if self.started.elapsed() < STABLE {
-                        sleep(pause).await;
-                        pause = (pause * 2).min(BACKOFF.1);
+                        sleep(backoff.advance()).await;
                     }
                 }
-                () = sleep(pause), if !well => pause = (pause * 2).min(BACKOFF.1),
+                () = sleep(backoff.delay()), if !well => { backoff.advance(); }
             }
             if well && self.started.elapsed() >= STABLE {
-                pause = BACKOFF.0;
+                backoff.reset();
             }
         }
     }

@@ -2,11 +2,11 @@
 
 use crate::retries::Retries;
 use exec::{Controller, Error};
-use model::Task;
+use model::{Backoff, Task};
 use std::time::Duration;
 
 /// The first and the longest pause between two tries.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 
 /// Ends its process and frees what only that needs, however long it takes. Its log and its exit code stay. A standalone container is left to
 /// its users: they may have started it again, also after its task has failed.
@@ -14,7 +14,7 @@ pub(super) async fn clean_up(task: &Task, controller: &dyn Controller) {
     if task.is_standalone() {
         return;
     }
-    let mut retries = Retries::new(PAUSES);
+    let mut retries = Retries::new(BACKOFF);
     while let Err(error) = controller.terminate().await {
         if let Error::NotFound(_) = error {
             return;

@@ -17,7 +17,7 @@ use crate::retries::Retries;
 use crate::worker_state::WorkerState;
 use assignment::Assignment;
 use exec::{Controller, Error, Step};
-use model::{DiskFault, LastMessage, Task, TaskState};
+use model::{Backoff, DiskFault, LastMessage, Task, TaskState};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -32,7 +32,7 @@ const PAUSES: [Duration; 5] = [
 ];
 
 /// The first and the longest pause between tries of what has to succeed.
-const RETRY_PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
 /// A task that waits for its networks longer than this reports it.
 const NETWORK_REPORT_DELAY: Duration = Duration::from_secs(2);
@@ -278,7 +278,7 @@ fn was_interrupted(task: &Task) -> bool {
 /// True if a task has a process. As long as that is not known, as containerd may be starting like the daemon, it is asked again: what runs must not
 /// be made anew.
 async fn runs(controller: &dyn Controller) -> bool {
-    let mut retries = Retries::new(RETRY_PAUSES);
+    let mut retries = Retries::new(BACKOFF);
     loop {
         match controller.observe().await {
             Ok(seen) => return seen.running,
@@ -329,7 +329,7 @@ async fn prepare_again(task: &Task, controller: &dyn Controller) -> Result<(), E
 
 /// Gives the controller a changed assignment, again for as long as that fails for a passing reason.
 async fn update(controller: &dyn Controller, task: &Task) {
-    let mut retries = Retries::new(RETRY_PAUSES);
+    let mut retries = Retries::new(BACKOFF);
     while let Err(error) = controller.update(task).await {
         if !error.is_temporary() {
             return tracing::warn!(%error, "updating a task failed");

@@ -3,7 +3,7 @@
 use crate::retries::Retries;
 use crate::worker_state::WorkerState;
 use exec::{Controller, Error};
-use model::{DiskFault, Task, TaskState};
+use model::{Backoff, DiskFault, Task, TaskState};
 use std::time::Duration;
 
 /// Between two tries to remove the leftovers of a task.
@@ -39,7 +39,7 @@ async fn remove_all(task: &Task, controller: &dyn Controller) {
         standalone.remove_volumes |= task.status.state == TaskState::Rejected;
     }
     controller.prepare_removal(&last);
-    let mut retries = Retries::new((RETRY_INTERVAL, RETRY_INTERVAL));
+    let mut retries = Retries::new(Backoff::new(RETRY_INTERVAL, RETRY_INTERVAL));
     loop {
         // A task that is gone is stopped first, as it would have been asked to.
         let stopped = match task.status.state.is_final() {

@@ -3,12 +3,12 @@
 use crate::retries::Retries;
 use crate::worker_state::WorkerState;
 use futures::future::join_all;
-use model::TaskId;
+use model::{Backoff, TaskId};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The first and the longest pause between two tries to remove them.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(300));
 
 /// After the start, containers of unknown tasks are removed. Where the assignments on disk were lost, only
 /// the leader can tell which those are: what a standalone container wrote would be gone with it.
@@ -49,7 +49,7 @@ pub(super) async fn remove_leftovers(worker: &WorkerState, wanted: impl Fn(&Task
 
 /// Tries something until it succeeds.
 async fn retry<T, F: Future<Output = Result<T, String>>>(attempt: impl Fn() -> F) -> T {
-    let mut retries = Retries::new(PAUSES);
+    let mut retries = Retries::new(BACKOFF);
     loop {
         match attempt().await {
             Ok(done) => return done,

@@ -10,6 +10,7 @@ use containerd::snapshot;
 use containerd_client::types;
 use exec::Error;
 use futures::StreamExt as _;
+use model::Backoff;
 use oci_spec::image::Descriptor;
 use registry::Registry;
 use reqwest::StatusCode;
@@ -209,15 +210,15 @@ impl Fetch<'_> {
     /// Waits for this board's turn to ask a registry for a layer, or until another board has some of it that is missing here.
     async fn turn(&self, layer: &Descriptor, archives: &Archives, have: &[u64]) -> (Option<Turn>, Offers) {
         let mut turn = pin!(self.sources.turn(layer.digest().as_ref(), layer.size()));
-        let mut interval = RETRY_DELAY;
+        let mut backoff = Backoff::new(RETRY_DELAY, MAX_LOOK_INTERVAL);
         loop {
-            let turn = timeout(interval, turn.as_mut()).await;
+            let turn = timeout(backoff.advance(), turn.as_mut()).await;
             // Whoever had the turn before may have it now.
             let offers = self.sources.look(&archives.refs).await;
             match turn {
                 Ok(turn) => return (turn, offers),
                 Err(_) if offers.is_any(have) => return (None, offers),
-                Err(_) => interval = MAX_LOOK_INTERVAL.min(interval * 2),
+                Err(_) => {}
             }
         }
     }

@@ -1,12 +1,12 @@
 //! Restart policies of standalone containers. Pure; Docker's rules.
 
-use model::{RestartName, Standalone};
+use model::{Backoff, RestartName, Standalone};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 
-/// Before the first try; each further one waits twice as long.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// Before a restart.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), MAX_PAUSE);
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 /// A process that ran for so long has not failed in a row with those before it.
 pub(super) const STEADY: Duration = Duration::from_secs(10);
@@ -106,8 +106,7 @@ pub(super) fn after_exit(standalone: &Standalone, state: &RestartState, code: Op
 /// The pause before a container is started again. `failed`: starts that failed since the last one that did not, as a full card does not take the
 /// state with their number.
 pub(super) fn pause(state: &RestartState, failed: u32) -> Duration {
-    let in_a_row = state.restarts_in_a_row.max(failed);
-    FIRST_PAUSE.saturating_mul(1 << in_a_row.min(16)).min(MAX_PAUSE)
+    BACKOFF.nth(state.restarts_in_a_row.max(failed))
 }
 
 /// True if a process that ended with `code` has another one after it.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use exec::Sandbox;
-use model::TaskId;
+use model::{Backoff, TaskId};
 use tokio::{
     sync::{mpsc, watch},
     time::sleep,
@@ -21,8 +21,8 @@ use super::{
 };
 use crate::Error;
 
-/// The first and the longest pause between two tries to remove what is left of a network that was given up.
-const PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(300));
+/// Between attempts to remove the remains of a network that was given up.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(300));
 
 impl BoardNetwork {
     /// Serves requests until the last handle is gone or the network is closed.
@@ -93,15 +93,15 @@ impl BoardNetwork {
         requests: &mut mpsc::Receiver<Request>,
         tell: &watch::Sender<Arc<BTreeMap<TaskId, Sandbox>>>,
     ) -> Option<BoardNetwork> {
-        let (mut is_removed, mut pause) = (false, PAUSES.0);
+        let (mut is_removed, mut backoff) = (false, BACKOFF);
         loop {
             let request = match waiting.pop_front() {
                 Some(request) => request,
                 None => tokio::select! {
                     request = requests.recv() => request?,
-                    () = sleep(pause), if !is_removed => {
+                    () = sleep(backoff.delay()), if !is_removed => {
                         is_removed = self.close().await.is_ok();
-                        pause = (pause * 2).min(PAUSES.1);
+                        backoff.advance();
                         continue;
                     }
                 },

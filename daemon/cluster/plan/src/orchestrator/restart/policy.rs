@@ -3,18 +3,17 @@
 
 use crate::draft::time::{after, nanos};
 use jiff::SignedDuration;
-use model::{CountedEnds, RestartCondition, RestartPolicy, Task, TaskState, Timestamp};
+use model::{Backoff, CountedEnds, RestartCondition, RestartPolicy, Task, TaskState, Timestamp};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Tasks that a place holds at most so that their ends can be counted: a policy may allow a million attempts, and no store could hold them.
 /// Enough for policies with up to 100 attempts: the end after the last attempt has to be counted too. For others see [`ends`].
 pub(crate) const MAX_COUNTED: u64 = 101;
 /// Pause before a restart, where the policy names none.
 const DEFAULT_DELAY: SignedDuration = SignedDuration::from_secs(5);
-/// The pause that doubles, beginning with the second failure in a row …
-const BACK_OFF: SignedDuration = SignedDuration::from_secs(5);
-/// … and where it ends. A policy's longer delay counts instead.
-const MAX_BACK_OFF: SignedDuration = SignedDuration::from_mins(5);
+/// Applies from the second consecutive failure on, unless the policy's delay is longer.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
 /// A task that ran for longer than this, and for longer than it had been waited with, is not in a crash loop.
 const LONG_RUN: SignedDuration = SignedDuration::from_mins(1);
 
@@ -99,12 +98,9 @@ pub(crate) fn failures(task: &Task, ran_from: Option<Timestamp>, same_version: b
 /// The pause before the successor of a task that ended, `failures` being counted with it.
 pub(crate) fn delay(policy: Option<&RestartPolicy>, failures: u32) -> SignedDuration {
     let delay = nanos(policy.and_then(|policy| policy.delay), DEFAULT_DELAY);
-    if failures < 2 {
-        return delay;
-    }
-    // 2^6 times 5 s is more than 5 min already.
-    let back_off = BACK_OFF.saturating_mul(1 << (failures - 1).min(6));
-    delay.max(back_off.min(MAX_BACK_OFF))
+    let backoff = failures.checked_sub(2).map(|retries| BACKOFF.nth(retries));
+    let backoff = backoff.and_then(|backoff| SignedDuration::try_from(backoff).ok());
+    backoff.map_or(delay, |backoff| delay.max(backoff))
 }
 
 #[cfg(test)]
