@@ -31,7 +31,7 @@ Run bramble COMMAND --help for examples and details.";
 
 /// Use several boards as one computer, with the docker command.
 #[derive(Parser)]
-#[command(name = "bramble", version, after_help = EXAMPLES)]
+#[command(name = "bramble", version = model::VERSION_LINE, after_help = EXAMPLES)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,

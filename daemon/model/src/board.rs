@@ -138,6 +138,8 @@ pub struct Unfit {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Ailment {
+    /// Its protocol is too far from the leader's. Set by the leader.
+    Incompatible,
     /// Nothing can be written to its data partition.
     ReadOnly,
     /// Reading or writing its data partition fails.
@@ -162,6 +164,7 @@ impl Ailment {
     /// As it is written, and said: "the board is hot".
     pub fn as_str(self) -> &'static str {
         match self {
+            Self::Incompatible => "incompatible",
             Self::ReadOnly => "read-only",
             Self::Failing => "failing",
             Self::Full => "full",

@@ -1,14 +1,12 @@
 //! Boards: what the user wants of one, what it says of itself, what the managers see of it.
 
-use crate::{Labels, Meta, NetworkId, NodeId, Resources, Timestamp, Version, WireguardKey};
+use crate::{Labels, Meta, NetworkId, NodeId, Protocol, Resources, Timestamp, Version, WireguardKey};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// The newest format of the store that this release reads (`state::Format`).
-pub const STORE_FORMAT: u8 = 6;
 /// The node label of a board that `bramble update` has drained: its availability before. Local volumes stay on such a board.
 pub const UPDATING: &str = "bramble.updating";
 /// The most names in [`NodeDescription::volumes`].
@@ -151,37 +149,18 @@ pub struct NodeDescription {
     /// servers.
     #[serde(rename = "BrambleLan")]
     pub lan: Option<Vec<String>>,
-    /// True if tasks that run there follow their networks to other subnets.
+    /// The version of its protocol; absent before version 2. Read it by [`NodeDescription::protocol`].
+    #[serde(rename = "BrambleProtocol")]
+    pub protocol: Option<Protocol>,
+    /// True from protocol 1 on. Leaders of that version renumber networks only if all nodes send it.
     #[serde(rename = "BrambleRenumbers", skip_serializing_if = "std::ops::Not::not")]
     pub renumbers: bool,
-    /// True if it prepares a task without the ports and volumes of the task's [`Handover`](crate::Handover).
-    #[serde(rename = "BrambleHandsOver", skip_serializing_if = "std::ops::Not::not")]
-    pub hands_over: bool,
-    /// True if it reads ranges of ports in tasks and network maps. An earlier release would take a range for its first port.
-    #[serde(rename = "BramblePortRanges", skip_serializing_if = "std::ops::Not::not")]
-    pub port_ranges: bool,
-    /// True if it accepts packets of Ethernet's full size from the routing mesh's tunnel.
-    #[serde(rename = "BrambleFullPackets", skip_serializing_if = "std::ops::Not::not")]
-    pub full_packets: bool,
-    /// True if its prunes keep the images and volumes that services refer to.
-    #[serde(rename = "BramblePrunesSafely", skip_serializing_if = "std::ops::Not::not")]
-    pub prunes_safely: bool,
-    /// True if it keeps reserved volumes from tasks of the role `deploy` (`syntax::ReservedVolume`).
-    #[serde(rename = "BrambleReservesVolumes", skip_serializing_if = "std::ops::Not::not")]
-    pub reserves_volumes: bool,
+    /// True unless the board is on trial. Only leaders of protocol 1 read it, before they store replicated volumes.
+    #[serde(rename = "BrambleReadsVolumes", skip_serializing_if = "std::ops::Not::not")]
+    pub reads_volumes: bool,
     /// TCP ports that its settings choose for the web page and the Engine API.
     #[serde(rename = "BrambleChosenPorts", skip_serializing_if = "Vec::is_empty")]
     pub chosen_ports: Vec<u16>,
-    /// True if it can be a manager of a cluster that has replicated volumes: its release reads their table, and so does the one that
-    /// it would go back to.
-    #[serde(rename = "BrambleReadsVolumes", skip_serializing_if = "std::ops::Not::not")]
-    pub reads_volumes: bool,
-    /// The newest format of the store that it reads, also after a rollback of its system; absent of earlier releases.
-    #[serde(rename = "BrambleStoreFormat")]
-    pub store_format: Option<u8>,
-    /// True if it reports its local volumes and performs steps of operations.
-    #[serde(rename = "BrambleOperations", skip_serializing_if = "std::ops::Not::not")]
-    pub runs_operations: bool,
     /// The id of the join key that it got from the cluster and has saved; absent until the cluster's key is rotated.
     #[serde(rename = "BrambleJoinKeyID")]
     pub join_key_id: Option<String>,

@@ -2,7 +2,7 @@
 //! by joining.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, docker, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, until};
 use futures::StreamExt as _;
 use lab::{Board, Lab, must_become, patience};
 use pki::{Clock, Expected, Identity, JoinKey, Side, Trust};
@@ -12,6 +12,9 @@ use rpc::proto::{FromNode, Hello, JoinCall, from_leader, from_node};
 use tokio::runtime::Runtime;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
+
+/// The protocol version of the callers.
+const PROTOCOL: u32 = 2;
 
 /// The columns of [`TABLE`]. The demoted manager had joined by token, and the removed node as a manager; both show a manager's certificate.
 const CALLERS: [&str; 6] = [
@@ -26,7 +29,7 @@ const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-const TABLE: [(&str, &str, &str); 22] = [
+const TABLE: [(&str, &str, &str); 23] = [
     ("Raft/Call", "+DDDRU", "-DD-RU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -35,6 +38,7 @@ const TABLE: [(&str, &str, &str); 22] = [
     ("Membership/Promise", "DDDDRD", "DDDDRD"),
     ("Membership/Renew", "++++RU", "----RU"),
     ("Membership/Compare", "DDDDRU", "DDDDRU"),
+    ("Membership/Version", "++++++", "++++++"),
     ("Door/Pass", "++DDRU", "+---RU"),
     ("Door/Ready", "++DDRU", "----RU"),
     ("Containers/Create", "++DDRU", "+---RU"),
@@ -101,7 +105,7 @@ impl Client {
     }
 
     /// Joins under a name: with the token of a role, or by the join key.
-    fn join(&self, leader: &Board, name: &str, role: Option<&str>) -> Result<Identity> {
+    fn join(&self, leader: &Board, name: &str, role: Option<&str>, protocol: u32) -> Result<Identity> {
         let (dialed, (key, csr)) = (self.dial(leader, None)?, pki::new_key()?);
         let mut call = JoinCall {
             csr,
@@ -109,6 +113,7 @@ impl Client {
             hostname: name.to_owned(),
             listen: "0.0.0.0:2377".to_owned(),
             availability: "pause".to_owned(),
+            protocol,
             ..JoinCall::default()
         };
         if let Some(role) = role {
@@ -161,9 +166,9 @@ impl Client {
     }
 
     /// All that the leader sends in a session before the list of managers, which comes after the keys.
-    fn session(&self, leader: &Board, name: &str, identity: &Identity) -> Result<String> {
+    fn session(&self, leader: &Board, name: &str, identity: &Identity, protocol: u32) -> Result<String> {
         let hello = Hello {
-            description: format!(r#"{{"Hostname":"{name}"}}"#).into(),
+            description: format!(r#"{{"Hostname":"{name}","BrambleProtocol":{protocol}}}"#).into(),
             board: name.to_owned(),
             listen: "0.0.0.0:2377".to_owned(),
             ..Hello::default()
@@ -202,7 +207,7 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
     ];
     let mut nodes = Vec::new();
     for (name, role) in CALLERS.iter().zip(roles) {
-        nodes.push(client.join(leader, name, role)?);
+        nodes.push(client.join(leader, name, role, PROTOCOL)?);
     }
     // Made before the demotion and the removal.
     let mut channels = Vec::new();
@@ -232,7 +237,7 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
     let new = bramble(leader, &["swarm", "join-key", "-q"]).ok()?;
     ensure!(new != key, "the key stays");
     for (index, gets_key) in [(1, true), (2, false), (3, false)] {
-        let sent = client.session(leader, CALLERS[index], &nodes[index])?;
+        let sent = client.session(leader, CALLERS[index], &nodes[index], PROTOCOL)?;
         ensure!(
             sent.contains(new.trim()) == gets_key,
             "{}: {sent}",
@@ -243,6 +248,8 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
             "{sent}"
         );
     }
+
+    distant_releases_get_an_explanation(client, leader, &nodes[2])?;
 
     // A worker that restarts has only its disk to go by.
     leader.cut()?;
@@ -268,6 +275,26 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
         &format!("node update --availability active {}", worker.name()),
     )
     .map(drop)
+}
+
+fn distant_releases_get_an_explanation(client: &Client, leader: &Board, member: &Identity) -> Result<()> {
+    let status = |error: Option<anyhow::Error>| error.context("it was admitted")?.downcast::<Status>();
+    for (protocol, says) in [(0, "too old for the cluster"), (4, "too new for the cluster")] {
+        let refusal = status(client.join(leader, "distant", Some("worker"), protocol).err())?;
+        contains(refusal.message(), says)?;
+        let refusal = status(client.session(leader, CALLERS[2], member, protocol).err())?;
+        contains(refusal.message(), says)?;
+        // With `not_found` or `failed_precondition` the node would give up its containers.
+        ensure!(refusal.code() == Code::Unavailable, "{refusal}");
+        contains(&leader.api("GET", "/bramble/conditions", None)?.ok()?.body, says)?;
+    }
+    let nodes = docker(leader, "node ls")?;
+    let is_marked = |line: &str| line.contains("Ready") && line.contains("incompatible");
+    ensure!(
+        nodes.lines().any(is_marked) && !nodes.contains("distant"),
+        "{nodes}"
+    );
+    Ok(())
 }
 
 fn check_table(client: &Client, boards: [&Board; 2], members: &[Vec<rpc::Dialed>]) -> Result<()> {

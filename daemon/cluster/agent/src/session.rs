@@ -13,7 +13,7 @@ use crate::session_state::SessionState;
 use crate::worker::Worker;
 use exec::File;
 use model::network_map::{NetworkMap, NetworkMapChange};
-use model::{FileKey, Hidden, JoinKeyUpdate, NodeDescription, Task, TaskId, TaskState, Timestamp};
+use model::{FileKey, Hidden, JoinKeyUpdate, NodeDescription, Protocol, Task, TaskId, TaskState, Timestamp};
 use rpc::parts::PartialMessage;
 use rpc::proto::sessions_client::SessionsClient;
 use rpc::proto::{self, FromLeader, FromNode, from_leader, from_node};
@@ -28,6 +28,8 @@ use tonic::transport::Channel;
 
 /// Between two descriptions of the board: a stick that is pulled out is noticed within this time.
 const DESCRIBE_INTERVAL: Duration = Duration::from_secs(5);
+/// For the leader to tell its protocol version.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens a session and keeps it until it ends; the status says why.
 pub(crate) async fn session(
@@ -47,7 +49,7 @@ pub(crate) async fn session(
     if out.send(first).await.is_err() {
         return Status::internal("no stream");
     }
-    let mut client = SessionsClient::new(channel)
+    let mut client = SessionsClient::new(channel.clone())
         .max_decoding_message_size(rpc::MAX_MESSAGE)
         .max_encoding_message_size(rpc::MAX_MESSAGE);
     let _leader = volumes::LeaderGuard::new(worker.state.engine.replication.clone(), client.clone());
@@ -63,6 +65,7 @@ pub(crate) async fn session(
         worker,
         me,
         session_state,
+        channel,
         out,
         description,
         inventory: None,
@@ -91,8 +94,6 @@ fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto
     let raft_numbers = *me.raft_numbers.borrow();
     proto::Hello {
         description: rpc::encode(description),
-        epoch: String::new(),
-        have: 0,
         board: me.board.clone(),
         listen: me.listen.borrow().to_string(),
         raft_id: raft_numbers.open.unwrap_or_default(),
@@ -116,6 +117,22 @@ fn known(worker: &Worker) -> bytes::Bytes {
     rpc::encode(&known)
 }
 
+/// Ends the session before the first assignment if the leader's protocol is too far from this node's. Leaders from version 2 on check that
+/// themselves. Older ones send no version; they get the `Hello` all the same, so that they don't replace this node's tasks.
+async fn check_leader(announced: u32, channel: &Channel) -> Result<(), Status> {
+    let mut leader = Protocol(announced);
+    if leader < Protocol::V2 {
+        let asked = tokio::time::timeout(VERSION_TIMEOUT, rpc::ask_protocol(channel.clone())).await;
+        let answer = asked.ok().and_then(Result::ok);
+        leader =
+            answer.ok_or_else(|| Status::unavailable("asking the leader for its protocol version failed"))?;
+    }
+    match Protocol::CURRENT.mismatch(leader) {
+        Some(mismatch) => Err(Status::unavailable(mismatch.text())),
+        None => Ok(()),
+    }
+}
+
 /// Explains to a person that this node can't read what the leader has sent.
 fn unreadable(what: &str, error: &serde_json::Error) -> String {
     format!(
@@ -128,6 +145,7 @@ struct Session<'a> {
     worker: &'a Worker,
     me: &'a NodeInfo,
     session_state: &'a watch::Sender<SessionState>,
+    channel: Channel,
     out: mpsc::Sender<FromNode>,
     description: NodeDescription,
     /// The last one that the leader has from us.
@@ -218,6 +236,7 @@ impl Session<'_> {
         };
         match message {
             from_leader::Message::Welcome(welcome) => {
+                check_leader(welcome.protocol, &self.channel).await?;
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
                 // The mesh wants to know soon who is gone, however patient the leader is.
                 self.heartbeat_period.send_replace(period.min(rpc::HEARTBEAT));

@@ -16,7 +16,7 @@ pub struct SessionState {
     pub join_key: Option<model::JoinKeyUpdate>,
     /// The managers and their addresses, leader first.
     pub managers: Vec<proto::Manager>,
-    /// Names of all replicated volumes; none without a session, and from a leader of an older release.
+    /// Names of all replicated volumes; empty without a session.
     pub volume_names: BTreeSet<String>,
     /// True while there is a session.
     pub connected: bool,

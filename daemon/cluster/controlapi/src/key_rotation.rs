@@ -141,15 +141,15 @@ pub fn status(view: &View, shown: impl Fn(&Node) -> Node) -> Result<KeyStatus, R
 mod tests {
     use super::*;
     use crate::founding::{Founding, found};
-    use model::{AccessRole, Hidden, STORE_FORMAT};
+    use model::{AccessRole, Hidden, Protocol};
 
     const NOW: Timestamp = Timestamp::UNIX_EPOCH;
 
-    fn founded(join_key: Option<&str>, store_format: Option<u8>) -> View {
+    fn founded(join_key: Option<&str>, protocol: Option<Protocol>) -> View {
         let mut founding = Founding::new("b".to_owned(), "10.0.0.1:2377".parse().unwrap());
         founding.join_key = join_key.map(|key| Hidden::new(key.to_owned()));
         founding.description.hostname = "kitchen".to_owned();
-        founding.description.store_format = store_format;
+        founding.description.protocol = protocol;
         founding.spec.encryption_config.auto_lock_managers = Some(true);
         let founded = found(founding, NOW, &mut rand::rng()).unwrap();
         View::default().apply(1, &founded.first).unwrap()
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn every_key_that_lets_somebody_in_is_replaced() {
-        let view = founded(Some("lost"), Some(STORE_FORMAT));
+        let view = founded(Some("lost"), Some(Protocol::CURRENT));
         let (granted, client) = access::grant(&view, "finder", AccessRole::Admin, 1, NOW).unwrap();
         let before = applied(&view, &granted);
         let after = rotated(&before, Keys::All);
@@ -183,7 +183,7 @@ mod tests {
 
     #[test]
     fn the_join_key_is_replaced_alone_and_old_ones_are_bounded() {
-        let mut view = founded(Some("lost"), Some(STORE_FORMAT));
+        let mut view = founded(Some("lost"), Some(Protocol::CURRENT));
         let old = view.cluster_keys().unwrap().clone();
         assert_eq!(join_key_update(&old), None);
         view = rotated(&view, Keys::JoinKey);
@@ -227,7 +227,7 @@ mod tests {
             id: "old".into(),
             ..Node::default()
         });
-        let view = applied(&founded(Some("lost"), Some(STORE_FORMAT)), &joined);
+        let view = applied(&founded(Some("lost"), Some(Protocol::CURRENT)), &joined);
         let view = rotated(&view, Keys::JoinKey);
         let old = view.node(&"old".into()).unwrap();
         let mut spec = old.spec.clone();
@@ -238,7 +238,7 @@ mod tests {
     /// A board gives an unused cluster up for another one with its name.
     #[test]
     fn a_cluster_whose_key_was_replaced_is_in_use() {
-        let view = founded(Some("lost"), Some(STORE_FORMAT));
+        let view = founded(Some("lost"), Some(Protocol::CURRENT));
         assert!(crate::single_node::is_unused(&view));
         assert!(!crate::single_node::is_unused(&rotated(&view, Keys::JoinKey)));
     }

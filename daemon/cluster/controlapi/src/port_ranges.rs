@@ -1,13 +1,13 @@
 //! The form in which a service's ports are stored: ranges if every node reads them, else one by one.
 
-use model::{Node, PortConfig, Service, ServiceSpec, Standalone, fold_ports, unfold_ports};
+use model::{Node, PortConfig, Protocol, Service, ServiceSpec, Standalone, fold_ports, unfold_ports};
 use state::{Format, View};
 
 /// A node that keeps ranges out of the store; none if the store can take them.
 fn earlier_node(view: &View) -> Option<&Node> {
     // A node describes itself in its first session. Its network map follows that description.
     let mut described = view.nodes().filter(|node| !node.description.hostname.is_empty());
-    let earlier = described.find(|node| !node.description.port_ranges);
+    let earlier = described.find(|node| node.protocol() < Protocol::V2);
     earlier
         .or_else(|| view.manager_before(Format::PortRanges))
         .map(|node| &**node)
@@ -117,7 +117,7 @@ mod tests {
     fn cluster(port_ranges: bool) -> View {
         let mut node = Node::default();
         "board-2".clone_into(&mut node.description.hostname);
-        node.description.port_ranges = port_ranges;
+        node.description.protocol = Some(if port_ranges { Protocol::V2 } else { Protocol::V1 });
         let mut mesh = model::Network::default();
         mesh.spec.ingress = Some(true);
         View::default()
@@ -209,7 +209,7 @@ mod tests {
             let ports = [range(10_000, 10_000, 100)];
             let view = create(&cluster(before), spec("phone", &ports)).unwrap();
             let mut node = (**view.nodes().next().unwrap()).clone();
-            node.description.port_ranges = !before;
+            node.description.protocol = Some(if before { Protocol::V1 } else { Protocol::V2 });
             let view = view
                 .apply(view.index() + 1, Transaction::new().update(node))
                 .unwrap();

@@ -11,11 +11,6 @@ use tonic::{Status, Streaming};
 /// A board can bring so many bytes.
 const MAX_BYTES: usize = 64 << 20;
 
-/// Sent in the place of a board's addresses, before containers with ranges of ports. A leader of an earlier release would keep only the first
-/// port of each range: it fails to read this text instead, and quotes it in its refusal.
-const NEEDS_RANGES: &[u8] =
-    br#""a container has a range of ports: update the swarm's managers first (bramble update)""#;
-
 /// The containers and networks of a board as they are sent.
 ///
 /// # Errors
@@ -25,16 +20,6 @@ pub fn messages(board: &JoiningBoard) -> serde_json::Result<Vec<proto::AdoptCall
         places: serde_json::to_vec(&board.places)?.into(),
         ..Default::default()
     }];
-    if board
-        .containers
-        .iter()
-        .any(|(service, _)| service.has_port_ranges())
-    {
-        all.push(proto::AdoptCall {
-            places: NEEDS_RANGES.to_vec().into(),
-            ..Default::default()
-        });
-    }
     for network in &board.networks {
         all.push(proto::AdoptCall {
             network: serde_json::to_vec(network)?.into(),
@@ -63,7 +48,7 @@ fn add(board: &mut JoiningBoard, message: &proto::AdoptCall) -> serde_json::Resu
     } else if !message.task.is_empty() {
         board.add_kept(serde_json::from_slice(&message.task)?);
     }
-    if !message.places.is_empty() && !message.places.starts_with(b"\"") {
+    if !message.places.is_empty() {
         board.places = serde_json::from_slice(&message.places)?;
     }
     Ok(())

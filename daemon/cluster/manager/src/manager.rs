@@ -36,7 +36,7 @@ impl Manager {
             claims: tokio::sync::Mutex::default(),
             planned: watch::channel(0).0,
             sizes: tokio::sync::Mutex::default(),
-            epoch: watch::channel(String::new()).0,
+            epoch: watch::Sender::default(),
             gave_up: watch::channel(None).0,
             tasks: TaskTracker::new(),
         });

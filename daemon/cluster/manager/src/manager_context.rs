@@ -32,7 +32,7 @@ pub(crate) struct ManagerContext {
     /// The sizes of the store's objects.
     pub(crate) sizes: tokio::sync::Mutex<Sizes>,
     /// Changes when leadership begins or ends: what belongs to one epoch ends with it.
-    pub(crate) epoch: watch::Sender<String>,
+    pub(crate) epoch: watch::Sender<()>,
     /// The time at which this manager last gave up its lead by itself.
     pub(crate) gave_up: watch::Sender<Option<Instant>>,
     pub(crate) tasks: TaskTracker,
@@ -40,12 +40,7 @@ pub(crate) struct ManagerContext {
 
 impl ManagerContext {
     pub(crate) fn new_epoch(&self) {
-        self.epoch
-            .send_replace(NodeId::generate(&mut rand::rng()).to_string());
-    }
-
-    pub(crate) fn epoch(&self) -> String {
-        self.epoch.borrow().clone()
+        self.epoch.send_replace(());
     }
 
     /// Ends when the epoch of this moment is over.

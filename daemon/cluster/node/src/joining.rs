@@ -7,7 +7,7 @@ use crate::statedir::BoardIdentity;
 use crate::uplink::Uplink;
 use agent::Uplink as _;
 use anyhow::{Context as _, anyhow, bail};
-use model::Availability;
+use model::{Availability, Protocol};
 use pki::{Clock, Digest, Identity, JoinKey, Peer, Side, Token};
 use rpc::LEADER_HEADER;
 use rpc::proto::membership_client::MembershipClient;
@@ -100,7 +100,11 @@ where
                 Err(JoinFailure::Elsewhere(leader)) if leader != at => at = leader,
                 Err(JoinFailure::Elsewhere(_)) => break,
                 Err(JoinFailure::No(why)) => {
-                    rejected = rejected.or(Some(Rejected { at, why }));
+                    rejected.get_or_insert(anyhow::Error::from(Rejected { at, why }));
+                    break;
+                }
+                Err(JoinFailure::Incompatible(why)) => {
+                    rejected.get_or_insert(anyhow!(why));
                     break;
                 }
                 Err(JoinFailure::Later(error)) => {
@@ -110,12 +114,14 @@ where
             }
         }
     }
-    Err(rejected.map_or(last, anyhow::Error::from))
+    Err(rejected.unwrap_or(last))
 }
 
 enum JoinFailure {
     Elsewhere(SocketAddr),
     No(String),
+    /// The manager's protocol is too far from this board's.
+    Incompatible(String),
     Later(anyhow::Error),
 }
 
@@ -136,6 +142,12 @@ async fn ask(
         JoinCredential::JoinKey { .. } => None,
     };
     let dialed = dial(joiner, pin, at).await?;
+    // Asked first, because a leader of version 0 would admit any board.
+    let cluster = ask_protocol(&dialed.channel).await;
+    let cluster = cluster.map_err(|status| anyhow!("{at}: {}", status.message()))?;
+    if let Some(mismatch) = Protocol::CURRENT.mismatch(cluster) {
+        return Err(JoinFailure::Incompatible(mismatch.text()));
+    }
     let (key, csr) = pki::new_key().context("making a key")?;
     let mut call = JoinCall {
         csr,
@@ -152,6 +164,7 @@ async fn ask(
             .proof
             .prove(&dialed.exporter, &joiner.board.key)
             .into(),
+        protocol: Protocol::CURRENT.0,
         ..JoinCall::default()
     };
     match credential {
@@ -190,6 +203,11 @@ async fn ask(
         identity,
         managers: reply.managers,
     })
+}
+
+async fn ask_protocol(channel: &Channel) -> Result<Protocol, Status> {
+    let asked = tokio::time::timeout(ANSWER_TIMEOUT, rpc::ask_protocol(channel.clone())).await;
+    asked.map_err(|_| Status::unavailable("no answer in time"))?
 }
 
 /// The leader's address, as a manager that does not lead says it.
@@ -325,7 +343,7 @@ pub async fn renew(uplink: &Uplink) -> anyhow::Result<Identity> {
 /// Has the leader, who may be here, let this manager out of the quorum.
 ///
 /// # Errors
-/// If the leader can't be reached, says no, or is of a release that doesn't know this call.
+/// If the leader can't be reached or refuses.
 pub async fn step_out(uplink: &Uplink) -> anyhow::Result<()> {
     let ask = |mut client: MembershipClient<Channel>| async move { client.step_out(StepOutCall {}).await };
     ask_leader(uplink, ask).await?;
@@ -346,7 +364,7 @@ where
         match answered.map_err(read_refusal) {
             Ok(reply) => return Ok(reply.into_inner()),
             Err(JoinFailure::Elsewhere(leader)) => hint = Some(leader),
-            Err(JoinFailure::No(why)) => bail!(why),
+            Err(JoinFailure::No(why) | JoinFailure::Incompatible(why)) => bail!(why),
             Err(JoinFailure::Later(error)) => return Err(error),
         }
     }
@@ -365,12 +383,15 @@ mod tests {
                 1 => Err(JoinFailure::No("another key".to_owned())),
                 2 => Err(JoinFailure::Elsewhere(at(3))),
                 4 => Err(JoinFailure::Later(anyhow!("no answer"))),
+                5 => Err(JoinFailure::Incompatible("too new".to_owned())),
                 port => Ok(port),
             }
         };
         assert_eq!(ask_in_turn(&[at(1), at(2)], ask).await.unwrap(), 3);
         let refused = ask_in_turn(&[at(4), at(1)], ask).await.unwrap_err();
         assert_eq!(refused.downcast::<Rejected>().unwrap().at, at(1));
+        let refused = ask_in_turn(&[at(5), at(4)], ask).await.unwrap_err();
+        assert_eq!(refused.to_string(), "too new");
     }
 
     #[tokio::test]

@@ -179,8 +179,8 @@ fn missing_since(draft: &Draft<'_>, node: &Node) -> Option<(Timestamp, SignedDur
 /// Since when a board that is there would be of no use as a manager, and for how long that may pass.
 fn useless_since(draft: &Draft<'_>, id: &NodeId) -> Option<(Timestamp, SignedDuration)> {
     match draft.ailment(id) {
-        // Its card takes no store. A full one does, as it has a reserve.
-        Some(Ailment::ReadOnly | Ailment::Failing) => {
+        // A full card still takes the store, which has a reserve.
+        Some(Ailment::Incompatible | Ailment::ReadOnly | Ailment::Failing) => {
             let report = draft.reports.nodes.get(id);
             report.map(|report| (report.unfit_since, LOST_AFTER))
         }

@@ -199,10 +199,11 @@ fn act(simulated: &mut SimulatedCluster, words: &[&str]) {
             });
         }
         ["release", board, which] => simulated.edit_node(number(board), |node| {
-            let description = &mut node.description;
-            (description.renumbers, description.runs_operations) = (*which != "old", *which == "new");
-            description.hands_over = *which == "new";
-            description.store_format = (*which == "new").then_some(STORE_FORMAT);
+            node.description.protocol = Some(if *which == "new" {
+                Protocol::CURRENT
+            } else {
+                Protocol::V1
+            });
         }),
         ["wireguard", board, has] => {
             let key = (*has == "yes").then_some(WireguardKey([7; 32]));

@@ -4,6 +4,7 @@
 //! - [`serve`]: the one listener: TLS, then HTTP/2; a handler learns who calls from [`Caller`]
 //! - [`dial`], [`Dialer`], [`Pool`]: the other end
 //! - [`probe`]: checks whether a board answers
+//! - [`ask_protocol`]: the protocol version of a board
 //! - [`parts`]: messages of a session that are too long to be sent whole
 //! - [`api_proxy`]: an HTTP request as pieces, for followers that pass theirs to the leader
 //!
@@ -17,6 +18,7 @@ mod logs;
 pub mod parts;
 mod pool;
 mod probe;
+mod protocol;
 mod server;
 
 use bytes::Bytes;
@@ -27,6 +29,7 @@ pub use connection::{DialError, Dialed, OwnAddresses};
 pub use dial::{Dialer, dial};
 pub use pool::{Pool, PoolError};
 pub use probe::{Probed, probe};
+pub use protocol::ask_protocol;
 pub use server::{Limits, Listeners, serve};
 
 /// Generated from proto/bramble.proto.

@@ -1,7 +1,7 @@
 //! Formats of the store. Each adds objects that earlier releases can't read, so the store takes those only once every manager reads them.
 
 use crate::{Object, View};
-use model::{ClusterKeys, Node, NodeRole, STORE_FORMAT};
+use model::{ClusterKeys, Node, NodeRole, Protocol};
 use std::sync::Arc;
 
 /// A format, by the version byte that its log entries and snapshots have. The byte 2 marks a record of the crate `store`.
@@ -18,7 +18,7 @@ pub enum Format {
     /// Adds ranges of ports in services and tasks. An earlier release would keep only the first port of each.
     PortRanges = 5,
     /// Adds join keys that were replaced. An earlier release would forget them, and go on using the key that it has from its card.
-    ReplacedKeys = STORE_FORMAT,
+    ReplacedKeys = 6,
 }
 
 impl Format {
@@ -35,15 +35,14 @@ impl Format {
         Self::ALL.into_iter().find(|format| *format as u8 == byte)
     }
 
-    /// True if the node can be a manager of a store in this format.
+    /// True if the node can be a manager of a store in this format, also after a rollback of its system.
     pub fn is_read_by(self, node: &Node) -> bool {
-        match self {
-            Self::First => true,
-            Self::ReplicatedVolumes => node.description.reads_volumes,
-            Self::Operations | Self::PortRanges | Self::ReplacedKeys => {
-                node.description.store_format >= Some(self as u8)
-            }
-        }
+        let since = match self {
+            Self::First => return true,
+            Self::ReplicatedVolumes => Protocol::V1,
+            Self::Operations | Self::PortRanges | Self::ReplacedKeys => Protocol::V2,
+        };
+        node.protocol() >= since && !node.description.is_on_trial()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Transactions take effect whole or not at all, and versions guard every object.
 
 use crate::{Conflict, Format, Key, Transaction, View, read_view, write_view};
-use model::{Availability, LocalVolume, Node, NodeRole, STORE_FORMAT, Service, Task, Version};
+use model::{Availability, LocalVolume, Node, NodeRole, Protocol, Service, Task, Version};
 use proptest::prelude::*;
 use std::sync::Arc;
 
@@ -165,7 +165,7 @@ fn later_kinds_wait_until_every_manager_reads_them() {
     let view = View::default().apply(1, &with(|t| t.create(manager))).unwrap();
     assert!(view.manager_before(Format::First).is_none());
     let mut updated = (**view.manager_before(Format::Operations).unwrap()).clone();
-    updated.description.store_format = Some(STORE_FORMAT);
+    updated.description.protocol = Some(Protocol::CURRENT);
     let view = view.apply(2, &with(|t| t.update(updated))).unwrap();
     assert!(view.manager_before(Format::Operations).is_none());
 
@@ -192,6 +192,19 @@ fn a_store_with_a_range_of_ports_is_not_read_by_an_earlier_release() {
     let view = View::default().apply(1, &created).unwrap();
     assert_eq!([created.format(), view.format()], [Format::PortRanges; 2]);
     let mut earlier = Node::default();
-    earlier.description.store_format = Some(Format::Operations as u8);
+    earlier.description.protocol = Some(Protocol::V1);
     assert!(!view.format().is_read_by(&earlier));
+}
+
+#[test]
+fn a_manager_on_trial_keeps_newer_formats_out_of_the_store() {
+    let mut manager = Node::default();
+    manager.description.protocol = Some(Protocol::CURRENT);
+    let formats = [Format::First, Format::ReplicatedVolumes, Format::Operations];
+    assert_eq!(formats.map(|format| format.is_read_by(&manager)), [true; 3]);
+    manager.description.engine.labels = Some([(model::TRIAL_LABEL.to_owned(), "true".to_owned())].into());
+    assert_eq!(
+        formats.map(|format| format.is_read_by(&manager)),
+        [true, false, false]
+    );
 }

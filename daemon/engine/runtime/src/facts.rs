@@ -2,11 +2,10 @@
 
 use crate::config::Config;
 use crate::oci;
-use model::{EngineDescription, NodeDescription, Platform, PluginDescription, Resources};
+use model::{
+    EngineDescription, NodeDescription, Platform, PluginDescription, Protocol, Resources, TRIAL_LABEL,
+};
 use volumes::Volumes;
-
-/// The engine label of a board whose system is on trial (`slots`): it may go back to the release before.
-const TRIAL_LABEL: &str = "bramble.trial";
 
 /// Describes this board.
 pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
@@ -44,16 +43,10 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         volumes: Some(volumes.names()).filter(|names| !names.is_empty()),
         wireguard: None,
         lan: None,
+        protocol: Some(Protocol::CURRENT),
         renumbers: true,
-        hands_over: true,
-        port_ranges: true,
-        full_packets: true,
-        prunes_safely: true,
-        reserves_volumes: true,
-        chosen_ports: config.chosen_ports.clone(),
         reads_volumes: !labels.contains_key(TRIAL_LABEL),
-        store_format: (!labels.contains_key(TRIAL_LABEL)).then_some(model::STORE_FORMAT),
-        runs_operations: true,
+        chosen_ports: config.chosen_ports.clone(),
         join_key_id: None,
         no_replication: None,
     }

@@ -42,6 +42,8 @@ macro_rules! kinds {
 kinds! {
     /// The board has missed its heartbeats.
     BoardDown = "board-down", Critical;
+    /// The board's release is too old or too new for the leader's.
+    Incompatible = "incompatible", Critical;
     /// The leader can't reach the manager's store, though the board has a session.
     ManagerUnreachable = "manager-unreachable", Warning;
     /// The manager's keys are sealed.
@@ -133,7 +135,8 @@ kinds! {
 }
 
 /// The kinds that keep new tasks from a board, and their names in `plan` and in heartbeats.
-const AILMENTS: [(ConditionKind, Ailment); 7] = [
+const AILMENTS: [(ConditionKind, Ailment); 8] = [
+    (ConditionKind::Incompatible, Ailment::Incompatible),
     (ConditionKind::ReadOnly, Ailment::ReadOnly),
     (ConditionKind::Failing, Ailment::Failing),
     (ConditionKind::Full, Ailment::Full),

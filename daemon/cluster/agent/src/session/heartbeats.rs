@@ -12,7 +12,6 @@ use tonic::Status;
 pub(super) fn heartbeat(me: &NodeInfo, description: Option<&NodeDescription>) -> from_node::Message {
     let raft_numbers = *me.raft_numbers.borrow();
     from_node::Message::Heartbeat(proto::Heartbeat {
-        have: 0,
         raft_id: raft_numbers.open.unwrap_or_default(),
         lost: raft_numbers.lost.unwrap_or_default(),
         description: description.map(rpc::encode).unwrap_or_default(),

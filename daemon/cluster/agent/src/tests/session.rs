@@ -13,7 +13,7 @@ use model::{Condition, Task, TaskState, TaskStatus, TlsInfo};
 use rpc::proto::sessions_server::{Sessions, SessionsServer};
 use rpc::proto::{
     AdoptCall, AdoptReply, Assign, CardHistory, FromLeader, FromNode, NetworkUpdate, OutdatePeerCall,
-    OutdatePeerReply, VolumeNames, from_leader, from_node,
+    OutdatePeerReply, VolumeNames, Welcome, from_leader, from_node,
 };
 use std::pin::Pin;
 use std::sync::Arc;
@@ -261,6 +261,32 @@ async fn networks_that_can_not_be_read_end_no_session() {
     let received = worker.state.networks.target().borrow().received().cloned();
     assert_eq!(received.unwrap().number, 7);
     serving.abort();
+}
+
+/// The test's leader lacks the service `Membership`, so without a version it is one of protocol 0.
+#[tokio::test(flavor = "multi_thread")]
+async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() {
+    let dir = tempfile::tempdir().unwrap();
+    let worker = open(dir.path(), "1", &Fake::default()).await;
+    assign(&worker, task("t", TaskState::Running), true).await;
+    for (protocol, says) in [(0, "too new for the cluster"), (4, "too old for the cluster")] {
+        let welcome = from_leader::Message::Welcome(Welcome {
+            heartbeat_ms: 1_000,
+            protocol,
+        });
+        let leader = Leader {
+            messages: vec![welcome, all_tasks(Vec::new())],
+            said: mpsc::channel(1).0,
+            offered: mpsc::channel(1).0,
+        };
+        let (channel, serving) = leader.serve().await;
+        let (reported, session_state) = (Reported::default(), watch::Sender::default());
+        let ended = session(&worker, &reported.node_info(), channel, &session_state).await;
+        assert_eq!(ended.code(), tonic::Code::Unavailable);
+        assert!(ended.message().contains(says), "{ended}");
+        assert_eq!(worker.tasks()[0].desired_state, TaskState::Running);
+        serving.abort();
+    }
 }
 
 /// The managers go on from a backup that is older than the container.

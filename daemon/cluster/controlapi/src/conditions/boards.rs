@@ -2,7 +2,7 @@
 
 use super::{Inputs, Unknown};
 use crate::nodes::successor_advice;
-use model::{Condition, ConditionKind, Node, NodeState, Severity, Subject, Timestamp, UPDATING};
+use model::{Condition, ConditionKind, Node, NodeState, Protocol, Severity, Subject, Timestamp, UPDATING};
 
 /// The time for which a board that is being updated may be away, in seconds.
 const RESTART_LIMIT: i64 = 15 * 60;
@@ -46,7 +46,7 @@ fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
         found.push(condition.advise("check that no firewall blocks its port 2377"));
     }
     let services = inputs.view.services().map(|service| &**service);
-    if !node.description.port_ranges && !model::ranges_fit_unfolded(services) {
+    if node.protocol() < Protocol::V2 && !model::ranges_fit_unfolded(services) {
         let message =
             "its release is too old for so many published ports: it does not answer at ranges of ports";
         found.push(

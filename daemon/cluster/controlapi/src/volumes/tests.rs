@@ -4,7 +4,7 @@ use super::*;
 use crate::{nodes, services};
 use model::{
     ContainerSpec, CopyState, Driver, Labels, Mount, Node, NodeRole, NodeSpec, NodeState, PluginDescription,
-    REPLICATED, Service, TaskState, VolumeCopy, VolumeOptions,
+    Protocol, REPLICATED, Service, TaskState, VolumeCopy, VolumeOptions,
 };
 use plan::NodeVolumes;
 use rand::SeedableRng as _;
@@ -28,7 +28,7 @@ fn cluster() -> (View, Reports) {
         };
         node.spec.role = role;
         node.description.hostname = format!("board-{number}");
-        node.description.reads_volumes = true;
+        node.description.protocol = Some(Protocol::CURRENT);
         node.description.engine.plugins = Some(vec![PluginDescription {
             kind: "Volume".to_owned(),
             name: REPLICATED.to_owned(),
@@ -106,14 +106,14 @@ fn a_volume_that_no_board_can_hold_is_refused_with_the_most_that_there_is() {
 #[test]
 fn while_a_manager_runs_the_release_before_there_are_no_volumes() {
     let (view, reports) = cluster();
-    let old = edited(&view, "n1", |node| node.description.reads_volumes = false);
+    let old = edited(&view, "n1", |node| node.description.protocol = Some(Protocol::V0));
     let refused = made(&old, &reports, spec("db", "")).unwrap_err();
     assert!(
         refused.starts_with("board board-1 is a manager and runs an older release"),
         "{refused}"
     );
     // It may be a worker.
-    let old = edited(&view, "n2", |node| node.description.reads_volumes = false);
+    let old = edited(&view, "n2", |node| node.description.protocol = Some(Protocol::V0));
     let promoted = |view: &View| {
         let version = view.node(&"n2".into()).unwrap().meta.version;
         let spec = NodeSpec {
@@ -129,7 +129,10 @@ fn while_a_manager_runs_the_release_before_there_are_no_volumes() {
         refused.starts_with("board board-2 runs an older release"),
         "{refused}"
     );
-    promoted(&edited(&old, "n2", |node| node.description.reads_volumes = true)).unwrap();
+    promoted(&edited(&old, "n2", |node| {
+        node.description.protocol = Some(Protocol::CURRENT)
+    }))
+    .unwrap();
 }
 
 #[test]

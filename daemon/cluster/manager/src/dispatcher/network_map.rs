@@ -4,8 +4,8 @@ mod port_ranges;
 
 use model::network_map::{BoundPort, Endpoint, MeshPort, NetworkMap, NetworkService, Overlay, Peer};
 use model::{
-    EndpointMode, MTU_OPTION, Network, NetworkId, Node, NodeId, PortConfig, Service, Task, TaskState,
-    TaskStatus,
+    EndpointMode, MTU_OPTION, Network, NetworkId, Node, NodeId, PortConfig, Protocol, Service, Task,
+    TaskState, TaskStatus,
 };
 use plan::Reports;
 use spec::template::{TemplateBoard, fields, render};
@@ -98,7 +98,7 @@ pub(super) fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap
         bound_ports,
         lans,
     };
-    if !own.is_some_and(|node| node.description.port_ranges) {
+    if own.is_none_or(|node| node.protocol() < Protocol::V2) {
         port_ranges::for_earlier_release(view, &mut network_map);
     }
     network_map
@@ -108,7 +108,7 @@ pub(super) fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap
 fn accept_full_packets(view: &View) -> bool {
     view.nodes().all(|node| {
         let is_described = node.description.engine.engine_version.is_some();
-        node.description.full_packets || !is_described || node.status.state == model::NodeState::Down
+        node.protocol() >= Protocol::V2 || !is_described || node.status.state == model::NodeState::Down
     })
 }
 

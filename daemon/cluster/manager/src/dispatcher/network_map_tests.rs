@@ -402,7 +402,7 @@ fn a_node_gets_the_names_in_its_networks_on_the_lan() {
 
 #[test]
 fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
-    let map = |following, port_ranges| {
+    let map = |following, protocol| {
         let range = |published, target_port, following| PortConfig {
             target_port,
             published_port: Some(published),
@@ -415,11 +415,11 @@ fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
         let mut web = (**view.service(&"web".into()).unwrap()).clone();
         web.endpoint.ports = Some(vec![range(20_000, 10_000, following)]);
         let mut node = (**view.node(&"a".into()).unwrap()).clone();
-        node.description.port_ranges = port_ranges;
+        node.description.protocol = Some(model::Protocol(protocol));
         let view = view.apply(2, Transaction::new().update(task).update(web).update(node));
         of_node(&view.unwrap(), &reports, &"a".into())
     };
-    let new = map(10_000, true);
+    let new = map(10_000, 2);
     assert_eq!((new.ports.len(), new.ports[0].following), (1, 10_000));
     let before_update = &new.networks[0].endpoints[0];
     assert_eq!(
@@ -427,30 +427,30 @@ fn a_range_is_one_port_and_an_earlier_release_gets_each_port_or_none() {
         Some(20_000),
         "it keeps its shift"
     );
-    let earlier = map(10_000, false);
+    let earlier = map(10_000, 1);
     let last = earlier.ports.last().unwrap();
     assert_eq!(
         (earlier.ports.len(), last.published, last.target, last.following),
         (10_001, 30_000, 20_000, 0)
     );
-    assert_eq!(map(40_000, false).ports, []);
+    assert_eq!(map(40_000, 1).ports, []);
 }
 
 #[test]
 fn the_mesh_carries_full_packets_unless_a_node_of_an_earlier_release_is_up() {
     let (view, reports) = world();
-    for (full_packets, state, expected) in [
-        (true, model::NodeState::Ready, [true, false]),
-        (false, model::NodeState::Ready, [false, false]),
-        (false, model::NodeState::Down, [true, false]),
+    for (protocol, state, expected) in [
+        (2, model::NodeState::Ready, [true, false]),
+        (1, model::NodeState::Ready, [false, false]),
+        (1, model::NodeState::Down, [true, false]),
     ] {
         let mut other = node("c", &[]);
         other.description.engine.engine_version = Some("0.1.0".to_owned());
-        (other.description.full_packets, other.status.state) = (full_packets, state);
+        (other.description.protocol, other.status.state) = (Some(model::Protocol(protocol)), state);
         let mut joined = Transaction::new();
         joined.create(other);
         let network_map = of_node(&view.apply(2, &joined).unwrap(), &reports, &"a".into());
         let found: Vec<bool> = network_map.networks.iter().map(|one| one.full_packets).collect();
-        assert_eq!(found, expected, "{full_packets} {state:?}");
+        assert_eq!(found, expected, "{protocol} {state:?}");
     }
 }

@@ -153,7 +153,7 @@ impl SentState {
         let heartbeat_period = heartbeat_period(view);
         if self.heartbeat_period.replace(heartbeat_period) != Some(heartbeat_period) {
             messages.push(from_leader::Message::Welcome(proto::Welcome {
-                epoch: manager.inner.epoch(),
+                protocol: model::Protocol::CURRENT.0,
                 heartbeat_ms: u32::try_from(heartbeat_period.as_millis()).unwrap_or(u32::MAX),
             }));
         }

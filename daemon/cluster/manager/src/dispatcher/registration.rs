@@ -2,7 +2,7 @@
 
 use crate::ManagerContext;
 use crate::copied_card::{CardHistory, CopiedCard, copied_card};
-use model::{Node, NodeDescription, NodeId, TaskId, TaskState, Timestamp, Unfit};
+use model::{Node, NodeDescription, NodeId, Protocol, TaskId, TaskState, Timestamp, Unfit};
 use rpc::proto;
 use state::{Transaction, View};
 use std::collections::BTreeMap;
@@ -148,6 +148,27 @@ fn unknown(view: &View, node: &NodeId, board: &str, certified_at: Option<Timesta
     }
 }
 
+/// Refuses a session to a node whose protocol is too far from the leader's, as it could misread assignments.
+///
+/// The node's containers keep running, and it retries every few seconds. Each attempt counts as a heartbeat, so its tasks are not replaced and
+/// its replicated volumes don't fail over.
+pub(super) async fn check_protocol(
+    inner: &ManagerContext,
+    node: &NodeId,
+    description: &NodeDescription,
+    address: SocketAddr,
+) -> Result<(), Status> {
+    let Some(mismatch) = description.protocol().mismatch(Protocol::CURRENT) else {
+        return Ok(());
+    };
+    // `bramble update` needs the node's version and address.
+    record(inner, node, description, address).await?;
+    // `not_found` and `failed_precondition` would make the node give up its containers or its identity.
+    let refusal = Status::unavailable(mismatch.text());
+    inner.reported.note_refused_session(node, address, mismatch);
+    Err(refusal)
+}
+
 /// True if a majority of managers answers without this node. Only then can it get a new number in Raft.
 fn others_are_majority(status: &RaftStatus, node: &NodeId) -> bool {
     let voters = || status.members.iter().filter(|member| member.voter);
@@ -160,12 +181,9 @@ pub(super) fn description(bytes: &[u8]) -> Result<NodeDescription, Status> {
         .map_err(|error| Status::invalid_argument(format!("node description: {error}")))
 }
 
-/// Notes how far the node's clock is from ours; an older one does not tell.
+/// Notes how far the node's clock is from ours.
 pub(super) fn note_time(inner: &ManagerContext, node: &NodeId, millisecond: i64) {
-    if let Some(time) = Timestamp::from_millisecond(millisecond)
-        .ok()
-        .filter(|_| millisecond != 0)
-    {
+    if let Ok(time) = Timestamp::from_millisecond(millisecond) {
         inner.reported.note_time(node, time);
     }
 }

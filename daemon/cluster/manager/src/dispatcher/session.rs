@@ -39,6 +39,10 @@ pub(super) async fn open(
     let inner = manager.inner.clone();
     note_time(&inner, &node, said.time_ms);
     registration::admit(&inner.store, &node, &said.board, certified_at).await?;
+    // This board calls itself by loopback.
+    let own = (node == inner.me).then(|| *inner.address.borrow());
+    let address = own.map_or_else(|| listening(&said.listen, from), Ok)?;
+    registration::check_protocol(&inner, &node, &description, address).await?;
     let card_history = said
         .card_history
         .clone()
@@ -46,9 +50,6 @@ pub(super) async fn open(
         .unwrap_or_default();
     registration::resolve_copied_card(&inner, &node, &card_history).await?;
     let set_back = registration::learn(&inner, &node, &card_history, &said).await?;
-    // This board calls itself by loopback.
-    let own = (node == inner.me).then(|| *inner.address.borrow());
-    let address = own.map_or_else(|| listening(&said.listen, from), Ok)?;
     record(&inner, &node, &description, address).await?;
 
     let unfit = unfit(&said.unfit)?;
@@ -68,18 +69,16 @@ pub(super) async fn open(
     let served = serve(manager, node, (raft_report, unfit), before, incoming, out);
     let task = tracing::Instrument::instrument(served, span);
     tokio::spawn(task);
-    let parts = said.takes_parts;
-    Ok(ReceiverStream::new(stream).flat_map(move |message| iter(sendable(message, parts))))
+    Ok(ReceiverStream::new(stream).flat_map(|message| iter(in_parts(message))))
 }
 
-/// A message as its node can take it.
-fn sendable(
+/// Splits a message that is too long to be sent whole.
+fn in_parts(
     message: Result<FromLeader, Status>,
-    parts: bool,
 ) -> Box<dyn Iterator<Item = Result<FromLeader, Status>> + Send> {
     match message {
-        Ok(message) if parts => Box::new(rpc::parts::split(message).map(Ok)),
-        message => Box::new(std::iter::once(message)),
+        Ok(message) => Box::new(rpc::parts::split(message).map(Ok)),
+        error => Box::new(std::iter::once(error)),
     }
 }
 

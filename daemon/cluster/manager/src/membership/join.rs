@@ -6,7 +6,7 @@ use super::status;
 use crate::callers::listening;
 use crate::{Manager, Refusal, dispatcher};
 use controlapi::{authority, nodes};
-use model::{Availability, Meta, Node, NodeId, NodeRole, NodeState, Timestamp};
+use model::{Availability, Meta, Node, NodeId, NodeRole, NodeState, Protocol, Timestamp};
 use pki::Token;
 use rpc::Caller;
 use rpc::proto::{JoinCall, JoinReply};
@@ -33,6 +33,9 @@ pub(super) async fn join(
     caller: &Caller,
     call: JoinCall,
 ) -> Result<JoinReply, Status> {
+    if let Some(mismatch) = protocol(&call).mismatch(Protocol::CURRENT) {
+        return Err(Status::invalid_argument(mismatch.text()));
+    }
     let (joiner, now) = (described(caller, &call)?, manager.now());
     let reported = &manager.inner.reported;
     let (raft_reports, reports) = (reported.raft_reports(), reported.reports());
@@ -69,6 +72,14 @@ pub(super) async fn join(
     Ok(reply)
 }
 
+/// The joiner's protocol version. Versions 0 and 1 send none; only version 1 sends the board's public key.
+fn protocol(call: &JoinCall) -> Protocol {
+    match call.protocol {
+        0 if !call.board_public.is_empty() => Protocol::V1,
+        version => Protocol(version),
+    }
+}
+
 /// The joiner as a node, as far as it says itself what it is.
 fn described(caller: &Caller, call: &JoinCall) -> Result<Node, Status> {
     let address = listening(&call.listen, caller.address)?;
@@ -93,7 +104,7 @@ fn availability(text: &str) -> Result<Availability, Status> {
         .map_err(|_| Status::invalid_argument("availability is one of active, pause, drain"))
 }
 
-/// The public key that the joiner has proven to be its board's; none of boards of older releases.
+/// The public key that the joiner has proven to be its board's, if it sent one.
 fn proven_key(caller: &Caller, call: &JoinCall) -> Result<Option<String>, Status> {
     if call.board_public.is_empty() {
         return Ok(None);
@@ -166,7 +177,7 @@ fn enter(view: &View, node: Node, is_there: &dyn Fn(&NodeId) -> bool, now: Times
 }
 
 /// True if a joiner takes the place of a node. Boards tell their names to the whole LAN, so the name alone is enough only for a node
-/// that has no key to compare (of an older release) and that is not there.
+/// that has no key to compare (stored by a release before protocol 1) and that is not there.
 fn replaces(joiner: &Node, old: &Node, is_there: bool) -> bool {
     let same = joiner.membership.board == old.membership.board;
     same && match &old.membership.board_public {

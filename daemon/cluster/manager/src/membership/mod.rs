@@ -16,7 +16,7 @@ use rpc::Caller;
 use rpc::proto::membership_server::Membership;
 use rpc::proto::{
     CompareCall, CompareReply, JoinCall, JoinReply, PromiseCall, PromiseReply, RenewCall, RenewReply,
-    StepOutCall, StepOutReply,
+    StepOutCall, StepOutReply, VersionCall, VersionReply,
 };
 use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -160,5 +160,10 @@ impl Membership for Service {
         let stepped_out = manager.step_out(&peer.node_id.as_str().into()).await;
         stepped_out.map_err(status)?;
         Ok(Response::new(StepOutReply {}))
+    }
+
+    async fn version(&self, _: Request<VersionCall>) -> Result<Response<VersionReply>, Status> {
+        let protocol = model::Protocol::CURRENT.0;
+        Ok(Response::new(VersionReply { protocol }))
     }
 }

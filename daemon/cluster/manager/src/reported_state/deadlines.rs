@@ -66,6 +66,31 @@ mod tests {
     use state::{Transaction, View};
 
     #[tokio::test(start_paused = true)]
+    async fn an_incompatible_node_stays_up_while_it_retries() {
+        let (reported, id) = (ReportedState::new(Clock::system()), NodeId::from("n1"));
+        let mismatch = model::Protocol::V0.mismatch(model::Protocol::CURRENT).unwrap();
+        let state_after = async |seconds| {
+            for _ in 0..seconds {
+                tokio::time::advance(Duration::from_secs(1)).await;
+                reported.expire();
+            }
+            reported.node(&id).unwrap().state
+        };
+        for _ in 0..20 {
+            reported.note_refused_session(&id, ([10, 0, 0, 1], 2377).into(), mismatch.clone());
+            assert_eq!(state_after(3).await, NodeState::Ready);
+        }
+        assert_eq!(
+            *reported.changes().borrow(),
+            1,
+            "only the first refusal wakes the planner"
+        );
+        let unfit = reported.node(&id).unwrap().unfit.unwrap();
+        assert_eq!(unfit.ailment, model::Ailment::Incompatible);
+        assert_eq!(state_after(15).await, NodeState::Down);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_lost_leader_is_down_as_soon_as_any_lost_node_while_others_may_still_find_the_new_one() {
         let [me, previous, other] = ["n1", "n2", "n3"].map(NodeId::from);
         let mut all = Transaction::new();

@@ -170,25 +170,29 @@ impl ReportedState {
             inner.reached = Some(Instant::now());
         }
         let moved = inner.raft_reports.insert(id.clone(), raft_report) != Some(raft_report);
-        let nodes = &mut Arc::make_mut(&mut inner.reports).nodes;
-        let before = nodes.get(id).cloned();
-        let ready = before.as_ref().filter(|before| before.state == NodeState::Ready);
-        let ailment = |unfit: Option<&Unfit>| unfit.map(|unfit| unfit.ailment);
-        let as_fit = |before: &&NodeReport| ailment(before.unfit.as_ref()) == ailment(unfit);
-        let unfit_since = before.as_ref().filter(as_fit).map(|before| before.unfit_since);
-        let next = NodeReport {
-            state: NodeState::Ready,
-            since: ready.map_or(now, |ready| ready.since),
-            addr: Some(raft_report.address.ip().to_string()),
-            message: None,
-            unreachable: false,
-            unfit: unfit.cloned(),
-            unfit_since: unfit_since.unwrap_or(now),
-        };
-        nodes.insert(id.clone(), next.clone());
-        let news = before.map(without_words) != Some(without_words(next));
+        let news = inner.mark_ready(id, raft_report.address, unfit, now);
         drop(inner);
         if news || moved {
+            self.touch();
+        }
+    }
+
+    /// Notes that a node is up but gets no session, and so no new tasks, because of `condition`.
+    pub fn note_refused_session(&self, id: &NodeId, address: SocketAddr, condition: Condition) {
+        let now = self.clock.now();
+        let mut inner = self.lock();
+        // The node retries at its own pace, however short the cluster's heartbeat period is.
+        let grace = inner
+            .grace
+            .unwrap_or_default()
+            .max(HEARTBEAT_PERIOD * MISSED_HEARTBEATS);
+        inner.deadlines.insert(id.clone(), Instant::now() + grace);
+        let unfit = Unfit::of(std::slice::from_ref(&condition));
+        let news = inner.mark_ready(id, address, unfit.as_ref(), now);
+        let since = inner.reports.nodes.get(id).map(|report| report.unfit_since);
+        inner.conditions.insert(id.clone(), vec![condition.since(since)]);
+        drop(inner);
+        if news {
             self.touch();
         }
     }
@@ -318,6 +322,35 @@ impl ReportedState {
         inner.heard.retain(|id, _| view.node(id).is_some());
         inner.ahead.retain(|id, _| view.node(id).is_some());
         inner.conditions.retain(|id, _| view.node(id).is_some());
+    }
+}
+
+impl Inner {
+    /// Marks a node as up. Returns true if that matters to the planner.
+    fn mark_ready(
+        &mut self,
+        id: &NodeId,
+        address: SocketAddr,
+        unfit: Option<&Unfit>,
+        now: Timestamp,
+    ) -> bool {
+        let nodes = &mut Arc::make_mut(&mut self.reports).nodes;
+        let before = nodes.get(id).cloned();
+        let ready = before.as_ref().filter(|before| before.state == NodeState::Ready);
+        let ailment = |unfit: Option<&Unfit>| unfit.map(|unfit| unfit.ailment);
+        let as_fit = |before: &&NodeReport| ailment(before.unfit.as_ref()) == ailment(unfit);
+        let unfit_since = before.as_ref().filter(as_fit).map(|before| before.unfit_since);
+        let next = NodeReport {
+            state: NodeState::Ready,
+            since: ready.map_or(now, |ready| ready.since),
+            addr: Some(address.ip().to_string()),
+            message: None,
+            unreachable: false,
+            unfit: unfit.cloned(),
+            unfit_since: unfit_since.unwrap_or(now),
+        };
+        nodes.insert(id.clone(), next.clone());
+        before.map(without_words) != Some(without_words(next))
     }
 }
 

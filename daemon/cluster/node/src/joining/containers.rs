@@ -1,82 +1,70 @@
-//! The containers and networks of a board that joins, on their way to the cluster's leader.
+//! Sends the containers and networks of a joining board to the cluster's leader.
 
-use super::{DIAL_TIMEOUT, Joined, Joiner, leader};
-use anyhow::anyhow;
-use pki::{Expected, Token, Trust};
+use super::{DIAL_TIMEOUT, Joined, Joiner, ask_protocol, leader};
+use anyhow::bail;
+use model::Protocol;
+use pki::{Expected, Trust};
 use rpc::proto::AdoptCall;
 use rpc::proto::sessions_client::SessionsClient;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// For all that a board brings to be taken in: a thousand containers take a slow card a while.
+/// For the leader to store everything: a thousand containers take a while on a slow card.
 const ADOPTION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Asks if the leader adopts containers and networks of boards that join; one of an earlier release does not. Changes nothing.
-///
-/// # Errors
-/// If no manager answers.
-pub async fn adopts(joiner: &Joiner, token: &Token, addresses: &[SocketAddr]) -> anyhow::Result<bool> {
-    let config = pki::tls::bootstrap_client_config(Some(token.digest()), &joiner.clock, &[rpc::ALPN])?;
-    match offer(joiner, config, &[], addresses).await {
-        Ok(()) => Ok(true),
-        Err(status) => match status.code() {
-            // It is for members only.
-            Code::Unauthenticated => Ok(true),
-            Code::Unimplemented => Ok(false),
-            _ => Err(anyhow!("{}", status.message())),
-        },
-    }
+/// The containers and networks of a board.
+pub struct Offer {
+    /// As they are sent.
+    pub messages: Vec<AdoptCall>,
+    /// True if a container publishes a range of ports.
+    pub has_port_ranges: bool,
 }
 
-/// Gives the leader what this board has, as the node that it is to be. It may be given again.
+/// Sends the offer to the managers at `addresses` in turn, following redirects to the leader. Idempotent.
 ///
 /// # Errors
-/// If the leader does not take it, or could not be reached. Here nothing has changed.
+/// If the leader refuses or can't be reached. Nothing has changed on this board then.
 pub async fn hand_over(
     joiner: &Joiner,
     joined: &Joined,
     trust: &Trust,
-    brought: &[AdoptCall],
+    offer: &Offer,
     addresses: &[SocketAddr],
 ) -> anyhow::Result<()> {
     let config = pki::tls::client_config(&joined.identity, Expected::AnyManager, trust, &[rpc::ALPN])?;
-    let offered = offer(joiner, config, brought, addresses).await;
-    offered.map_err(|status| anyhow!("{}", status.message()))
-}
-
-/// Offers them to the managers at `addresses` in turn; follows one that says who leads.
-async fn offer(
-    joiner: &Joiner,
-    config: Arc<rustls::ClientConfig>,
-    brought: &[AdoptCall],
-    addresses: &[SocketAddr],
-) -> Result<(), Status> {
     let mut last = Status::unavailable("no manager's address is known");
     for address in addresses {
         let mut at = *address;
         for _ in 0..3 {
-            let dialed = match rpc::dial(at, config.clone(), &joiner.clock, DIAL_TIMEOUT).await {
-                Ok(dialed) => dialed,
-                Err(error) => {
-                    last = Status::unavailable(error.to_string());
-                    break;
-                }
+            let sent = match rpc::dial(at, config.clone(), &joiner.clock, DIAL_TIMEOUT).await {
+                Ok(dialed) => send(dialed.channel, offer).await,
+                Err(error) => Err(Status::unavailable(error.to_string())),
             };
-            let mut client = SessionsClient::new(dialed.channel);
-            let offered = client.adopt(tokio_stream::iter(brought.to_vec()));
-            last = match tokio::time::timeout(ADOPTION_TIMEOUT, offered).await {
-                Ok(Ok(_)) => return Ok(()),
-                Ok(Err(status)) => status,
-                Err(_) => Status::unavailable(format!("{at} took too long")),
-            };
+            let Err(status) = sent else { return Ok(()) };
+            last = status;
             match leader(&last) {
                 Some(leader) if leader != at => at = leader,
-                None if last.code() != Code::Unavailable => return Err(last),
+                None if last.code() != Code::Unavailable => bail!("{}", last.message()),
                 _ => break,
             }
         }
     }
-    Err(last)
+    bail!("{}", last.message())
+}
+
+async fn send(channel: Channel, offer: &Offer) -> Result<(), Status> {
+    // A leader of version 1 would keep only the first port of each range.
+    if offer.has_port_ranges && ask_protocol(&channel).await? < Protocol::V2 {
+        return Err(Status::failed_precondition(
+            "a container has a range of ports: update the swarm's managers first (bramble update)",
+        ));
+    }
+    let mut client = SessionsClient::new(channel);
+    let sent = client.adopt(tokio_stream::iter(offer.messages.clone()));
+    let answer = tokio::time::timeout(ADOPTION_TIMEOUT, sent).await;
+    answer
+        .map_err(|_| Status::unavailable("the leader did not adopt the containers in time"))?
+        .map(drop)
 }

@@ -1,8 +1,8 @@
 //! Joining a cluster with what this board has: its containers run on, as standalone containers of the cluster.
 //!
 //! ```text
-//! the leader takes such things? ─→ a node of the cluster ─→ the leader has adopted all ─→ joining/ is on disk ─→ a member
-//!       └ no: refused, nothing has changed      └ a power cut: still outside, with all; joining again sends it again
+//! a node of the cluster ─→ the leader has adopted all ─→ joining/ is on disk ─→ a member
+//!       └ a refusal or a power cut: still outside, with everything; joining again sends it again
 //! ```
 //! The board's own store has everything until the leader has it. Then the new membership is written beside the old one and takes its
 //! place as a whole (`crate::statedir::replacement`): a power cut in the middle is made up for by the next start.
@@ -16,9 +16,8 @@ use crate::listening;
 use crate::statedir::{SavedMembership, replacement};
 use crate::status::LocalNodeState;
 use anyhow::Context as _;
-use manager::{Manager, adoption};
+use manager::adoption;
 use model::errdefs::Error;
-use model::first_names;
 use pki::Identity;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -51,18 +50,19 @@ impl Parts {
         let failed = |error: anyhow::Error| failed(&error);
         let (token, addresses) = invited(join).await?;
         let joiner = self.joiner();
-        let adopts = containers::adopts(&joiner, &token, &addresses).await;
-        let adopts = adopts.map_err(failed)?;
         let _turn = self.quorum.turn().await;
         let not_open = || Error::Unavailable("This board's store is being opened: try again".to_owned());
         let withheld = self.quorum.withhold().ok_or_else(not_open)?;
         let manager = withheld.manager().ok_or_else(not_open)?;
-        if !adopts {
-            return Err(Error::Unavailable(in_the_way(manager)));
-        }
         let brought = manager.joining_board();
         let brought = brought.map_err(|refusal| Error::Unavailable(refusal.to_string()))?;
-        let messages = adoption::messages(&brought).map_err(|error| failed(error.into()))?;
+        let offer = containers::Offer {
+            messages: adoption::messages(&brought).map_err(|error| failed(error.into()))?,
+            has_port_ranges: brought
+                .containers
+                .iter()
+                .any(|(service, _)| service.has_port_ranges()),
+        };
         let joined = joining::join(
             &joiner,
             &JoinCredential::Token(token),
@@ -71,7 +71,7 @@ impl Parts {
         )
         .await;
         let joined = joined.map_err(failed)?;
-        let inputs = containers::hand_over(&joiner, &joined, &self.node.trust, &messages, &addresses).await;
+        let inputs = containers::hand_over(&joiner, &joined, &self.node.trust, &offer, &addresses).await;
         inputs.map_err(failed)?;
         if !brought.is_still(&manager.store().view()) {
             return Err(Error::Unavailable(
@@ -114,23 +114,4 @@ impl Parts {
         let _ = moved.done.send(Ok(()));
         Ok(())
     }
-}
-
-/// Explains which containers and networks keep the board from a cluster whose leader is of an earlier release.
-fn in_the_way(manager: &Manager) -> String {
-    let view = manager.store().view();
-    let containers = view
-        .services()
-        .map(|service| format!("container {}", service.spec.name));
-    let networks = view.networks().filter(|network| !network.is_ingress());
-    let networks = networks.map(|network| format!("network {}", network.spec.name));
-    let volumes = view
-        .volumes()
-        .map(|volume| format!("volume {}", volume.spec.name));
-    let all: Vec<String> = containers.chain(networks).chain(volumes).collect();
-    let shown = first_names(&all);
-    format!(
-        "This board has {shown}, which the managers of that swarm can't take in yet: update them (bramble update), remove these \
-         first (docker rm, docker network rm), or found the swarm on this board (docker swarm init), which keeps them, and let the others join it"
-    )
 }

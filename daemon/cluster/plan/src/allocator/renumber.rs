@@ -38,11 +38,6 @@ fn leave_lans(draft: &mut Draft<'_>) {
         .filter_map(|network| Some((network.clone(), network.subnet()?)))
         .filter(|(_, subnet)| lans.overlaps_lans(*subnet, cluster))
         .collect();
-    // Tasks on a board of an earlier release would keep their addresses.
-    let able = |node: &Arc<Node>| node.status.state == NodeState::Down || node.description.renumbers;
-    if hidden.is_empty() || !draft.nodes().all(able) {
-        return;
-    }
     for (network, subnet) in hidden {
         let of_one = |node: &&Arc<Node>| {
             TakenSubnets::by_boards([&***node].into_iter()).overlaps_lans(subnet, cluster)

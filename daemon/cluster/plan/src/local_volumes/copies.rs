@@ -4,8 +4,8 @@ use super::users;
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
-    Contents, InventoryEntry, LocalCopy, LocalVolume, MAX_DESCRIBED_VOLUMES, Node, NodeId, NodeState, Task,
-    VolumeInventory,
+    Contents, InventoryEntry, LocalCopy, LocalVolume, MAX_DESCRIBED_VOLUMES, Node, NodeId, NodeState,
+    Protocol, Task, VolumeInventory,
 };
 use spec::DataMount;
 use std::collections::BTreeSet;
@@ -31,7 +31,7 @@ pub(super) fn inventory<'a>(draft: &Draft<'a>, node: &Node) -> Option<&'a Volume
 
 fn sighting<'a>(draft: &Draft<'a>, node: &Node, name: &str) -> Sighting<'a> {
     let names = node.description.volumes.as_deref().unwrap_or_default();
-    let says_no_more = node.status.state == NodeState::Ready && !node.description.runs_operations;
+    let says_no_more = node.status.state == NodeState::Ready && node.protocol() < Protocol::V2;
     match inventory(draft, node).map(|inventory| (inventory.volumes.get(name), inventory.is_complete)) {
         Some((Some(entry), _)) => Sighting::Present(entry),
         Some((None, true)) => Sighting::Absent,
@@ -75,7 +75,7 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
     let copy = volume.copy_entry(&node.id, &board);
     copy.board = board;
     let seen = match sighting {
-        Sighting::Listed if is_new || !node.description.runs_operations => Some(Contents::Files),
+        Sighting::Listed if is_new || node.protocol() < Protocol::V2 => Some(Contents::Files),
         Sighting::Unknown | Sighting::Listed => return,
         Sighting::Absent => None,
         Sighting::Present(entry) => {

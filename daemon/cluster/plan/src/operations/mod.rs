@@ -18,7 +18,7 @@ use crate::draft::Draft;
 use crate::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
-    Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase,
+    Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase, Protocol,
     ReplicatedVolume, Step, StepEvent, StepOutput, Task, TaskState, Timestamp,
 };
 use rand::Rng;
@@ -264,7 +264,7 @@ fn present<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, Strin
 /// A node that can perform the steps of a transfer, in a cluster whose store keeps the operation through a failover.
 fn capable<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, String> {
     let node = present(draft, id)?;
-    let older = (!node.description.runs_operations).then(|| draft.node_name(id));
+    let older = (node.protocol() < Protocol::V2).then(|| draft.node_name(id));
     match older.or_else(|| draft.older_manager()) {
         None => Ok(node),
         Some(board) => Err(format!(

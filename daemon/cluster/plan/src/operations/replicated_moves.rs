@@ -8,7 +8,7 @@ use super::{Next, Outcome, followers, present};
 use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
-use model::{Action, MoveReplicated, NodeId, Operation, Phase, ReplicatedVolume, Step};
+use model::{Action, MoveReplicated, NodeId, Operation, Phase, Protocol, ReplicatedVolume, Step};
 use std::sync::Arc;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, String> {
@@ -62,7 +62,7 @@ pub(super) fn next(
     let (volumes, phase) = (all_volumes(draft, spec)?, operation.status.phase);
     match (phase, outcome.transpose()?) {
         // A board of an earlier release pulls the images by itself once it has a copy.
-        (Phase::Pending, _) if present(draft, &spec.to)?.description.runs_operations => {
+        (Phase::Pending, _) if present(draft, &spec.to)?.protocol() >= Protocol::V2 => {
             let images = followers::images(&followers::users(draft, &spec.volumes));
             return Ok(Next::Phase(
                 Phase::Pulling,

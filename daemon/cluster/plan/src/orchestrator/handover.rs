@@ -10,7 +10,7 @@
 use crate::allocator::addresses;
 use crate::draft::time::held_until;
 use crate::draft::{Draft, HostState};
-use model::{Handover, NodeId, PortConfig, PortSpan, Service, Task, TaskState};
+use model::{Handover, NodeId, PortConfig, PortSpan, Protocol, Service, Task, TaskState};
 use std::sync::Arc;
 
 /// The running task that `task` is to replace once it is prepared.
@@ -74,7 +74,7 @@ pub(crate) fn is_possible(draft: &Draft<'_>, service: &Service, old: &Task) -> b
 
 fn is_supported(draft: &Draft<'_>, node: Option<&NodeId>) -> bool {
     let node = node.and_then(|id| draft.node(id));
-    node.is_none_or(|node| node.description.hands_over)
+    node.is_none_or(|node| node.protocol() >= Protocol::V2)
 }
 
 /// True if `old` has to stop now: its successor is prepared, or can't get any further beside it.

@@ -5,7 +5,7 @@ use super::requirements::Requirements;
 use super::volumes::{MountedVolume, Unavailable};
 use crate::constraint_enforcer;
 use crate::local_volumes::Anchor;
-use model::Ailment;
+use model::{Ailment, Protocol};
 use std::collections::BTreeMap;
 
 /// The reason why a node won't do; the first of these that holds is the one that counts.
@@ -67,7 +67,7 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
         Some(Rejection::Devices)
     } else if !constraint_enforcer::encrypts(requirements.encrypted, &node_info.node) {
         Some(Rejection::Encryption)
-    } else if requirements.port_ranges && !node_info.node.description.port_ranges {
+    } else if requirements.port_ranges && node_info.node.protocol() < Protocol::V2 {
         Some(Rejection::PortRanges)
     } else {
         (!runs).then_some(Rejection::Platform)
@@ -186,6 +186,7 @@ pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requireme
 /// In words that go before `on 2 nodes`.
 fn condition(ailment: Ailment) -> &'static str {
     match ailment {
+        Ailment::Incompatible => "release is too old or too new for the cluster",
         Ailment::ReadOnly => "data partition is read-only",
         Ailment::Failing => "data partition can't be used",
         Ailment::Full => "data partition is full",

@@ -51,7 +51,7 @@ impl SimulatedNetworks {
             first.create(Node {
                 id: id.clone(),
                 description: NodeDescription {
-                    renumbers: true,
+                    protocol: Some(model::Protocol::CURRENT),
                     ..NodeDescription::default()
                 },
                 ..Node::default()

@@ -86,7 +86,7 @@ show large
   large.2 new on n1: running, is running
   large.2 new on nowhere: ready, is pending (no suitable node (insufficient resources on 1 node))
 # An earlier release would reject the new task for its port, so there the old task stops first.
-release 1 old
+release 1 earlier
 update dns image=stuck
 pass 10s
 show dns

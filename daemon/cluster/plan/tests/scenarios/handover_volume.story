@@ -39,7 +39,7 @@ show volumes
   db: open on n2; n1 in step, n2 in step
   only: open on n3; n3 in step
 # An earlier release prepares no task without its volumes, so the old task stops once the new one is placed there.
-release 1 old
+release 1 earlier
 update postgres image=newer constraint=node.hostname==board-1
 pass 30s
 show postgres

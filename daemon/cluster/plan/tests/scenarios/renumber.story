@@ -48,12 +48,7 @@ show addresses
   ingress 10.0.2.0/24: n1 10.0.2.2, n2 10.0.2.3, n3 10.0.2.4
   mine 10.0.7.0/24: n1 10.0.7.130, n2 10.0.7.131, web 10.0.7.211/24, web.1 10.0.7.2/24, web.2 10.0.7.3/24
   net 10.1.1.0/24: n1 10.1.1.5, n2 10.1.1.6, web 10.1.1.2/24, web.1 10.1.1.3/24, web.2 10.1.1.4/24
-# Tasks on a board of an earlier release would not follow.
-release 3 old
 lan 1 10.1.1.0/24 10.1.2.0/24
 pass 60s
-why
-release 3 new
-pass 10s
 why
   148 s: network net is 10.0.3.0/24 now: a board's LAN has addresses of 10.1.1.0/24

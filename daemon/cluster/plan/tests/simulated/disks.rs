@@ -202,7 +202,7 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
 
 fn report(simulated: &mut SimulatedCluster) {
     for node in simulated.view.nodes().cloned().collect::<Vec<_>>() {
-        if !simulated.is_up(&node.id) || !node.description.runs_operations {
+        if !simulated.is_up(&node.id) || node.protocol() < model::Protocol::V2 {
             continue;
         }
         let own = simulated.disks.rows.iter().filter(|((on, _), _)| *on == node.id);

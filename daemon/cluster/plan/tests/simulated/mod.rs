@@ -92,10 +92,7 @@ impl SimulatedCluster {
             ..Node::default()
         };
         node.description.hostname = format!("board-{number}");
-        node.description.renumbers = true;
-        node.description.hands_over = true;
-        node.description.reads_volumes = true;
-        (node.description.store_format, node.description.runs_operations) = (Some(STORE_FORMAT), true);
+        node.description.protocol = Some(Protocol::CURRENT);
         node.description.engine.plugins = Some(vec![PluginDescription {
             kind: "Volume".to_owned(),
             name: REPLICATED.to_owned(),

@@ -2,14 +2,13 @@
 
 use crate::slots::trials::{self, TrialState};
 use crate::slots::{Paths, Running, Slot, State, card, restart, root, running, states};
+use model::TRIAL_LABEL;
 use std::collections::BTreeMap;
 
 /// The engine label with the image's version.
 pub const VERSION_LABEL: &str = "bramble.system";
 /// The engine label with the slot that runs.
 pub const SLOT_LABEL: &str = "bramble.slot";
-/// The engine label of a board whose slot is on trial.
-pub const TRIAL_LABEL: &str = "bramble.trial";
 /// The engine label that says why the board cannot be updated at all.
 pub const IMPOSSIBLE_LABEL: &str = "bramble.update.impossible";
 /// The engine label that says why the last update failed.

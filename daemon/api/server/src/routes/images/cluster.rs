@@ -7,7 +7,7 @@ use crate::engine_client::{ask_others, ask_those};
 use crate::http::Query;
 use crate::state::ApiState;
 use containers::images::{self, familiar, repository};
-use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Timestamp};
+use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Protocol, Timestamp};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -265,7 +265,7 @@ pub(super) async fn prune_elsewhere(
     query: &Query,
     references: &ServiceReferences,
 ) -> (Vec<Value>, u64) {
-    let is_earlier = |node: &Node| !node.description.prunes_safely;
+    let is_earlier = |node: &Node| node.protocol() < Protocol::V2;
     let earlier = ask_those::<Vec<Listed>>(&*state.backend, is_earlier, "GET", "/images/json", LIST_TIMEOUT);
     let harmless = earlier.await.into_iter().filter_map(|(node, listed)| {
         let mut images = listed.ok()?.into_iter().map(LocalImage::from);

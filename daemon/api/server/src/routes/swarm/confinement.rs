@@ -3,7 +3,7 @@
 use crate::Error;
 use crate::roles::Client;
 use crate::state::ApiState;
-use model::{AccessRole, ContainerSpec, Labels, SecretId, ServiceSpec};
+use model::{AccessRole, ContainerSpec, Labels, Protocol, SecretId, ServiceSpec};
 use spec::{CONFINED, ReservedVolume, is_confined, is_privileged};
 
 /// Checks a spec that a client sends, and sets its mark. `old`: the spec that it replaces.
@@ -111,7 +111,7 @@ async fn check_volumes(state: &ApiState, spec: &ServiceSpec) -> Result<(), Error
     let (volumes, services) = (state.containers.volumes().await?, state.backend.services().await?);
     let members = state.backend.members().await?;
     let boards_check =
-        is_confined(&spec.labels) && members.iter().all(|node| node.description.reserves_volumes);
+        is_confined(&spec.labels) && members.iter().all(|node| node.protocol() >= Protocol::V2);
     let privileged = services.iter().map(|service| &service.spec);
     let privileged = privileged.filter(|other| is_privileged(&other.task_template, &other.labels));
     let privileged: Vec<&ServiceSpec> = privileged.collect();

@@ -3,7 +3,7 @@
 use crate::http::Query;
 use crate::state::ApiState;
 use crate::{Error, engine_client};
-use model::{Node, Volume};
+use model::{Node, Protocol, Volume};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -61,7 +61,7 @@ pub(super) async fn prune(
     at_risk.retain(|one| (all || one.volume.is_anonymous()) && references.has_volume(&one.volume.name));
     let is_asked = |node: &Node| {
         let mut boards = at_risk.iter().filter_map(|one| one.node.as_ref());
-        node.description.prunes_safely || !boards.any(|board| board.id == node.id)
+        node.protocol() >= Protocol::V2 || !boards.any(|board| board.id == node.id)
     };
     Ok(ask_others(state, is_asked, "POST", &path).await)
 }

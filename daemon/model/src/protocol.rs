@@ -1,0 +1,130 @@
+//! The version of the protocol between nodes.
+//!
+//! A release works with nodes of its own version and of the two neighbouring ones, so a cluster is updated board by board. Code that depends on
+//! what another node can do compares that node's version; there are no capability flags.
+//!
+//! A release gets the next version when it adds a call, a message or a store format that other nodes rely on. That release deletes the code
+//! for the version before the previous one. Code that reads stored state stays.
+
+use crate::{Condition, ConditionKind, Node, NodeDescription};
+use serde::{Deserialize, Serialize};
+
+/// The output of `bramble --version`. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
+pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 2)");
+/// The engine label of a board whose system is on trial, and may be rolled back.
+pub const TRIAL_LABEL: &str = "bramble.trial";
+
+/// A version of the protocol between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Protocol(pub u32);
+
+impl Protocol {
+    /// Releases before 1af505fb.
+    pub const V0: Self = Self(0);
+    /// Release 1af505fb. Its nodes send no version, and are recognised by fields and calls that version 0 lacks.
+    pub const V1: Self = Self(1);
+    /// Adds operations, volume inventories and reserved volumes; handovers; port ranges and full-size packets in the routing mesh; prunes that
+    /// keep what services refer to; the store formats above 3.
+    pub const V2: Self = Self(2);
+    /// The version of this release.
+    pub const CURRENT: Self = Self::V2;
+
+    /// True if nodes of the two versions can be in one cluster.
+    pub fn works_with(self, other: Self) -> bool {
+        self.0.abs_diff(other.0) <= 1
+    }
+
+    /// Explains why a node of this version can't work under a leader of version `cluster`; `None` if it can.
+    pub fn mismatch(self, cluster: Self) -> Option<Condition> {
+        if self.works_with(cluster) {
+            return None;
+        }
+        let (age, advice) = match self < cluster {
+            true => (
+                "old",
+                "install the cluster's release on the board (for a member: bramble update)",
+            ),
+            false => (
+                "new",
+                "update the cluster one release at a time (bramble update), or install the cluster's release on the board",
+            ),
+        };
+        let message = format!(
+            "the board's release (protocol {self}) is too {age} for the cluster (protocol {cluster})"
+        );
+        Some(Condition::new(ConditionKind::Incompatible, message).advise(advice))
+    }
+
+    /// The version in the key `build` of an update bundle's manifest: `protocol-2`.
+    pub fn of_bundle(build: &str) -> Option<Self> {
+        build.strip_prefix("protocol-")?.parse().ok().map(Self)
+    }
+}
+
+impl std::fmt::Display for Protocol {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl NodeDescription {
+    /// The node's version. In a stored node it is a lower bound: a leader of version 1 drops the field, until the node's next session with a
+    /// newer leader. A node that has had no session yet has version 0.
+    pub fn protocol(&self) -> Protocol {
+        self.protocol.unwrap_or(match self.renumbers {
+            true => Protocol::V1,
+            false => Protocol::V0,
+        })
+    }
+
+    /// True while the board may roll back to the release in its other slot, whose version is unknown.
+    pub fn is_on_trial(&self) -> bool {
+        self.engine.label(TRIAL_LABEL).is_some()
+    }
+}
+
+impl Node {
+    /// See [`NodeDescription::protocol`].
+    pub fn protocol(&self) -> Protocol {
+        self.description.protocol()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_neighbouring_versions_work_together() {
+        let explanation = |node| Protocol(node).mismatch(Protocol(2)).map(|one| one.text());
+        assert_eq!([1, 2, 3].map(explanation), [None, None, None]);
+        let (old, new) = (explanation(0).unwrap(), explanation(4).unwrap());
+        assert!(
+            old.contains("(protocol 0) is too old for the cluster (protocol 2); install"),
+            "{old}"
+        );
+        assert!(
+            new.contains("(protocol 4) is too new for the cluster (protocol 2); update"),
+            "{new}"
+        );
+    }
+
+    #[test]
+    fn releases_that_send_no_version_are_told_apart() {
+        for (description, expected) in [
+            (r#"{"Hostname":"a"}"#, 0),
+            (r#"{"BrambleRenumbers":true}"#, 1),
+            (r#"{"BrambleRenumbers":true,"BrambleProtocol":2}"#, 2),
+            (r#"{"BrambleProtocol":7}"#, 7),
+        ] {
+            let description: NodeDescription = serde_json::from_str(description).unwrap();
+            assert_eq!(description.protocol(), Protocol(expected));
+        }
+    }
+
+    #[test]
+    fn the_version_line_names_the_current_version() {
+        assert!(VERSION_LINE.ends_with(&format!("(node protocol {})", Protocol::CURRENT)));
+    }
+}
