@@ -225,7 +225,7 @@ async fn limit(engine: &Engine, container: &str) -> Result<(), Error> {
 }
 
 /// The limits that a container lacks: half of its board's memory, and any swap, so that large builds get slow instead of failing. None if
-/// it has them, or its board has an earlier release and does not tell its memory.
+/// it has them.
 fn limits(shown: &Value) -> Option<Value> {
     let memory = shown["Node"]["Memory"].as_i64()? / 2;
     let lacks = shown["HostConfig"]["Memory"].as_i64() != Some(memory);

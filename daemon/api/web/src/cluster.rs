@@ -63,7 +63,6 @@ pub(crate) struct Container {
     pub names: Vec<String>,
     pub image: String,
     pub state: String,
-    /// Boards with an earlier release don't tell it.
     #[serde(rename = "BrambleState")]
     pub details: StateDetails,
     pub ports: Vec<ContainerPort>,

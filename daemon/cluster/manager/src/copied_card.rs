@@ -43,19 +43,19 @@ pub enum CopiedCard {
 }
 
 impl CardHistory {
-    /// True if these are two starts of machines, perhaps of two machines. Boards of older releases don't tell.
+    /// True if these are two starts of machines, perhaps of two machines. A history without a boot id differs from none.
     pub fn differs(&self, other: &Self) -> bool {
         !self.boot.is_empty() && !other.boot.is_empty() && self.boot != other.boot
     }
 
-    /// The short form of [`CardHistory::boot`]; empty of boards of older releases.
+    /// The short form of [`CardHistory::boot`].
     pub fn start(&self) -> &str {
         let end = self.boot.char_indices().rev().nth(7).map_or(0, |(at, _)| at);
         self.boot.get(end..).unwrap_or_default()
     }
 
     /// True if the card has missed the start in which its node was last seen: it was set back from a copy, or is one that was taken
-    /// before. One that knows of no start at all comes from an older release.
+    /// before. A card without starts was last written by a release before protocol 1.
     pub fn missed(&self, last: &str) -> bool {
         !self.starts.is_empty() && last != self.start() && !self.starts.iter().any(|start| start == last)
     }
@@ -165,7 +165,6 @@ mod tests {
         let one = card_history("1", "A", &[]);
         assert!(!one.differs(&one));
         assert!(one.differs(&card_history("2", "A", &[])));
-        // An older release tells nothing: its session is taken over as ever.
         assert!(!one.differs(&CardHistory::default()));
         assert!(!CardHistory::default().differs(&one));
     }

@@ -41,9 +41,8 @@ impl Raft for RaftService {
         self.callers.note(&caller);
         let was_demoted = Caller::manager(&request).is_err();
         let call = request.into_inner();
-        let verb = store::Verb::from_number(call.verb).ok_or_else(|| {
-            Status::unimplemented(format!("no verb {} here: is this version older?", call.verb))
-        })?;
+        let verb = store::Verb::from_number(call.verb)
+            .ok_or_else(|| Status::unimplemented(format!("unknown Raft verb {}", call.verb)))?;
         let manager = self.current.here()?;
         let me = manager.inner.store.me().id;
         if call.to != 0 && call.to != me {

@@ -70,10 +70,7 @@ impl RaftTransport {
             if status.code() == tonic::Code::NotFound {
                 (self.removed)();
             }
-            match status.code() {
-                tonic::Code::Unimplemented => TransportError::UnknownVerb,
-                _ => unreachable(&status.message()),
-            }
+            unreachable(&status.message())
         })?;
         Ok(answer.into_inner().body)
     }

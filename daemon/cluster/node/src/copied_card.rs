@@ -168,13 +168,6 @@ async fn ask(node: &Node, me: &str, at: SocketAddr) -> Answer {
                 }),
             }
         }
-        // An older release: it shows this node's certificate, and that is enough.
-        Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => {
-            Answer::OtherMachine(OtherMachine {
-                card_history: CardHistory::default(),
-                takes_part: true,
-            })
-        }
         _ => Answer::Nobody,
     }
 }

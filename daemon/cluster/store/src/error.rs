@@ -105,7 +105,4 @@ pub enum TransportError {
     /// It took too long.
     #[error("no answer in time")]
     Timeout,
-    /// The other manager is of an earlier release, and has no such verb.
-    #[error("the other manager does not know this kind of message")]
-    UnknownVerb,
 }

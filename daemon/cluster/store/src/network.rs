@@ -265,10 +265,6 @@ pub(crate) async fn handle(
             }
             answer(&voted)
         }
-        Verb::Snapshot => {
-            let piece = Piece::decode_json(&body).map_err(malformed)?;
-            answer(&snapshots.receive(raft, piece).await?)
-        }
         Verb::Piece => {
             let piece = Piece::decode(body).map_err(malformed)?;
             answer(&snapshots.receive(raft, piece).await?)

@@ -13,26 +13,23 @@ pub enum Verb {
     Append,
     /// A candidate asks for a vote.
     Vote,
-    /// A piece of a snapshot as managers of the release before take it.
-    Snapshot,
     /// A piece of a snapshot.
     Piece,
 }
 
 impl Verb {
-    /// Its number on the wire.
+    /// Its number on the wire. 3 was used by protocol 0.
     pub fn number(self) -> u32 {
         match self {
             Self::Append => 1,
             Self::Vote => 2,
-            Self::Snapshot => 3,
             Self::Piece => 4,
         }
     }
 
     /// The verb of a number.
     pub fn from_number(number: u32) -> Option<Self> {
-        [Self::Append, Self::Vote, Self::Snapshot, Self::Piece]
+        [Self::Append, Self::Vote, Self::Piece]
             .into_iter()
             .find(|verb| verb.number() == number)
     }

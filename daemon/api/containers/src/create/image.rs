@@ -10,7 +10,6 @@ use crate::images::familiar;
 use crate::{BoardImage, Containers, Error};
 use futures::future::join_all;
 use model::{Hidden, NameClaim, Node, NodeState, Platform};
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// For a board to say whether it has an image. Also for the leader's own: nobody could create containers while its containerd hangs.
@@ -71,17 +70,10 @@ impl Containers {
                 let nodes = self.cluster.members().await?;
                 let all = self.holders(&nodes, name).await.into_iter();
                 let all: Vec<_> = all.filter_map(suits).chain(asked).collect();
-                let Some(image) = newest(&all).cloned() else {
-                    return Ok(false);
-                };
-                if image.image.repo_digest.is_none() {
-                    let same = all.iter().filter(|(_, other)| other.image.id == image.image.id);
-                    let holders = same.map(|(node, _)| node.as_str()).collect();
-                    for node in earlier_releases(&nodes, &holders) {
-                        new.constrain(format!("node.id!={node}"));
-                    }
+                match newest(&all) {
+                    Some(image) => image.clone(),
+                    None => return Ok(false),
                 }
-                image
             }
         };
         let placement = new.spec.task_template.placement.get_or_insert_default();
@@ -130,19 +122,6 @@ fn newest(all: &[(String, BoardImage)]) -> Option<&BoardImage> {
     all.max_by_key(|image| NameClaim::new(image.tagged, &image.image.id))
 }
 
-/// Nodes that don't have an image and may not be able to copy it, as another release runs there: while boards are updated.
-fn earlier_releases<'a>(nodes: &'a [Node], holders: &BTreeSet<&str>) -> Vec<&'a str> {
-    let is_other = |node: &Node| {
-        let version = node.description.engine.engine_version.as_deref();
-        // A remark may follow it.
-        let version = version.and_then(|version| version.split(' ').next());
-        version.is_some_and(|version| version != env!("CARGO_PKG_VERSION"))
-    };
-    let others = nodes.iter().filter(|node| is_other(node));
-    let others = others.map(|node| node.id.as_str());
-    others.filter(|node| !holders.contains(node)).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -188,25 +167,5 @@ mod tests {
         let all = [image("b", 2), image("c", 3), image("a", 3)];
         assert_eq!(newest(&all), Some(&all[1].1));
         assert_eq!(newest(&[]), None);
-    }
-
-    #[test]
-    fn boards_of_another_release_run_what_they_have() {
-        let node = |id: &str, version: &str| {
-            let mut node = Node {
-                id: id.into(),
-                ..Node::default()
-            };
-            node.description.engine.engine_version = Some(version.to_owned());
-            node
-        };
-        let unwell = concat!(env!("CARGO_PKG_VERSION"), " (hot)");
-        let nodes = [
-            node("a", "0.0.0"),
-            node("b", "0.0.0"),
-            node("c", unwell),
-            Node::default(),
-        ];
-        assert_eq!(earlier_releases(&nodes, &["b"].into()), ["a"]);
     }
 }

@@ -90,7 +90,7 @@ impl ClusterVolume {
         self.node.as_ref().map_or("", |node| &node.description.hostname)
     }
 
-    /// True if nobody would miss it: nothing is in it, and no container uses it. Boards of older releases don't say.
+    /// True if nobody would miss it: nothing is in it, and no container uses it.
     pub fn is_fresh(&self) -> bool {
         let status = self.volume.status.as_ref();
         !self.away && status.is_some_and(|status| status.empty && !status.in_use)

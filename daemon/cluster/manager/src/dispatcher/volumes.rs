@@ -93,7 +93,7 @@ pub(super) fn gone(view: &View, node: &NodeId) -> Vec<GoneVolume> {
 
 /// The message to the node.
 pub(super) fn message(assigned: &[VolumeAssignment], gone: &[GoneVolume], confirmed: bool) -> proto::Volumes {
-    // Boards of older releases remove files of all that are named in the first list.
+    // A node removes the files of all volumes in `gone` without further checks.
     let (forked, gone): (Vec<_>, Vec<_>) = gone.iter().partition(|volume| !volume.forks.is_empty());
     proto::Volumes {
         volumes: assigned.iter().map(rpc::encode).collect(),
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_of_an_older_release_keeps_copies_that_lost_managers_may_have_made() {
+    fn copies_that_lost_managers_may_have_made_are_listed_separately() {
         let mut all = Transaction::new();
         all.create(volume("db", &["b"]).fork())
             .create(volume("web", &["b"]));

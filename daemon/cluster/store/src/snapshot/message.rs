@@ -1,12 +1,10 @@
 //! A piece of a snapshot on its way to another manager.
 //!
-//! Its bytes go as they are, behind a head that tells whose they are. Managers of the release before take openraft's own message only,
-//! which is JSON with a number for each byte.
+//! The bytes follow a JSON head. openraft's own message would have a JSON number for each byte.
 
 use crate::codec::{self, Unreadable};
-use crate::types::{SnapshotMeta, Types, Vote};
+use crate::types::{SnapshotMeta, Vote};
 use bytes::{Buf as _, Bytes};
-use openraft::raft::InstallSnapshotRequest;
 use serde::{Deserialize, Serialize};
 
 /// A piece's place in its snapshot.
@@ -46,38 +44,6 @@ impl Piece {
         let head = codec::decode(&body.split_to(length))?;
         Ok(Self { head, data: body })
     }
-
-    /// For a manager of the release before.
-    pub fn encode_json(&self) -> Result<Vec<u8>, String> {
-        let Head {
-            vote,
-            meta,
-            offset,
-            done,
-        } = self.head.clone();
-        codec::encode(&InstallSnapshotRequest::<Types> {
-            vote,
-            meta,
-            offset,
-            data: self.data.to_vec(),
-            done,
-        })
-    }
-
-    /// From a manager of the release before.
-    pub fn decode_json(body: &[u8]) -> Result<Self, Unreadable> {
-        let request: InstallSnapshotRequest<Types> = codec::decode(body)?;
-        let head = Head {
-            vote: request.vote,
-            meta: request.meta,
-            offset: request.offset,
-            done: request.done,
-        };
-        Ok(Self {
-            head,
-            data: request.data.into(),
-        })
-    }
 }
 
 #[cfg(test)]
@@ -100,19 +66,9 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_tell_the_same() {
+    fn a_piece_is_decoded_as_it_was_encoded() {
         let piece = piece();
-        assert_eq!(Piece::decode(piece.encode().unwrap().into()), Ok(piece.clone()));
-        assert_eq!(Piece::decode_json(&piece.encode_json().unwrap()), Ok(piece));
-    }
-
-    #[test]
-    fn the_form_of_the_release_before_has_these_bytes() {
-        let golden = "\u{1}{\"vote\":{\"leader_id\":{\"term\":2,\"node_id\":1},\"committed\":false},\
-                      \"meta\":{\"last_log_id\":null,\"last_membership\":{\"log_id\":null,\
-                      \"membership\":{\"configs\":[],\"nodes\":{}}},\"snapshot_id\":\"2-1-7\"},\
-                      \"offset\":3,\"data\":[0,255,7],\"done\":true}";
-        assert_eq!(String::from_utf8(piece().encode_json().unwrap()).unwrap(), golden);
+        assert_eq!(Piece::decode(piece.encode().unwrap().into()), Ok(piece));
     }
 
     #[test]

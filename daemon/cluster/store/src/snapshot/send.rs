@@ -2,7 +2,6 @@
 
 use super::file::PIECE_SIZE;
 use super::message::{Head, Piece};
-use crate::error::TransportError;
 use crate::link::Link;
 use crate::transport::Verb;
 use crate::types::{Snapshot, Types, Vote};
@@ -30,7 +29,6 @@ pub(crate) async fn send(
     snapshot: Snapshot,
 ) -> Result<SnapshotResponse<u64>, Streaming> {
     let (mut reader, size) = (snapshot.snapshot.reader(), snapshot.snapshot.size());
-    let mut verb = Verb::Piece;
     let mut offset = 0;
     loop {
         let (read, data) = next(reader).await.map_err(|error| {
@@ -51,7 +49,7 @@ pub(crate) async fn send(
             head,
             data: data.into(),
         };
-        let answer = send_piece(link, &mut verb, &piece).await?;
+        let answer = send_piece(link, &piece).await?;
         if done || answer.vote > vote {
             return Ok(SnapshotResponse::new(answer.vote));
         }
@@ -71,12 +69,8 @@ async fn next(mut reader: Reader) -> std::io::Result<(Reader, Vec<u8>)> {
     reading.await.map_err(std::io::Error::other)?
 }
 
-/// Sends a piece until it is answered. A manager of the release before says that it does not know `verb`, and gets its own.
-async fn send_piece(
-    link: &mut Link,
-    verb: &mut Verb,
-    piece: &Piece,
-) -> Result<InstallSnapshotResponse<u64>, Streaming> {
+/// Sends a piece until it is answered.
+async fn send_piece(link: &mut Link, piece: &Piece) -> Result<InstallSnapshotResponse<u64>, Streaming> {
     let timeout = if piece.head.done {
         INSTALL_TIMEOUT
     } else {
@@ -84,22 +78,14 @@ async fn send_piece(
     };
     let mut tries = 0;
     loop {
-        let body = match verb {
-            Verb::Piece => piece.encode(),
-            _ => piece.encode_json(),
-        };
-        let body = body.map_err(unreachable)?;
+        let body = piece.encode().map_err(unreachable)?;
         let error = match link
-            .call::<_, InstallSnapshotError>(*verb, body.into(), timeout)
+            .call::<_, InstallSnapshotError>(Verb::Piece, body.into(), timeout)
             .await
         {
             Ok(Ok(answer)) => return Ok(answer),
             // It has lost the pieces before this one.
             Ok(Err(error)) => return Err(unreachable(error)),
-            Err(TransportError::UnknownVerb) if *verb == Verb::Piece => {
-                *verb = Verb::Snapshot;
-                continue;
-            }
             Err(error) => error,
         };
         tries += 1;

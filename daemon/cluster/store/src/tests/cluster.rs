@@ -60,8 +60,6 @@ pub struct TestCluster {
     pub broken: Arc<Mutex<HashSet<u64>>>,
     /// Managers whose disks take no write for now.
     pub stalled: Arc<Mutex<HashSet<u64>>>,
-    /// Managers of the release before.
-    pub old: Arc<Mutex<HashSet<u64>>>,
     /// As many more calls are not answered.
     pub unanswered: Arc<AtomicUsize>,
     /// Each answer takes so long, in milliseconds.
@@ -90,9 +88,6 @@ impl Transport for TestTransport {
         let store = self.cluster.stores.lock().unwrap().get(&peer.id).cloned();
         let store = store.filter(|_| !cut(peer.id) && !cut(self.from));
         let store = store.ok_or_else(|| TransportError::Unreachable("cut".to_owned()))?;
-        if verb == Verb::Piece && self.cluster.old.lock().unwrap().contains(&peer.id) {
-            return Err(TransportError::UnknownVerb);
-        }
         let less = |left: usize| left.checked_sub(1);
         if self.cluster.unanswered.fetch_update(SeqCst, SeqCst, less).is_ok() {
             return Err(TransportError::Timeout);

@@ -76,33 +76,6 @@ async fn a_log_that_is_too_large_is_cut_when_the_store_is_opened() {
     timeout(TIMEOUT, cut).await.in_time().expect("open");
 }
 
-/// It says that it does not know the new form, and gets the snapshot in its own.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_manager_of_the_release_before_gets_a_snapshot() {
-    let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
-    let timing = Timing {
-        snapshot_every: 5,
-        keep_entries: 0,
-        ..Timing::default()
-    };
-    let first = cluster.open_with(dir.path(), 1, timing).await;
-    first.initialize(create_service("first")).await.unwrap();
-    // More than one piece.
-    for number in 0..3 {
-        let name = format!("{number}{}", "x".repeat(400_000));
-        first.commit(create_service(&name)).await.unwrap();
-    }
-    let mut metrics = first.raft.metrics();
-    let purged = metrics.wait_for(|metrics| metrics.purged.is_some());
-    timeout(TIMEOUT, purged).await.in_time().expect("open");
-    cluster.old.lock().unwrap().insert(2);
-    let second = cluster.open(dir.path(), 2).await;
-    first.add_learner(peer(2)).await.unwrap();
-    first.commit(create_service("last")).await.unwrap();
-    wait_for_service(&second, "last").await;
-    assert_eq!(second.view().services().count(), 5);
-}
-
 /// True if `aad` is the place of a snapshot's piece: no other is so long.
 fn is_piece(aad: &[u8]) -> bool {
     aad.len() == 16
