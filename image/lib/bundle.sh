@@ -2,7 +2,9 @@
 # The update: boot.vfat and root.img of this build, signed, for `bramble update --bundle`.
 
 make_bundle() {
-    local folder=$work/bundle bundle=$output/$name.raucb
+    local folder=$work/bundle bundle=$output/$name.raucb protocol
+    # The daemon may be for another processor, so its `--version` is read from the file. Daemons before protocol 2 have none.
+    protocol=$(grep -aoE '\(node protocol [0-9]+\)' "$tree/usr/bin/bramble" | sed -n '1s/[^0-9]//gp') || true
     rm -f "$bundle"
     mkdir -p "$folder"
     ln "$work/boot.vfat" "$work/root.img" "$folder/"
@@ -10,6 +12,7 @@ make_bundle() {
 [update]
 compatible=bramble-arm64
 version=$version
+${protocol:+build=protocol-$protocol}
 
 [bundle]
 format=verity

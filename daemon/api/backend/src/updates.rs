@@ -54,6 +54,7 @@ impl Updates for Backend {
         Ok(Manifest {
             compatible: bundle.compatible,
             version: bundle.version,
+            protocol: bundle.build.as_deref().and_then(model::Protocol::of_bundle),
         })
     }
 }

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 
 /// Labels of its engine (see `slots::facts`, which writes them).
 const VERSION: &str = "bramble.system";
-const TRIAL: &str = "bramble.trial";
 const IMPOSSIBLE: &str = "bramble.update.impossible";
 const FAILED: &str = "bramble.update.failed";
 
@@ -69,7 +68,8 @@ fn board(node: &Node) -> ClusterNode {
         ready: node.status.state == NodeState::Ready && reached,
         availability: node.spec.availability,
         version: labels.get(VERSION).cloned(),
-        trial: labels.get(TRIAL).is_some_and(|trial| trial == "true"),
+        trial: node.description.is_on_trial(),
+        protocol: node.protocol(),
         impossible: labels.get(IMPOSSIBLE).cloned(),
         failed: labels.get(FAILED).cloned(),
         mark: node.spec.labels.get(UPDATING).map(|before| parse(before)),
@@ -119,7 +119,7 @@ mod tests {
             "ID": "n1", "Version": { "Index": 3 },
             "Spec": { "Role": "manager", "Availability": "drain", "Labels": { UPDATING: "pause" } },
             "Description": { "Hostname": "kitchen",
-                "Engine": { "Labels": { VERSION: "1", TRIAL: "true", FAILED: "no" } } },
+                "Engine": { "Labels": { VERSION: "1", (model::TRIAL_LABEL): "true", FAILED: "no" } } },
             "Status": { "State": "ready" },
             "ManagerStatus": { "Leader": true, "Reachability": "reachable", "Addr": "10.0.0.1:2377" },
         });

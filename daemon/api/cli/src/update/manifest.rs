@@ -3,6 +3,7 @@
 //! signature itself.
 
 use anyhow::{Context as _, bail};
+use model::Protocol;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -18,6 +19,9 @@ pub(crate) struct Manifest {
     pub compatible: String,
     /// Its version.
     pub version: String,
+    /// The protocol version of its daemon; absent before version 2.
+    #[serde(default)]
+    pub protocol: Option<Protocol>,
 }
 
 /// Reads it from a file.
@@ -44,23 +48,22 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Manifest> {
     file.take(length)
         .read_to_end(&mut signature)
         .with_context(reading)?;
-    let (compatible, version) = find(&signature).with_context(|| {
+    find(&signature).with_context(|| {
         format!(
             "{}: its signature contains no manifest with a version: build the bundle in the verity format \
              and with a version, as image/bundle does",
             path.display()
         )
-    })?;
-    Ok(Manifest { compatible, version })
+    })
 }
 
-/// `compatible` and `version` of a manifest's section `[update]`.
-fn find(signature: &[u8]) -> Option<(String, String)> {
+/// Parses the section `[update]` of the manifest in a signature.
+fn find(signature: &[u8]) -> Option<Manifest> {
     const SECTION: &[u8] = b"[update]";
     let at = signature
         .windows(SECTION.len())
         .position(|bytes| bytes == SECTION)?;
-    let (mut compatible, mut version) = (None, None);
+    let (mut compatible, mut version, mut protocol) = (None, None, None);
     for line in signature[at + SECTION.len()..]
         .split(|byte| *byte == b'\n')
         .skip(1)
@@ -71,11 +74,16 @@ fn find(signature: &[u8]) -> Option<(String, String)> {
         match line.split_once('=') {
             Some(("compatible", value)) => compatible = Some(value.trim().to_owned()),
             Some(("version", value)) => version = Some(value.trim().to_owned()),
+            Some(("build", value)) => protocol = Protocol::of_bundle(value.trim()),
             None if line.starts_with('[') => break,
             _ => {}
         }
     }
-    Some((compatible?, version.filter(|version| !version.is_empty())?))
+    Some(Manifest {
+        compatible: compatible?,
+        version: version.filter(|version| !version.is_empty())?,
+        protocol,
+    })
 }
 
 #[cfg(test)]
@@ -93,12 +101,13 @@ mod tests {
 
     #[test]
     fn the_manifest_is_found_in_the_signature() {
-        let manifest = b"\x30\x82\xff[update]\ncompatible=bramble-arm64\nversion=2026.11\n\n[bundle]\nformat=verity\nversion=no\n\xa0\x82";
+        let manifest = b"\x30\x82\xff[update]\ncompatible=bramble-arm64\nversion=2026.11\nbuild=protocol-3\n\n[bundle]\nformat=verity\nversion=no\n\xa0\x82";
         let read = bundle(manifest).unwrap();
         assert_eq!(
             (read.compatible.as_str(), read.version.as_str()),
             ("bramble-arm64", "2026.11")
         );
+        assert_eq!(read.protocol, Some(Protocol(3)));
     }
 
     #[test]

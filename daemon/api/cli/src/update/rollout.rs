@@ -3,7 +3,9 @@
 use super::cluster_info;
 use super::manifest::Manifest;
 use super::source::Source;
-use super::step::{Cluster, ClusterNode, Progress, Step, blockers, explain_stop, next_step};
+use super::step::{
+    Cluster, ClusterNode, Progress, Step, blockers, explain_stop, next_step, protocol_blocker,
+};
 use anyhow::bail;
 use client::{ApiClient, Refused};
 use http::Method;
@@ -79,7 +81,8 @@ impl Rollout {
         let lacking = cluster_info::lacking(api_client).await?;
         let before = lacking.into_iter().map(|(id, _)| id).collect();
         let cluster = cluster_info::look(api_client, &before).await?;
-        let blockers = blockers(&cluster, &manifest.version);
+        let mut blockers = blockers(&cluster, &manifest.version);
+        blockers.extend(protocol_blocker(&cluster, manifest.protocol));
         if !blockers.is_empty() {
             bail!("the update was not started:\n  {}", blockers.join("\n  "));
         }

@@ -4,6 +4,7 @@ use super::manifest::{self, Manifest};
 use anyhow::Context as _;
 use client::{ApiClient, Upload};
 use http::Method;
+use model::Protocol;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -22,6 +23,7 @@ pub enum Source {
 struct Found {
     compatible: String,
     version: Option<String>,
+    protocol: Option<Protocol>,
 }
 
 impl Source {
@@ -41,6 +43,7 @@ impl Source {
         Ok(Manifest {
             compatible: found.compatible,
             version: version.with_context(|| format!("{url}: the bundle has no version"))?,
+            protocol: found.protocol,
         })
     }
 

@@ -6,7 +6,7 @@
 //! The mark is a node label, so that another run can finish what this run started. Workers go first, then managers, the leader last. At
 //! most one board is down at a time, and the first failure stops the update.
 
-use model::Availability;
+use model::{Availability, Protocol};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,8 @@ pub(crate) struct ClusterNode {
     pub version: Option<String>,
     /// True if its slot is on trial.
     pub trial: bool,
+    /// The version of its protocol.
+    pub protocol: Protocol,
     /// The reason why it cannot be updated at all.
     pub impossible: Option<String>,
     /// The reason why its last update failed.
@@ -137,6 +139,12 @@ impl Cluster {
         !board.manager || all == 1 || others > all / 2
     }
 
+    /// True if the leader refuses the board a session. Such a board neither stops its tasks nor reports on them.
+    fn is_incompatible(&self, board: &ClusterNode) -> bool {
+        let mut leaders = self.boards.iter().filter(|one| one.leader);
+        leaders.any(|leader| !leader.protocol.works_with(board.protocol))
+    }
+
     /// Boards in the order in which they are updated.
     pub fn in_update_order(&self) -> Vec<&ClusterNode> {
         let mut boards: Vec<&ClusterNode> = self.boards.iter().collect();
@@ -189,6 +197,27 @@ pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
         );
     }
     all
+}
+
+/// Explains why updated boards could not work beside the others. A bundle without a protocol version counts as version 1.
+///
+/// A single board may skip releases, as every release reads the stored state of all earlier ones.
+pub(crate) fn protocol_blocker(cluster: &Cluster, bundle: Option<Protocol>) -> Option<String> {
+    let bundle = bundle.unwrap_or(Protocol::V1);
+    if cluster.boards.len() == 1 {
+        return None;
+    }
+    let mut boards = cluster.boards.iter();
+    let board = boards
+        .find(|board| board.ready && !cluster.is_incompatible(board) && !board.protocol.works_with(bundle))?;
+    let (age, next) = match bundle > board.protocol {
+        true => ("new", board.protocol.0 + 1),
+        false => ("old", board.protocol.0 - 1),
+    };
+    Some(format!(
+        "the bundle (protocol {bundle}) is too {age} for {} (protocol {}): install a release with protocol {next} on all boards first",
+        board.name, board.protocol
+    ))
 }
 
 /// Explains why an update stopped, and what to do about boards that it left drained.
@@ -269,7 +298,7 @@ fn continue_update(cluster: &Cluster, board: &ClusterNode, progress: &Progress, 
     if board.availability != Availability::Drain {
         return Step::Begin(id);
     }
-    if board.tasks > 0 {
+    if board.tasks > 0 && !cluster.is_incompatible(board) {
         return Step::AwaitEmpty(id);
     }
     if !cluster.can_spare(board) {

@@ -15,6 +15,7 @@ fn board(name: &str, manager: bool, leader: bool) -> ClusterNode {
         availability: Availability::Active,
         version: Some("1".to_owned()),
         trial: false,
+        protocol: Protocol(2),
         impossible: None,
         failed: None,
         mark: None,
@@ -325,4 +326,39 @@ fn a_board_whose_power_went_while_it_wrote_is_sent_the_bundle_once_more() {
     assert_eq!(is(&mut cluster, true), send, "it is back as it was");
     assert_eq!(is(&mut cluster, false), wait);
     assert_eq!(is(&mut cluster, true), wait, "not for ever");
+}
+
+#[test]
+fn a_bundle_that_skips_a_protocol_version_is_refused_unless_the_board_is_alone() {
+    let mut cluster = cluster(1);
+    for bundle in [None, Some(Protocol(2)), Some(Protocol(3))] {
+        assert_eq!(protocol_blocker(&cluster, bundle), None);
+    }
+    cluster.boards[3].protocol = Protocol(1);
+    let said = protocol_blocker(&cluster, Some(Protocol(3))).unwrap();
+    assert!(
+        said.contains("too new for w0 (protocol 1): install a release with protocol 2"),
+        "{said}"
+    );
+    cluster.boards[0].protocol = Protocol(3);
+    let said = protocol_blocker(&cluster, None).unwrap();
+    assert!(
+        said.contains("too old for a (protocol 3): install a release with protocol 2"),
+        "{said}"
+    );
+    cluster.boards.truncate(1);
+    assert_eq!(protocol_blocker(&cluster, Some(Protocol(9))), None);
+}
+
+#[test]
+fn an_incompatible_board_gets_the_clusters_release_without_stopping_its_tasks() {
+    let mut cluster = cluster(1);
+    let board = &mut cluster.boards[3];
+    (board.protocol, board.availability) = (Protocol(0), Availability::Drain);
+    board.mark = Some(Availability::Active);
+    assert_eq!(protocol_blocker(&cluster, Some(Protocol(2))), None);
+    assert_eq!(
+        next_step(&cluster, &Progress::default(), NEW),
+        Step::Send("id-w0".to_owned())
+    );
 }

@@ -38,6 +38,9 @@ pub struct Manifest {
     pub compatible: String,
     /// Its version.
     pub version: Option<String>,
+    /// The protocol version of its daemon; absent before version 2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<model::Protocol>,
 }
 
 /// Installs images on this board.

@@ -25,6 +25,8 @@ pub struct Bundle {
     pub compatible: String,
     /// Its version.
     pub version: Option<String>,
+    /// Names the protocol version of its daemon: see [`model::Protocol::of_bundle`].
+    pub build: Option<String>,
 }
 
 /// Verifies a bundle's signature and reads its manifest.

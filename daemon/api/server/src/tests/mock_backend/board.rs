@@ -34,6 +34,7 @@ impl crate::backend::updates::Updates for MockBackend {
             "http://a/b?c" => Ok(crate::backend::updates::Manifest {
                 compatible: "bramble-arm64".into(),
                 version: Some("2".into()),
+                protocol: None,
             }),
             other => Err(Error::Invalid(format!("{other}: not found"))),
         }
