@@ -75,7 +75,7 @@ pub async fn step(
         Ok(()) => {
             status.state = state;
             status.message = message.to_owned();
-            status.err = None;
+            (status.err, status.reason) = (None, None);
         }
         Err(error @ (Error::Temporary(_) | Error::Cancelled)) => return Err(error),
         Err(error) => fail(&mut status, task.status.state, &error),
@@ -122,4 +122,5 @@ fn fail(status: &mut TaskStatus, from: TaskState, error: &Error) {
     }
     .to_owned();
     status.err = Some(error.to_string());
+    status.reason = error.reason();
 }

@@ -1,5 +1,6 @@
 //! Tasks: one attempt at running one slot of a service.
 
+use crate::errdefs::Reason;
 use crate::{
     BRIDGE, GenericResource, HostConfig, Labels, Meta, NetworkAttachment, NetworkAttachmentConfig, NodeId,
     PortConfig, ServiceId, Standalone, TaskId, TaskSpec, Timestamp, Version,
@@ -201,6 +202,9 @@ pub struct TaskStatus {
     pub message: String,
     /// The error, if there was one.
     pub err: Option<String>,
+    /// The error's reason, if it has one.
+    #[serde(rename = "BrambleReason")]
+    pub reason: Option<Reason>,
     /// Its container.
     pub container_status: Option<ContainerStatus>,
     /// Ports published by its board.
@@ -214,6 +218,7 @@ impl Default for TaskStatus {
             state: TaskState::New,
             message: String::new(),
             err: None,
+            reason: None,
             container_status: None,
             port_status: None,
         }

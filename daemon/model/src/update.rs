@@ -1,5 +1,6 @@
 //! Updates and rollbacks of services.
 
+use crate::errdefs::Reason;
 use crate::{Ratio, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
@@ -63,6 +64,9 @@ pub struct UpdateStatus {
     pub completed_at: Option<Timestamp>,
     /// In words.
     pub message: String,
+    /// Why a rollback that is in progress began by itself.
+    #[serde(rename = "BrambleReason")]
+    pub reason: Option<Reason>,
 }
 
 /// The state of an update.

@@ -1,7 +1,6 @@
 //! The managers' store, as the cluster's containers need it.
 
 use super::Backend;
-use super::errors::{engine_error, refused};
 use super::services::asked;
 use async_trait::async_trait;
 use containers::volumes::ReplicatedVolumeState;
@@ -106,28 +105,20 @@ impl Cluster for Backend {
         asked.standalone = Some(standalone);
         asked.node = node.map(Into::into);
         asked.id = service;
-        self.manager()?
-            .create_container(asked)
-            .await
-            .map_err(engine_error)
+        self.manager()?.create_container(asked).await
     }
 
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
-        let discarded = self.manager()?.discard_containers(services).await;
-        discarded.map_err(engine_error)
+        self.manager()?.discard_containers(services).await
     }
 
     async fn remove_container(&self, service: &ServiceId, volumes: bool) -> Result<(), Error> {
         let manager = self.manager()?;
-        manager
-            .remove_container(service, volumes)
-            .await
-            .map_err(engine_error)
+        manager.remove_container(service, volumes).await
     }
 
     async fn remove_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
-        let removed = self.manager()?.remove_containers(services).await;
-        removed.map_err(engine_error)
+        self.manager()?.remove_containers(services).await
     }
 
     async fn change_container(&self, service: &ServiceId, change: ContainerChange) -> Result<(), Error> {
@@ -138,7 +129,6 @@ impl Cluster for Backend {
             ContainerChange::Connect(config) => manager.connect_container(service, *config).await,
             ContainerChange::Disconnect(network) => manager.disconnect_container(service, &network).await,
         }
-        .map_err(engine_error)
     }
 
     async fn members(&self) -> Result<Vec<Node>, Error> {
@@ -166,41 +156,36 @@ impl Cluster for Backend {
     }
 
     async fn create_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
-        let created = self.manager()?.create_volume(id, spec).await;
-        created.map_err(engine_error)
+        self.manager()?.create_volume(id, spec).await
     }
 
     async fn update_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
-        let changed = self.manager()?.update_volume(id, spec).await;
-        changed.map_err(engine_error)
+        self.manager()?.update_volume(id, spec).await
     }
 
     async fn accept_outdated_copy(&self, id: &VolumeId, board: &str) -> Result<(), Error> {
-        let accepted = self.manager()?.accept_outdated_copy(id, board).await;
-        accepted.map_err(engine_error)
+        self.manager()?.accept_outdated_copy(id, board).await
     }
 
     async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Error> {
-        let replaced = self.manager()?.replace_lost_volume(lost, new).await;
-        replaced.map_err(engine_error)
+        self.manager()?.replace_lost_volume(lost, new).await
     }
 
     async fn move_replicated_volume(&self, id: &VolumeId, board: &str) -> Result<(), Error> {
-        let moved = self.manager()?.move_volume(id, board).await;
-        moved.map_err(engine_error)
+        self.manager()?.move_volume(id, board).await
     }
 
     async fn remove_replicated_volume(&self, id: &VolumeId) -> Result<(), Error> {
-        self.manager()?.remove_volume(id).await.map_err(engine_error)
+        self.manager()?.remove_volume(id).await
     }
 
     async fn services(&self) -> Result<Vec<Service>, Error> {
-        let merged = self.manager()?.merged().await.map_err(refused)?;
+        let merged = self.manager()?.merged().await?;
         Ok(merged.view.services().map(|service| service.public()).collect())
     }
 
     async fn tasks(&self, service: Option<&ServiceId>) -> Result<Vec<Task>, Error> {
-        let merged = self.manager()?.merged().await.map_err(refused)?;
+        let merged = self.manager()?.merged().await?;
         Ok(match service {
             Some(id) => merged
                 .view
@@ -212,7 +197,7 @@ impl Cluster for Backend {
     }
 
     async fn networks(&self) -> Result<Vec<Network>, Error> {
-        let merged = self.manager()?.merged().await.map_err(refused)?;
+        let merged = self.manager()?.merged().await?;
         Ok(merged
             .view
             .networks()
@@ -221,6 +206,9 @@ impl Cluster for Backend {
     }
 
     async fn create_network(&self, id: Option<NetworkId>, spec: NetworkSpec) -> Result<NetworkId, Error> {
-        self.manager()?.create_network(id, spec).await.map_err(refused)
+        self.manager()?
+            .create_network(id, spec)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 }

@@ -4,6 +4,7 @@ use crate::Backend;
 use crate::peers::Unready;
 use appliance::conditions::Source;
 use controlapi::conditions::{self, Unknown};
+use model::errdefs;
 use model::{CONDITIONS_ROUTE, Condition, ConditionKind, NodeId};
 use node::statedir::set_aside::{self, Reason};
 use node::{LocalNodeState, Node, neighbours};
@@ -86,7 +87,7 @@ impl Backend {
             return Ok(vec![Unknown::NotTrusted.condition()]);
         }
         match self.get_from_leader(CONDITIONS_ROUTE).await {
-            Err(Error::NotFound(_)) => {
+            Err(Error::Because(errdefs::Reason::UnknownRoute, _)) => {
                 let nodes: Vec<model::Node> = self.get_from_leader("/nodes").await?;
                 Ok(conditions::of_earlier_leader(&nodes))
             }

@@ -5,16 +5,10 @@ use super::peers::{LEADER, unavailable};
 use containers::{BoardContainer, ContainerCreateConfig, CreatedContainer};
 use model::{LocalMount, LocalState, Node, ServiceId};
 use rpc::proto::containers_client::ContainersClient;
-use rpc::proto::{ContainerStatusCall, CreateContainerCall, DiscardContainersCall, Mount, Refusal};
+use rpc::proto::{ContainerStatusCall, CreateContainerCall, DiscardContainersCall, Mount};
 use server::Error;
 use server::backend::{RegistryAuth, Unanswered};
 use tonic::{Code, Status};
-
-/// An error that another board gives in place of an answer.
-fn refusal(refusal: Refusal) -> Error {
-    let status = u16::try_from(refusal.status).unwrap_or_default();
-    Error::from_status(status, refusal.message)
-}
 
 fn unanswered(who: &str, status: &Status) -> Error {
     match status.code() {
@@ -73,7 +67,7 @@ impl Backend {
             }
         };
         Ok(match reply.refusal {
-            Some(error) => Err(refusal(error)),
+            Some(error) => Err(error.into()),
             None => Ok(CreatedContainer {
                 id: reply.id,
                 warnings: reply.warnings,
@@ -112,7 +106,7 @@ impl Backend {
             .await;
         let reply = reply.map_err(|status| unanswered(who, &status))?.into_inner();
         match reply.refusal {
-            Some(error) => Err(refusal(error)),
+            Some(error) => Err(error.into()),
             None => Ok(BoardContainer {
                 state: LocalState::parse(&reply.state).unwrap_or_default(),
                 edition: reply.edition,

@@ -24,13 +24,6 @@ pub struct ContainersService {
     pub containers: Containers,
 }
 
-fn refusal(error: &Error) -> Refusal {
-    Refusal {
-        status: error.status().into(),
-        message: error.to_string(),
-    }
-}
-
 fn mount(mount: LocalMount) -> Mount {
     Mount {
         r#type: mount.kind,
@@ -64,7 +57,7 @@ impl Calls for ContainersService {
                 refusal: None,
             },
             Err(error) => CreateContainerReply {
-                refusal: Some(refusal(&error)),
+                refusal: Some(Refusal::from(&error)),
                 ..CreateContainerReply::default()
             },
         }))
@@ -114,7 +107,7 @@ impl Calls for ContainersService {
                 refusal: None,
             },
             Err(error) => ContainerStatusReply {
-                refusal: Some(refusal(&error)),
+                refusal: Some(Refusal::from(&error)),
                 ..ContainerStatusReply::default()
             },
         }))

@@ -1,9 +1,7 @@
 //! The manager of this board, and the one that leads.
 
 use super::Backend;
-use super::errors::refused;
 use super::peers::NOT_A_MANAGER;
-use controlapi::Refusal;
 use manager::Manager;
 use node::LocalNodeState;
 use server::{Error, Place};
@@ -72,10 +70,10 @@ impl Backend {
             let here = why
                 .map(|why| format!(" This board says: {why}."))
                 .unwrap_or_default();
-            Place::Nobody(refused(Refusal::Unavailable(format!(
+            Place::Nobody(Error::Unavailable(format!(
                 "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than \
                  half of the managers are online (running tasks keep running meanwhile).{here}"
-            ))))
+            )))
         };
         match manager.store().wait_for_leader().await {
             _ if manager.leads() => Place::Here,

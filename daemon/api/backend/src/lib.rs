@@ -8,7 +8,6 @@ mod cluster_store;
 mod conditions;
 mod containers_client;
 mod containers_server;
-mod errors;
 mod facts;
 mod forwarded;
 mod hardware;
@@ -40,7 +39,6 @@ pub use images_server::ImagesService;
 use async_trait::async_trait;
 use controlapi::services::{ServiceRequest, SpecSource};
 use controlapi::{access, cluster};
-use errors::refused;
 use exec::events::EventLog;
 use exec::local::{ContainerList as _, LocalRuntime};
 use images_client::ClusterImages;
@@ -213,7 +211,7 @@ impl server::Backend for Backend {
             .manager()?
             .grant_access(&request.name, request.role, request.days)
             .await
-            .map_err(refused)?;
+            .map_err(Error::with_grpc_prefix)?;
         tracing::info!(id = %given.grant.id, name = %given.grant.name, role = %given.grant.role, "a client certificate was made");
         Ok(NewContext {
             grant: given.grant,
@@ -224,11 +222,17 @@ impl server::Backend for Backend {
     }
 
     async fn contexts(&self) -> Result<Vec<Grant>, Error> {
-        self.manager()?.access_grants().await.map_err(refused)
+        self.manager()?
+            .access_grants()
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn revoke_context(&self, id: &str) -> Result<(), Error> {
-        self.manager()?.revoke_access(id).await.map_err(refused)
+        self.manager()?
+            .revoke_access(id)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     fn updates(&self) -> &dyn server::backend::updates::Updates {
@@ -267,21 +271,30 @@ impl server::Backend for Backend {
     }
 
     async fn cluster(&self) -> Result<Cluster, Error> {
-        self.manager()?.cluster().await.map_err(refused)
+        self.manager()?.cluster().await.map_err(Error::with_grpc_prefix)
     }
 
     async fn key_status(&self) -> Result<model::KeyStatus, Error> {
-        self.manager()?.key_status().await.map_err(refused)
+        self.manager()?
+            .key_status()
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn rotate_keys(&self, all: bool) -> Result<(), Error> {
         use controlapi::key_rotation::Keys;
         let which = if all { Keys::All } else { Keys::JoinKey };
-        self.manager()?.rotate_keys(which).await.map_err(refused)
+        self.manager()?
+            .rotate_keys(which)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn unlock_key(&self) -> Result<String, Error> {
-        self.manager()?.unlock_key().await.map_err(refused)
+        self.manager()?
+            .unlock_key()
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn update_cluster(&self, version: Version, spec: ClusterSpec, rotate: Rotate) -> Result<(), Error> {
@@ -293,11 +306,11 @@ impl server::Backend for Backend {
         self.manager()?
             .update_cluster(version, spec, rotate)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn nodes(&self) -> Result<Vec<Member>, Error> {
-        let merged = self.manager()?.merged().await.map_err(refused)?;
+        let merged = self.manager()?.merged().await?;
         let mut nodes: Vec<Member> = merged.view.nodes().map(|node| merged.node(node)).collect();
         let conditions = merged.board_conditions(&self.wrong_clocks());
         for node in &mut nodes {
@@ -310,11 +323,14 @@ impl server::Backend for Backend {
         self.manager()?
             .update_node(id, version, spec)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn remove_node(&self, id: &NodeId, force: bool) -> Result<(), Error> {
-        self.manager()?.remove_node(id, force).await.map_err(refused)
+        self.manager()?
+            .remove_node(id, force)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn create_service(
@@ -327,7 +343,10 @@ impl server::Backend for Backend {
             id: Some(id),
             ..asked(spec, auth)?
         };
-        self.manager()?.create_service(asked).await.map_err(refused)
+        self.manager()?
+            .create_service(asked)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn update_service(
@@ -344,19 +363,25 @@ impl server::Backend for Backend {
         self.manager()?
             .update_service(id, version, asked(spec, auth)?, wanted)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn remove_service(&self, id: &ServiceId) -> Result<(), Error> {
-        self.manager()?.remove_service(id).await.map_err(refused)
+        self.manager()?
+            .remove_service(id)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn remove_network(&self, id: &NetworkId) -> Result<(), Error> {
-        self.manager()?.remove_network(id).await.map_err(refused)
+        self.manager()?
+            .remove_network(id)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn secrets(&self) -> Result<Vec<Arc<Secret>>, Error> {
-        let merged = self.manager()?.merged().await.map_err(refused)?;
+        let merged = self.manager()?.merged().await?;
         Ok(merged
             .view
             .secrets()
@@ -368,25 +393,25 @@ impl server::Backend for Backend {
         self.manager()?
             .create_secret_or_config::<Secret>(id, spec)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn update_secret(&self, id: &str, version: Version, spec: SecretSpec) -> Result<(), Error> {
         self.manager()?
             .update_secret_or_config::<Secret>(id, version, &spec)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn remove_secret(&self, id: &str) -> Result<(), Error> {
         self.manager()?
             .remove_secret_or_config::<Secret>(id)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn configs(&self) -> Result<Vec<Arc<Config>>, Error> {
-        let merged = self.manager()?.merged().await.map_err(refused)?;
+        let merged = self.manager()?.merged().await?;
         Ok(merged.view.configs().cloned().collect())
     }
 
@@ -394,21 +419,21 @@ impl server::Backend for Backend {
         self.manager()?
             .create_secret_or_config::<Config>(id, spec)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn update_config(&self, id: &str, version: Version, spec: ConfigSpec) -> Result<(), Error> {
         self.manager()?
             .update_secret_or_config::<Config>(id, version, &spec)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn remove_config(&self, id: &str) -> Result<(), Error> {
         self.manager()?
             .remove_secret_or_config::<Config>(id)
             .await
-            .map_err(refused)
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn logs(&self, selector: LogSelector, options: LogOptions) -> Result<Stream<LogLine>, Error> {

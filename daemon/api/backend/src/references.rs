@@ -1,7 +1,6 @@
 //! The images and volumes that services refer to, as the leader knows them. A follower's store may be behind.
 
 use super::Backend;
-use super::errors::refused;
 use containers::Cluster as _;
 use controlapi::node_images::references;
 use manager::Manager;
@@ -71,6 +70,6 @@ impl Backend {
 /// # Errors
 /// 503 unless the manager leads a quorum.
 pub(super) async fn of_leader(manager: &Manager) -> Result<ServiceReferences, Error> {
-    let merged = manager.merged().await.map_err(refused)?;
+    let merged = manager.merged().await?;
     Ok(references(&merged.view))
 }

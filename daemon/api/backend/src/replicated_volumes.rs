@@ -1,7 +1,6 @@
 //! Replicated volumes: the store has them, and the leader what their boards report.
 
 use super::Backend;
-use super::errors::refused;
 use super::leader::NoManager;
 use super::peers::Unready;
 use containers::volumes::ReplicatedVolumeState;
@@ -74,7 +73,7 @@ impl Backend {
         let all = match manager {
             Ok(manager) if manager.leads() => {
                 let seen = manager.merged().await;
-                seen.map(|seen| volumes_in(&seen)).map_err(refused)
+                seen.map(|seen| volumes_in(&seen))
             }
             _ => self.get_from_leader(server::REPLICATED_VOLUMES).await,
         };

@@ -1,7 +1,6 @@
 //! `docker swarm init`, `join` and `unlock`: commands to this node's life.
 
 use super::Backend;
-use super::errors::refused;
 use controlapi::{cluster, subnets};
 use model::Hidden;
 use node::LocalNodeState;
@@ -41,9 +40,9 @@ impl Backend {
         if request.auto_lock_managers {
             spec.encryption_config.auto_lock_managers = Some(true);
         }
-        cluster::validate(&spec).map_err(refused)?;
+        cluster::validate(&spec).map_err(Error::with_grpc_prefix)?;
         let mut pools = request.default_addr_pool.unwrap_or_default();
-        subnets::pools(&pools, request.subnet_size).map_err(refused)?;
+        subnets::pools(&pools, request.subnet_size).map_err(Error::with_grpc_prefix)?;
         if pools.is_empty() {
             pools.extend(self.node.config.address_pool.clone());
         }

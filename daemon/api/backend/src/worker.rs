@@ -6,6 +6,7 @@ use super::peers::{LEADER, NOT_A_MANAGER, Unready};
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use model::errdefs::REASON_HEADER;
 use model::{AccessRole, Cluster};
 use node::LocalNodeState;
 use node::candidates;
@@ -109,10 +110,15 @@ impl Backend {
             .body(Bytes::new())
             .map_err(|error| internal(&error))?;
         let answer = self.ask_leader(request).await.map_err(|failed| failed.error)?;
+        let reason = answer.headers().get(REASON_HEADER).cloned();
         let status = answer.status();
         let content = whole(answer.into_body(), MAX_ANSWER).await?;
         if !status.is_success() {
-            return Err(Error::from_answer(status.as_u16(), &content));
+            return Err(Error::from_answer(
+                status.as_u16(),
+                reason.as_ref().map(AsRef::as_ref),
+                &content,
+            ));
         }
         serde_json::from_slice(&content).map_err(|error| internal(&error))
     }

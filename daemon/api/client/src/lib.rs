@@ -13,6 +13,7 @@ use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, Full, Limited, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper_util::rt::TokioIo;
+use model::errdefs::{Error, REASON_HEADER, Reason};
 use serde::de::DeserializeOwned;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -65,47 +66,33 @@ impl Upload {
     }
 }
 
-/// The API says no.
-#[derive(Debug)]
-pub struct Refused {
-    /// In HTTP's numbers.
-    pub status: u16,
-    /// In the API's words.
-    pub message: String,
-}
-
-impl Refused {
-    /// True if whoever answered has an older release, which does not know the route.
-    pub fn is_unknown(&self) -> bool {
-        self.status == 404 && self.message.contains("page not found")
-    }
-
-    /// True if there is no such object.
-    pub fn is_missing(&self) -> bool {
-        self.status == 404 && !self.is_unknown()
-    }
-}
-
-impl std::fmt::Display for Refused {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for Refused {}
-
-/// The status with which the API has refused something; none if something else broke.
+/// The HTTP status of an error response; none if the request failed in another way.
 pub fn status(error: &anyhow::Error) -> Option<u16> {
-    error.downcast_ref::<Refused>().map(|refused| refused.status)
+    error.downcast_ref::<Error>().map(Error::status)
 }
 
-/// Adds the reason to an error if `who` has an older release, which does not know the route to `what`.
+/// The reason of an error response, if it has one.
+pub fn reason(error: &anyhow::Error) -> Option<Reason> {
+    error.downcast_ref::<Error>()?.reason()
+}
+
+/// True if the daemon that responded has an older release, which lacks the route.
+pub fn is_unknown_route(error: &anyhow::Error) -> bool {
+    reason(error) == Some(Reason::UnknownRoute)
+}
+
+/// True if the API says that the object does not exist.
+pub fn is_missing(error: &anyhow::Error) -> bool {
+    status(error) == Some(404) && !is_unknown_route(error)
+}
+
+/// Adds advice to an error if `who` has an older release, which lacks the route to do `what`.
 pub fn explain_older_release(error: anyhow::Error, who: &str, what: &str) -> anyhow::Error {
-    match error.downcast_ref::<Refused>() {
-        Some(refused) if refused.is_unknown() => error.context(format!(
+    match is_unknown_route(&error) {
+        true => error.context(format!(
             "{who} has an older release, which can't {what}: bramble update"
         )),
-        _ => error,
+        false => error,
     }
 }
 
@@ -192,7 +179,7 @@ impl ApiClient {
     /// Posts something that is worked on for long; `line` is called with each line of the answer.
     ///
     /// # Errors
-    /// [`Refused`] if the API says no; else whatever broke.
+    /// [`Error`] if the API says no; else whatever broke.
     pub async fn post(&self, path: &str, upload: Upload, mut line: impl FnMut(&[u8])) -> anyhow::Result<()> {
         let mut kept = Vec::new();
         let on_data = |piece: &[u8]| {
@@ -211,7 +198,7 @@ impl ApiClient {
     /// Posts something that is worked on for long, and reads the answer's JSON: its last line.
     ///
     /// # Errors
-    /// [`Refused`] if the API says no, also at the end of its work; else whatever broke.
+    /// [`Error`] if the API says no, also at the end of its work; else whatever broke.
     pub async fn work<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -240,7 +227,7 @@ impl ApiClient {
     /// Posts something; `on_data` is called with each piece of the answer.
     ///
     /// # Errors
-    /// [`Refused`] if the API says no; else whatever broke, also in `on_data`.
+    /// [`Error`] if the API says no; else whatever broke, also in `on_data`.
     pub async fn download(
         &self,
         path: &str,
@@ -278,19 +265,14 @@ async fn exchange(wire: Box<dyn Connection>, request: Request<Body>) -> anyhow::
 }
 
 async fn whole(answer: Response<Incoming>) -> anyhow::Result<Bytes> {
-    let status = answer.status();
-    let body = Limited::new(answer.into_body(), MAX_ANSWER).collect().await;
+    let (head, body) = answer.into_parts();
+    let body = Limited::new(body, MAX_ANSWER).collect().await;
     let body = body.map_err(|error| anyhow::anyhow!("{error}"))?.to_bytes();
-    if status.is_success() {
+    if head.status.is_success() {
         return Ok(body);
     }
-    let error: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
-    let message = error["message"].as_str().map(str::to_owned);
-    Err(Refused {
-        status: status.as_u16(),
-        message: message.unwrap_or_else(|| format!("the Engine API answers {status}")),
-    }
-    .into())
+    let reason = head.headers.get(REASON_HEADER).map(header::HeaderValue::as_bytes);
+    Err(Error::from_answer(head.status.as_u16(), reason, &body).into())
 }
 
 #[cfg(test)]
@@ -298,13 +280,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_release_does_not_say_that_an_object_is_missing() {
-        let is_missing = |status, message: &str| {
-            let message = message.to_owned();
-            Refused { status, message }.is_missing()
-        };
-        assert!(is_missing(404, "volume db not found"));
-        assert!(!is_missing(404, "page not found"));
-        assert!(!is_missing(503, "no manager leads"));
+    fn an_unknown_route_does_not_mean_that_the_object_is_missing() {
+        let missing = |error: Error| is_missing(&anyhow::Error::new(error).context("asking"));
+        assert!(missing(Error::not_found("volume db")));
+        assert!(!missing(
+            Error::not_found("reworded").because(Reason::UnknownRoute)
+        ));
+        assert!(!missing(Error::Unavailable("no manager leads".to_owned())));
     }
 }

@@ -9,6 +9,7 @@ use crate::{Error, leader};
 use axum::http::{HeaderValue, Method, Request, Response, header};
 use bytes::Bytes;
 use futures::future::join_all;
+use model::errdefs::REASON_HEADER;
 use model::{Node, NodeState};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -193,12 +194,14 @@ fn request<B>(method: &str, path: &str, content: B) -> Result<Request<B>, Error>
 }
 
 async fn succeeded(answer: Response<Stream<Bytes>>) -> Result<Response<Stream<Bytes>>, Error> {
+    let reason = answer.headers().get(REASON_HEADER).cloned();
     let status = answer.status();
     if status.is_success() {
         return Ok(answer);
     }
     Err(Error::from_answer(
         status.as_u16(),
+        reason.as_ref().map(AsRef::as_ref),
         &whole(answer.into_body(), MAX_ANSWER).await?,
     ))
 }

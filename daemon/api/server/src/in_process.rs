@@ -12,6 +12,7 @@ use axum::http::{Method, Request, StatusCode, header};
 use axum::response::Response;
 use bytes::Bytes;
 use model::AccessRole;
+use model::errdefs::REASON_HEADER;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -144,12 +145,17 @@ impl Engine {
             Ok(answer) => answer,
             Err(never) => match never {},
         };
+        let reason = answer.headers().get(REASON_HEADER).cloned();
         let status = answer.status();
         // Nothing had to be done: a container that is to stop does not run, for example.
         if status.is_success() || status == StatusCode::NOT_MODIFIED {
             return Ok(answer);
         }
-        Err(Error::from_answer(status.as_u16(), &read(path, answer).await?))
+        Err(Error::from_answer(
+            status.as_u16(),
+            reason.as_ref().map(AsRef::as_ref),
+            &read(path, answer).await?,
+        ))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Client certificates for the Engine API: given out, listed, revoked.
 
-use super::Refusal;
+use model::errdefs::Error;
 use model::{AccessKeys, AccessRole, Cluster, ClusterId, Grant, Timestamp};
 use pki::Ca;
 use pki::access::{self, Issued};
@@ -24,13 +24,10 @@ pub(crate) fn found(cluster: &ClusterId, now: Timestamp) -> Result<AccessKeys, p
     })
 }
 
-fn keys(view: &View) -> Result<(Cluster, AccessKeys), Refusal> {
-    let cluster = view
-        .cluster()
-        .ok_or_else(|| Refusal::NotFound("the cluster".to_owned()))?;
+fn keys(view: &View) -> Result<(Cluster, AccessKeys), Error> {
+    let cluster = view.cluster().ok_or_else(|| Error::not_found("the cluster"))?;
     let access = cluster.keys.as_ref().and_then(|keys| keys.access.clone());
-    let access =
-        access.ok_or_else(|| Refusal::NotFound("the authority of client certificates".to_owned()))?;
+    let access = access.ok_or_else(|| Error::not_found("the authority of client certificates"))?;
     Ok(((**cluster).clone(), access))
 }
 
@@ -52,22 +49,22 @@ pub struct ClientCredentials {
 /// Gives out a certificate.
 ///
 /// # Errors
-/// [`Refusal`]: a name or a time that can't be, or too many are out.
+/// [`Error`]: a name or a time that can't be, or too many are out.
 pub fn grant(
     view: &View,
     name: &str,
     role: AccessRole,
     days: u64,
     now: Timestamp,
-) -> Result<(Transaction, ClientCredentials), Refusal> {
+) -> Result<(Transaction, ClientCredentials), Error> {
     let plain = |c: char| c.is_alphanumeric() || "-_.@ ".contains(c);
     if name.is_empty() || name.chars().count() > MAX_NAME || !name.chars().all(plain) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "a name has 1 to 64 letters, digits, spaces, '-', '_', '.' and '@'",
         ));
     }
     if !(1..=MAX_DAYS).contains(&days) {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "a certificate lasts between 1 and {MAX_DAYS} days"
         )));
     }
@@ -75,13 +72,13 @@ pub fn grant(
     let now = pki::clock::not_before_build(now);
     access.grants.retain(|_, grant| grant.expires_at > now);
     if access.grants.len() >= MAX_GRANTS {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "{MAX_GRANTS} certificates are out already: wait until some have expired"
         )));
     }
-    let ca = ca(&cluster, &access).map_err(Refusal::internal)?;
+    let ca = ca(&cluster, &access).map_err(Error::internal)?;
     let validity = Duration::from_secs(days * 24 * 3600);
-    let issued = access::client(&ca, name, role, validity, now).map_err(Refusal::internal)?;
+    let issued = access::client(&ca, name, role, validity, now).map_err(Error::internal)?;
     let grant = Grant {
         id: issued.id.clone(),
         name: name.to_owned(),
@@ -99,8 +96,8 @@ pub fn grant(
 /// Takes a certificate back: by its id, or the beginning of it.
 ///
 /// # Errors
-/// [`Refusal`]: there is none, or more than one that is meant.
-pub fn revoke(view: &View, id: &str, now: Timestamp) -> Result<Transaction, Refusal> {
+/// [`Error`]: there is none, or more than one that is meant.
+pub fn revoke(view: &View, id: &str, now: Timestamp) -> Result<Transaction, Error> {
     let (cluster, mut access) = keys(view)?;
     let mut meant = access
         .grants
@@ -108,9 +105,9 @@ pub fn revoke(view: &View, id: &str, now: Timestamp) -> Result<Transaction, Refu
         .filter(|grant| !id.is_empty() && grant.id.starts_with(id));
     let grant = meant
         .next()
-        .ok_or_else(|| Refusal::NotFound(format!("certificate {id}")))?;
+        .ok_or_else(|| Error::not_found(format!("certificate {id}")))?;
     if meant.next().is_some() {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "certificate {id} is ambiguous: more than one begins so"
         )));
     }
@@ -154,9 +151,9 @@ pub fn stands(view: &View, id: &str) -> bool {
 ///
 /// # Errors
 /// If there is none or it can't be used.
-pub fn authority(view: &View) -> Result<Ca, Refusal> {
+pub fn authority(view: &View) -> Result<Ca, Error> {
     let (cluster, access) = keys(view)?;
-    ca(&cluster, &access).map_err(Refusal::internal)
+    ca(&cluster, &access).map_err(Error::internal)
 }
 
 #[cfg(test)]
@@ -198,7 +195,7 @@ mod tests {
         for (name, days) in [("", 1), ("a,OU=x", 1), ("ann", 0), ("ann", MAX_DAYS + 1)] {
             assert!(matches!(
                 grant(&founded(), name, AccessRole::View, days, NOW),
-                Err(Refusal::Invalid(_))
+                Err(Error::Invalid(_))
             ));
         }
     }

@@ -8,9 +8,9 @@
 //! ```
 //! A node that is off holds a rotation up: it would be locked out otherwise. It can be removed (`docker node rm`).
 
-use super::Refusal;
+use model::errdefs::Error;
 use model::{CaSettings, Cluster, ClusterKeys, ClusterSpec, JoinTokens, RootRotation, Timestamp, TlsInfo};
-use pki::{Ca, Digest, Error, Subject, Token};
+use pki::{Ca, Digest, Subject, Token};
 use state::View;
 use std::time::Duration;
 
@@ -18,14 +18,14 @@ use std::time::Duration;
 const MAX_CROSS_SIGNED: usize = 4;
 
 /// The refusal of an authority that a user gives, in swarmkit's words where it has some.
-fn unusable(error: Error) -> Refusal {
+fn unusable(error: pki::Error) -> Error {
     match error {
-        Error::Unusable { .. } => Refusal::invalid(error.to_string()),
-        error => Refusal::internal(error),
+        pki::Error::Unusable { .. } => Error::invalid(error.to_string()),
+        error => Error::internal(error),
     }
 }
 
-fn current(cluster: &Cluster, keys: &ClusterKeys) -> Result<Ca, Error> {
+fn current(cluster: &Cluster, keys: &ClusterKeys) -> Result<Ca, pki::Error> {
     Ca::from_pem(cluster.id.as_str(), &keys.ca_certificate, &keys.ca_key)
 }
 
@@ -33,13 +33,13 @@ fn current(cluster: &Cluster, keys: &ClusterKeys) -> Result<Ca, Error> {
 /// certificate and the old root.
 ///
 /// # Errors
-/// [`Error::Unusable`] if the request is no good.
+/// [`pki::Error::Unusable`] if the request is no good.
 pub fn sign(
     cluster: &Cluster,
     csr: &str,
     subject: &Subject,
     now: Timestamp,
-) -> Result<(String, String), Error> {
+) -> Result<(String, String), pki::Error> {
     let keys = cluster.keys.clone().unwrap_or_default();
     let ca = match &keys.rotation {
         None => current(cluster, &keys)?,
@@ -60,27 +60,27 @@ fn ended(pem: &str) -> String {
 /// in the settings, which others may read.
 ///
 /// # Errors
-/// [`Refusal`] if the root that is given is no good.
+/// [`Error`] if the root that is given is no good.
 pub(super) fn change(
     cluster: &mut Cluster,
     settings: &mut CaSettings,
     old: &CaSettings,
     now: Timestamp,
-) -> Result<(), Refusal> {
+) -> Result<(), Error> {
     let (cert, key) = (settings.signing_ca_cert.take(), settings.signing_ca_key.take());
     let forced = settings.force_rotate.unwrap_or_default() != old.force_rotate.unwrap_or_default();
     let new = match (cert, key) {
         (None, None) if !forced => return Ok(()),
-        (None, None) => Ca::found(cluster.id.as_str(), now).map_err(Refusal::internal)?,
+        (None, None) => Ca::found(cluster.id.as_str(), now).map_err(Error::internal)?,
         (Some(cert), Some(key)) => Ca::given(cluster.id.as_str(), &cert, &key, now).map_err(unusable)?,
         (Some(_), None) => {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "if a signing CA cert is provided, the signing CA key must also be provided (--ca-key): certificates are \
                  signed by the managers themselves",
             ));
         }
         (None, Some(_)) => {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "if a signing CA key is provided, the signing CA cert must also be provided",
             ));
         }
@@ -88,8 +88,8 @@ pub(super) fn change(
     let keys = cluster
         .keys
         .clone()
-        .ok_or_else(|| Refusal::internal("the cluster has no keys"))?;
-    let present = current(cluster, &keys).map_err(Refusal::internal)?;
+        .ok_or_else(|| Error::internal("the cluster has no keys"))?;
+    let present = current(cluster, &keys).map_err(Error::internal)?;
     let rotation = if new.digest() == present.digest() {
         None
     } else {
@@ -113,7 +113,7 @@ pub(super) fn change(
 ///
 /// # Errors
 /// If no tokens can be made.
-pub fn step(view: &View, now: Timestamp) -> Result<Option<Cluster>, Error> {
+pub fn step(view: &View, now: Timestamp) -> Result<Option<Cluster>, pki::Error> {
     let Some((cluster, keys)) = view
         .cluster()
         .and_then(|cluster| Some((cluster, cluster.keys.as_ref()?)))
@@ -150,7 +150,7 @@ pub fn step(view: &View, now: Timestamp) -> Result<Option<Cluster>, Error> {
 }
 
 /// Join tokens that nobody has seen; they name the root.
-pub(crate) fn new_tokens(root: &str) -> Result<JoinTokens, Error> {
+pub(crate) fn new_tokens(root: &str) -> Result<JoinTokens, pki::Error> {
     let root = Digest::of_pem(root)?;
     let token = || Token::generate(root).map(|token| token.reveal());
     Ok(JoinTokens {

@@ -1,8 +1,9 @@
 //! The cluster's own settings and its join tokens.
 
+use super::authority;
 use super::settings::merged;
 pub use super::settings::validate;
-use super::{Refusal, authority};
+use model::errdefs::Error;
 use model::{ClusterSpec, Hidden, Timestamp, Version};
 use pki::lock::UnlockKey;
 use pki::{Digest, Token};
@@ -22,39 +23,37 @@ pub struct Rotate {
 /// The cluster with another spec; made from `version`, or refused.
 ///
 /// # Errors
-/// [`Refusal`]: moved on, or it asks for what can't be.
+/// [`Error`]: moved on, or it asks for what can't be.
 pub fn update(
     view: &View,
     version: Version,
     spec: ClusterSpec,
     rotate: Rotate,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
-    let old = view
-        .cluster()
-        .ok_or_else(|| Refusal::NotFound("the cluster".to_owned()))?;
+) -> Result<Transaction, Error> {
+    let old = view.cluster().ok_or_else(|| Error::not_found("the cluster"))?;
     if old.meta.version != version {
-        return Err(Refusal::OutOfSequence);
+        return Err(Error::out_of_sequence());
     }
     let mut spec = merged(spec, &old.spec);
     if spec.name != old.spec.name {
-        return Err(Refusal::invalid("modification of cluster name is not allowed"));
+        return Err(Error::invalid("modification of cluster name is not allowed"));
     }
     validate(&spec)?;
     let mut cluster = (**old).clone();
     authority::change(&mut cluster, &mut spec.ca_config, &old.spec.ca_config, now)?;
     if let Some(keys) = &mut cluster.keys {
-        let root = Digest::of_pem(&keys.ca_certificate).map_err(Refusal::internal)?;
+        let root = Digest::of_pem(&keys.ca_certificate).map_err(Error::internal)?;
         for (wanted, token) in [
             (rotate.worker, &mut keys.tokens.worker),
             (rotate.manager, &mut keys.tokens.manager),
         ] {
             if wanted {
-                *token = Token::generate(root).map_err(Refusal::internal)?.reveal();
+                *token = Token::generate(root).map_err(Error::internal)?.reveal();
             }
         }
         keys.unlock_key =
-            unlock_key(keys.unlock_key.take(), &spec, rotate.unlock_key).map_err(Refusal::internal)?;
+            unlock_key(keys.unlock_key.take(), &spec, rotate.unlock_key).map_err(Error::internal)?;
         let before = authority::validity(&old.spec);
         if authority::validity(&spec) < before {
             let last = now.checked_add(before).unwrap_or(Timestamp::MAX);
@@ -117,7 +116,7 @@ mod tests {
         View::default().apply(1, &first).unwrap()
     }
 
-    fn change(spec: ClusterSpec, rotate: Rotate) -> Result<View, Refusal> {
+    fn change(spec: ClusterSpec, rotate: Rotate) -> Result<View, Error> {
         let view = founded();
         let changed = update(&view, Version { index: 1 }, spec, rotate, Timestamp::UNIX_EPOCH)?;
         Ok(view.apply(2, &changed).unwrap())

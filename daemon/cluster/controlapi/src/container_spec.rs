@@ -1,8 +1,10 @@
 //! Checks of a container's spec: what managers can know to be wrong is refused when the service is made, in the words
 //! that Docker's engine has for it; what only a board can know is refused by the task.
 
+use crate::invalid_container;
 use crate::mounts::mount;
-use crate::{Refusal, secrets_configs};
+use crate::secrets_configs;
+use model::errdefs::{Error, Reason};
 use model::{ContainerSpec, HealthConfig, Privileges, ResourceRequirements, Task, Ulimit};
 use spec::template::{self, TemplateBoard};
 use std::collections::BTreeSet;
@@ -10,27 +12,25 @@ use std::collections::BTreeSet;
 /// Checks a container's spec, its templates too.
 ///
 /// # Errors
-/// [`Refusal::Invalid`] or [`Refusal::Unimplemented`], with what is wrong.
-pub fn container(spec: &ContainerSpec) -> Result<(), Refusal> {
+/// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
+pub fn container(spec: &ContainerSpec) -> Result<(), Error> {
     literal(spec)?;
     // As swarmkit does it: with an empty task, so that mistakes in templates are rejected at once.
     let nobody = template::fields(&Task::default(), &TemplateBoard::default());
-    template::expand(spec, &nobody)
-        .map(drop)
-        .map_err(Refusal::invalid)
+    template::expand(spec, &nobody).map(drop).map_err(Error::invalid)
 }
 
 /// Checks a container's spec that has no templates: what looks like one is meant as it is.
 ///
 /// # Errors
-/// [`Refusal::Invalid`] or [`Refusal::Unimplemented`], with what is wrong.
-pub fn literal(spec: &ContainerSpec) -> Result<(), Refusal> {
+/// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
+pub fn literal(spec: &ContainerSpec) -> Result<(), Error> {
     let image = spec.image.as_deref().unwrap_or_default();
     if image.is_empty() {
-        return Err(Refusal::container_spec("image reference must be provided"));
+        return Err(invalid_container("image reference must be provided"));
     }
     if image.contains(|c: char| c.is_whitespace() || c.is_control()) || image.len() > 4096 {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "\"{image}\" is not a valid repository/tag"
         )));
     }
@@ -39,17 +39,17 @@ pub fn literal(spec: &ContainerSpec) -> Result<(), Refusal> {
         health(check)?;
     }
     if spec.stop_grace_period.is_some_and(|period| period < 0) {
-        return Err(Refusal::container_spec("StopGracePeriod cannot be negative"));
+        return Err(invalid_container("StopGracePeriod cannot be negative"));
     }
     let signal = spec.stop_signal.as_deref().unwrap_or_default();
     if !signal.is_empty() && model::signal(signal).is_none() {
-        return Err(Refusal::container_spec(format!("invalid signal: {signal}")));
+        return Err(invalid_container(format!("invalid signal: {signal}")));
     }
     names(spec)?;
     spec.ulimits.iter().flatten().try_for_each(ulimit)?;
     spec.privileges.as_ref().map_or(Ok(()), privileges)?;
     if !matches!(spec.isolation.as_deref(), None | Some("" | "default")) {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "isolation is only of Windows: use default".to_owned(),
         ));
     }
@@ -57,53 +57,51 @@ pub fn literal(spec: &ContainerSpec) -> Result<(), Refusal> {
         .oom_score_adj
         .is_some_and(|score| !(-1000..=1000).contains(&score))
     {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "Invalid value {}, range for oom score adj is [-1000, 1000]",
             spec.oom_score_adj.unwrap_or_default()
         )));
     }
     let mut targets = BTreeSet::new();
     for one in spec.mounts.iter().flatten() {
-        mount(one)?;
+        mount(one).map_err(|error| error.because(Reason::InvalidMount))?;
         let target = one.target.as_deref().unwrap_or_default();
         if !targets.insert(target.trim_end_matches('/')) {
-            return Err(Refusal::container_spec(format!(
-                "duplicate mount point: {target}"
-            )));
+            return Err(
+                invalid_container(format!("duplicate mount point: {target}")).because(Reason::InvalidMount)
+            );
         }
     }
     Ok(())
 }
 
 /// Names of capabilities, environment and kernel settings.
-fn names(spec: &ContainerSpec) -> Result<(), Refusal> {
+fn names(spec: &ContainerSpec) -> Result<(), Error> {
     for (field, names) in [
         ("CapAdd", &spec.capability_add),
         ("CapDrop", &spec.capability_drop),
     ] {
         for name in names.iter().flatten() {
             model::capability(name)
-                .map_err(|error| Refusal::container_spec(format!("invalid {field}: {error}")))?;
+                .map_err(|error| invalid_container(format!("invalid {field}: {error}")))?;
         }
     }
     for line in spec.env.iter().flatten() {
         if line.is_empty() || line.starts_with('=') || line.contains('\0') {
-            return Err(Refusal::container_spec(format!(
-                "invalid environment variable: {line}"
-            )));
+            return Err(invalid_container(format!("invalid environment variable: {line}")));
         }
     }
     let dns = spec.dns_config.iter();
     for server in dns.flat_map(|dns| dns.nameservers.iter().flatten()) {
         if server.parse::<std::net::IpAddr>().is_err() {
-            return Err(Refusal::container_spec(format!(
+            return Err(invalid_container(format!(
                 "DNSConfig: {server} is not an ip address"
             )));
         }
     }
     for setting in spec.sysctls.iter().flatten().map(|(setting, _)| setting) {
         if !model::is_namespaced(setting, false) {
-            return Err(Refusal::container_spec(format!(
+            return Err(invalid_container(format!(
                 "sysctl '{setting}' is not allowed: it is the whole board's, not a container's own"
             )));
         }
@@ -114,7 +112,7 @@ fn names(spec: &ContainerSpec) -> Result<(), Refusal> {
         // Docker's word for the container's board, which fills it in.
         let is_address = address == "host-gateway" || address.parse::<std::net::IpAddr>().is_ok();
         if !is_address || words.next().is_none() {
-            return Err(Refusal::container_spec(format!(
+            return Err(invalid_container(format!(
                 "invalid host \"{line}\": an IP address and names are needed"
             )));
         }
@@ -122,29 +120,29 @@ fn names(spec: &ContainerSpec) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn ulimit(limit: &Ulimit) -> Result<(), Refusal> {
+fn ulimit(limit: &Ulimit) -> Result<(), Error> {
     let Ulimit { name, hard, soft } = limit;
     if !model::ULIMITS.contains(&name.as_str()) {
-        return Err(Refusal::container_spec(format!("invalid ulimit type: {name}")));
+        return Err(invalid_container(format!("invalid ulimit type: {name}")));
     }
     // -1 is "without limit".
     if *hard >= 0 && (soft > hard || *soft < 0) {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "ulimit soft limit must be less than or equal to hard limit: {soft} > {hard}"
         )));
     }
     Ok(())
 }
 
-fn privileges(privileges: &Privileges) -> Result<(), Refusal> {
+fn privileges(privileges: &Privileges) -> Result<(), Error> {
     if privileges.credential_spec.is_some() {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "credential specs are only of Windows".to_owned(),
         ));
     }
     let selinux = privileges.selinux_context.as_ref();
     if selinux.is_some_and(|selinux| selinux.disable != Some(true)) {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "an SELinux context can't be given: boards have no SELinux".to_owned(),
         ));
     }
@@ -153,16 +151,12 @@ fn privileges(privileges: &Privileges) -> Result<(), Refusal> {
         match seccomp.mode.as_deref().unwrap_or_default() {
             "" | "default" | "unconfined" if profile.is_empty() => {}
             "custom" if !profile.is_empty() => {}
-            "custom" => return Err(Refusal::container_spec("a custom seccomp mode needs a profile")),
+            "custom" => return Err(invalid_container("a custom seccomp mode needs a profile")),
             "" | "default" | "unconfined" => {
-                return Err(Refusal::container_spec(
-                    "a seccomp profile is only for the mode custom",
-                ));
+                return Err(invalid_container("a seccomp profile is only for the mode custom"));
             }
             other => {
-                return Err(Refusal::container_spec(format!(
-                    "seccomp mode {other} is not known"
-                )));
+                return Err(invalid_container(format!("seccomp mode {other} is not known")));
             }
         }
     }
@@ -173,14 +167,12 @@ fn privileges(privileges: &Privileges) -> Result<(), Refusal> {
     match mode.unwrap_or_default() {
         // Boards have no AppArmor profile of their own: both mean the same.
         "" | "default" | "disabled" => Ok(()),
-        other => Err(Refusal::container_spec(format!(
-            "AppArmor mode {other} is not known"
-        ))),
+        other => Err(invalid_container(format!("AppArmor mode {other} is not known"))),
     }
 }
 
 /// Docker's rules and words.
-fn health(check: &HealthConfig) -> Result<(), Refusal> {
+fn health(check: &HealthConfig) -> Result<(), Error> {
     /// Nanoseconds.
     const MILLISECOND: i64 = 1_000_000;
     for (name, time) in [
@@ -190,15 +182,13 @@ fn health(check: &HealthConfig) -> Result<(), Refusal> {
         ("StartInterval", check.start_interval),
     ] {
         if time.is_some_and(|nanos| nanos != 0 && nanos < MILLISECOND) {
-            return Err(Refusal::container_spec(format!(
+            return Err(invalid_container(format!(
                 "{name} in Healthcheck cannot be less than 1ms"
             )));
         }
     }
     if check.retries.is_some_and(|retries| retries < 0) {
-        return Err(Refusal::container_spec(
-            "Retries in Healthcheck cannot be negative",
-        ));
+        return Err(invalid_container("Retries in Healthcheck cannot be negative"));
     }
     Ok(())
 }
@@ -206,22 +196,22 @@ fn health(check: &HealthConfig) -> Result<(), Refusal> {
 /// Swap and the readiness for it (API 1.52).
 ///
 /// # Errors
-/// [`Refusal::Invalid`]
-pub fn swap(resources: &ResourceRequirements) -> Result<(), Refusal> {
+/// [`Error::Invalid`]
+pub fn swap(resources: &ResourceRequirements) -> Result<(), Error> {
     let limit = resources.limits.as_ref().and_then(|limits| limits.memory_bytes);
     if resources.swap_bytes.is_some_and(|bytes| bytes < -1) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "invalid swap limit: must be positive, or -1 for none",
         ));
     }
     if resources.swap_bytes.is_some_and(|bytes| bytes > 0) && limit.unwrap_or(0) <= 0 {
-        return Err(Refusal::invalid("a swap limit needs a memory limit"));
+        return Err(Error::invalid("a swap limit needs a memory limit"));
     }
     if resources
         .memory_swappiness
         .is_some_and(|value| !(-1..=100).contains(&value))
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "invalid value: {}, valid memory swappiness range is 0-100",
             resources.memory_swappiness.unwrap_or_default()
         )));

@@ -3,7 +3,8 @@
 //! One transaction replaces them. Nodes get the join key in their sessions, and report its id once they have saved it. The root key takes
 //! over step by step ([`authority`]).
 
-use super::{Refusal, access, authority, cluster};
+use super::{access, authority, cluster};
+use model::errdefs::Error;
 use model::{
     Cluster, ClusterKeys, JoinKeyUpdate, KeyStatus, Node, NodeKeyStatus, NodeRole, ReplacedJoinKey, Timestamp,
 };
@@ -24,23 +25,23 @@ pub enum Keys {
 /// Replaces keys.
 ///
 /// # Errors
-/// [`Refusal`] if a manager's release could bring the old join key back, or there is no join key to replace.
-pub fn rotate(view: &View, which: Keys, now: Timestamp) -> Result<Transaction, Refusal> {
+/// [`Error`] if a manager's release could bring the old join key back, or there is no join key to replace.
+pub fn rotate(view: &View, which: Keys, now: Timestamp) -> Result<Transaction, Error> {
     let mut cluster = Cluster::clone(cluster_of(view)?);
     let mut keys = cluster
         .keys
         .take()
-        .ok_or_else(|| Refusal::internal("the cluster has no keys"))?;
+        .ok_or_else(|| Error::internal("the cluster has no keys"))?;
     if keys.join_key.is_some() {
         ensure_managers_keep_it(view)?;
-        replace_join_key(&mut keys, now).map_err(Refusal::internal)?;
+        replace_join_key(&mut keys, now).map_err(Error::internal)?;
     } else if which == Keys::JoinKey {
-        return Err(Refusal::precondition(
+        return Err(Error::precondition(
             "this cluster was founded by hand and has no join key: docker swarm join-token --rotate replaces its tokens",
         ));
     }
     if which == Keys::All {
-        replace_other_keys(&cluster, &mut keys, now).map_err(Refusal::internal)?;
+        replace_other_keys(&cluster, &mut keys, now).map_err(Error::internal)?;
     }
     cluster.keys = Some(keys);
     if which == Keys::All {
@@ -56,15 +57,15 @@ pub fn rotate(view: &View, which: Keys, now: Timestamp) -> Result<Transaction, R
     Ok(transaction)
 }
 
-fn cluster_of(view: &View) -> Result<&Cluster, Refusal> {
+fn cluster_of(view: &View) -> Result<&Cluster, Error> {
     let cluster = view.cluster().map(|cluster| &**cluster);
-    cluster.ok_or_else(|| Refusal::NotFound("the cluster".to_owned()))
+    cluster.ok_or_else(|| Error::not_found("the cluster"))
 }
 
-fn ensure_managers_keep_it(view: &View) -> Result<(), Refusal> {
+fn ensure_managers_keep_it(view: &View) -> Result<(), Error> {
     match view.manager_before(Format::ReplacedKeys) {
         None => Ok(()),
-        Some(node) => Err(Refusal::precondition(format!(
+        Some(node) => Err(Error::precondition(format!(
             "the join key can't be replaced: manager {} runs an older release, or has a new one on trial, and would go on using the \
              old key. Update it (bramble update) or demote it (docker node demote {}) first",
             node.description.hostname, node.id
@@ -104,8 +105,8 @@ pub fn join_key_update(keys: &ClusterKeys) -> Option<JoinKeyUpdate> {
 /// The cluster's keys, and the nodes that lack them. `shown`: a node with the state that the leader knows.
 ///
 /// # Errors
-/// [`Refusal`] if there is no cluster.
-pub fn status(view: &View, shown: impl Fn(&Node) -> Node) -> Result<KeyStatus, Refusal> {
+/// [`Error`] if there is no cluster.
+pub fn status(view: &View, shown: impl Fn(&Node) -> Node) -> Result<KeyStatus, Error> {
     let cluster = cluster_of(view)?;
     let keys = cluster.keys.clone().unwrap_or_default();
     let wanted = join_key_update(&keys).map(|update| pki::join_key_id(&update.key));

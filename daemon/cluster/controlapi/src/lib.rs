@@ -1,6 +1,6 @@
 //! Requests of users to the cluster, as transactions: the part of swarmkit's `controlapi` that decides.
 //!
-//! Each verb is a pure function of the store's view and the request. It gives a [`state::Transaction`], or a [`Refusal`] in Swarm's
+//! Each verb is a pure function of the store's view and the request. It gives a [`state::Transaction`], or an [`Error`] in Swarm's
 //! words; the manager commits it, and asks again with the newest view if others were faster. `plan` decides on subnets, addresses and tasks
 //! afterwards. This crate must not know async or Raft.
 //!
@@ -33,7 +33,6 @@ pub mod node_images;
 pub mod nodes;
 pub mod operations;
 mod port_ranges;
-mod refusal;
 pub mod secrets_configs;
 mod service_names;
 pub mod services;
@@ -45,7 +44,12 @@ pub mod subnets;
 pub mod validate;
 pub mod volumes;
 
-pub use refusal::Refusal;
+use model::errdefs::Error;
+
+/// The error for an invalid container spec, with swarmkit's prefix.
+fn invalid_container(text: impl std::fmt::Display) -> Error {
+    Error::Invalid(format!("ContainerSpec: {text}"))
+}
 
 #[cfg(test)]
 #[path = "../../../model/tests/malformed/mod.rs"]

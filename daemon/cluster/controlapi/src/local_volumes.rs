@@ -1,6 +1,6 @@
 //! A user's decision on which copy of a local volume or folder counts. No decision removes files.
 
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Operation, Timestamp};
 use plan::Reports;
 use state::{Transaction, View};
@@ -8,17 +8,17 @@ use state::{Transaction, View};
 /// Makes the files on a board the volume. Of a folder: its users find it on that board from now on.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such volume or node, an operation has the volume, or the board has no volume of that name.
+/// [`Error`] if there is no such volume or node, an operation has the volume, or the board has no volume of that name.
 pub fn use_copy(
     view: &View,
     reports: &Reports,
     name: &str,
     node: &NodeId,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let node = view
         .node(node)
-        .ok_or_else(|| Refusal::NotFound(format!("node {node}")))?;
+        .ok_or_else(|| Error::not_found(format!("node {node}")))?;
     let board = &node.description.hostname;
     change(view, reports, name, now, |volume| {
         if volume.is_folder() {
@@ -26,7 +26,7 @@ pub fn use_copy(
         } else if has_volume(reports, node, volume) {
             volume.make_primary((&node.id, board), now);
         } else {
-            return Err(Refusal::Conflict(format!(
+            return Err(Error::Conflict(format!(
                 "{board} has no volume {name}: to take the files there, use bramble volume move {name} {board}"
             )));
         }
@@ -51,13 +51,8 @@ fn use_folder(folder: &mut LocalVolume, node: &Node) {
 /// Goes on without the copies on lost boards. If such a board returns, its files are kept, and no service takes them.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such volume, an operation has it, or no copy is lost.
-pub fn start_empty(
-    view: &View,
-    reports: &Reports,
-    name: &str,
-    now: Timestamp,
-) -> Result<Transaction, Refusal> {
+/// [`Error`] if there is no such volume, an operation has it, or no copy is lost.
+pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -> Result<Transaction, Error> {
     let is_lost = |copy: &LocalCopy| {
         let is_away = view.node(&copy.node).is_none() || reports.is_down(&copy.node);
         copy.has_data() && (is_away || copy.contents == Contents::Missing)
@@ -65,7 +60,7 @@ pub fn start_empty(
     change(view, reports, name, now, |volume| {
         if !volume.copies.iter().any(is_lost) {
             let title = volume.title();
-            return Err(Refusal::Conflict(format!(
+            return Err(Error::Conflict(format!(
                 "{title} is on no board that is down or removed, so no task waits for it. To discard its files, remove them on their board"
             )));
         }
@@ -91,16 +86,16 @@ fn change(
     reports: &Reports,
     name: &str,
     now: Timestamp,
-    edit: impl FnOnce(&mut LocalVolume) -> Result<(), Refusal>,
-) -> Result<Transaction, Refusal> {
+    edit: impl FnOnce(&mut LocalVolume) -> Result<(), Error>,
+) -> Result<Transaction, Error> {
     let name = &spec::folder(name).unwrap_or_else(|| name.to_owned());
     let old = view
         .local_volume(name)
         .or_else(|| reports.unstored.local_volume(name));
-    let old = old.ok_or_else(|| Refusal::NotFound(format!("local volume or folder {name}")))?;
+    let old = old.ok_or_else(|| Error::not_found(format!("local volume or folder {name}")))?;
     let operations = plan::with_unstored::<Operation>(view, &reports.unstored);
     if let Some(operation) = operations.values().find(|operation| operation.locks(name)) {
-        return Err(Refusal::Conflict(format!(
+        return Err(Error::Conflict(format!(
             "volume {name} is in use by the operation \"{}\": wait for it, or cancel it (bramble operation ls)",
             operation.title
         )));

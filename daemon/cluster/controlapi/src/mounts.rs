@@ -1,20 +1,21 @@
 //! Checks of the mounts in a container's spec.
 
-use crate::Refusal;
+use crate::invalid_container;
+use model::errdefs::Error;
 use model::{BindOptions, Labels, Mount, REPLICATED, TmpfsOptions};
 
 /// Checks one mount.
-pub(crate) fn mount(mount: &Mount) -> Result<(), Refusal> {
+pub(crate) fn mount(mount: &Mount) -> Result<(), Error> {
     let target = mount.target.as_deref().unwrap_or_default();
     let source = mount.source.as_deref().unwrap_or_default();
     let templated = |text: &str| text.contains("{{");
     if !target.starts_with('/') && !templated(target) {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "invalid mount target, must be an absolute path: {target}"
         )));
     }
     if target == "/" {
-        return Err(Refusal::container_spec(
+        return Err(invalid_container(
             "invalid specification: destination can't be '/'",
         ));
     }
@@ -27,13 +28,13 @@ pub(crate) fn mount(mount: &Mount) -> Result<(), Refusal> {
         ("cluster", mount.cluster_options.is_some()),
     ] {
         if given && other != kind {
-            return Err(Refusal::container_spec(format!(
+            return Err(invalid_container(format!(
                 "{other} options are not for a mount of type {kind}"
             )));
         }
     }
     match kind {
-        "bind" if !source.starts_with('/') && !templated(source) => Err(Refusal::container_spec(format!(
+        "bind" if !source.starts_with('/') && !templated(source) => Err(invalid_container(format!(
             "invalid bind mount source, must be an absolute path: {source}"
         ))),
         "bind" => mount
@@ -41,25 +42,25 @@ pub(crate) fn mount(mount: &Mount) -> Result<(), Refusal> {
             .as_ref()
             .map_or(Ok(()), |options| bind(mount, options)),
         "volume" => volume(mount, source, templated(source)),
-        "tmpfs" if !source.is_empty() => Err(Refusal::container_spec(
+        "tmpfs" if !source.is_empty() => Err(invalid_container(
             "invalid tmpfs source, source must be empty",
         )),
         "tmpfs" => mount.tmpfs_options.as_ref().map_or(Ok(()), tmpfs),
-        "cluster" => Err(Refusal::Unimplemented(
+        "cluster" => Err(Error::Unimplemented(
             "cluster volumes (CSI) are not supported: use type=volume with volume-driver=replicated for files on two boards"
                 .to_owned(),
         )),
-        kind => Err(Refusal::Unimplemented(format!(
+        kind => Err(Error::Unimplemented(format!(
             "mounts of type '{kind}' can't be used here: use bind, volume or tmpfs"
         ))),
     }
 }
 
-fn bind(mount: &Mount, options: &BindOptions) -> Result<(), Refusal> {
+fn bind(mount: &Mount, options: &BindOptions) -> Result<(), Error> {
     let propagation = options.propagation.as_deref().unwrap_or_default();
     let known = ["", "private", "rprivate", "shared", "rshared", "slave", "rslave"];
     if !known.contains(&propagation) {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "invalid propagation mode: {propagation}"
         )));
     }
@@ -69,74 +70,72 @@ fn bind(mount: &Mount, options: &BindOptions) -> Result<(), Refusal> {
         on(options.read_only_force_recursive),
     );
     if not && force {
-        return Err(Refusal::container_spec(
+        return Err(invalid_container(
             "ReadOnlyNonRecursive and ReadOnlyForceRecursive exclude each other",
         ));
     }
     if (not || force) && !on(mount.read_only) {
-        return Err(Refusal::container_spec(
+        return Err(invalid_container(
             "ReadOnlyNonRecursive and ReadOnlyForceRecursive are for read-only mounts",
         ));
     }
     if force && on(options.non_recursive) {
-        return Err(Refusal::container_spec(
+        return Err(invalid_container(
             "ReadOnlyForceRecursive needs a recursive mount",
         ));
     }
     Ok(())
 }
 
-fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Refusal> {
+fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Error> {
     if source.starts_with('/') {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "invalid volume mount source, must not be an absolute path: {source}"
         )));
     }
     if !source.is_empty() && !templated {
-        model::check_volume_name(source).map_err(Refusal::container_spec)?;
+        model::check_volume_name(source).map_err(invalid_container)?;
     }
     let options = mount.volume_options.clone().unwrap_or_default();
     let subpath = options.subpath.unwrap_or_default();
     if subpath.starts_with('/') || subpath.split('/').any(|part| part == "..") {
-        return Err(Refusal::container_spec(
+        return Err(invalid_container(
             "subpath must be a relative path within the volume",
         ));
     }
     if source.is_empty() && !subpath.is_empty() {
-        return Err(Refusal::container_spec(
+        return Err(invalid_container(
             "must not set Subpath when using anonymous volumes",
         ));
     }
     let driver = options.driver_config.unwrap_or_default();
     if driver.name.as_deref() == Some(REPLICATED) {
         if source.is_empty() || templated {
-            return Err(Refusal::container_spec(
+            return Err(invalid_container(
                 "a replicated volume needs a name of its own, the same for all tasks",
             ));
         }
         let spec = spec::replicated_volume(source, Labels::new(), driver.options.unwrap_or_default());
-        return spec.map(drop).map_err(Refusal::container_spec);
+        return spec.map(drop).map_err(invalid_container);
     }
     if let Some(name) = driver.name.filter(|name| !matches!(name.as_str(), "" | "local")) {
-        return Err(Refusal::container_spec(format!(
+        return Err(invalid_container(format!(
             "error looking up volume plugin {name}: plugin {name:?} not found"
         )));
     }
-    model::check_volume_options(&driver.options.unwrap_or_default()).map_err(Refusal::container_spec)
+    model::check_volume_options(&driver.options.unwrap_or_default()).map_err(invalid_container)
 }
 
-fn tmpfs(options: &TmpfsOptions) -> Result<(), Refusal> {
+fn tmpfs(options: &TmpfsOptions) -> Result<(), Error> {
     if options.size_bytes.is_some_and(|size| size < 0) {
-        return Err(Refusal::container_spec(
-            "invalid tmpfs size: it can't be negative",
-        ));
+        return Err(invalid_container("invalid tmpfs size: it can't be negative"));
     }
     if options.mode.is_some_and(|mode| mode > 0o7777) {
-        return Err(Refusal::container_spec("invalid tmpfs mode"));
+        return Err(invalid_container("invalid tmpfs mode"));
     }
     for option in options.options.iter().flatten() {
         if model::tmpfs_opposite(option).is_none() {
-            return Err(Refusal::container_spec(format!(
+            return Err(invalid_container(format!(
                 "invalid tmpfs option: {}",
                 option.join("=")
             )));

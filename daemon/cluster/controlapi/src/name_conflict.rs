@@ -1,20 +1,21 @@
-//! Refusals of a name that a service or a standalone container has.
+//! Errors for a name that a service or a standalone container already has.
 
-use crate::Refusal;
 use model::Service;
+use model::errdefs::Error;
 use state::View;
 
-/// The refusal of a name that `holder` has: in Swarm's words, or for a container in those of Docker's engine.
-pub(crate) fn name_conflict(view: &View, holder: &Service) -> Refusal {
+/// The error for a name that `holder` has: Swarm's message, or Docker Engine's for a container.
+pub(crate) fn name_conflict(view: &View, holder: &Service) -> Error {
     let name = &holder.spec.name;
     if holder.standalone.is_none() {
-        return Refusal::Exists(format!(
+        return Error::exists(format!(
             "name conflicts with an existing object: service {name} already exists"
         ));
     }
     let task = view.tasks_of_service(&holder.id).next();
     let container = task.map(|task| model::container_id(&task.id));
-    Refusal::Conflict(format!(
+    // `bramble volume replicate` of 1af505fb reads "is already in use by container". Without these words it would remove another client's volume.
+    Error::Conflict(format!(
         "Conflict. The container name \"/{name}\" is already in use by container \"{}\". You have to remove (or rename) that \
          container to be able to reuse that name.",
         container.unwrap_or_default()

@@ -1,6 +1,7 @@
 //! Nodes: what users want of them, and their removal.
 
-use super::{Refusal, authority, volumes};
+use super::{authority, volumes};
+use model::errdefs::Error;
 use model::{Cluster, Node, NodeId, NodeRole, NodeSpec, NodeState, Timestamp, Version};
 use plan::Reports;
 use state::{Transaction, View};
@@ -10,20 +11,20 @@ use std::time::Duration;
 /// cluster's own choice of managers from then on.
 ///
 /// # Errors
-/// [`Refusal`]: gone, moved on, or it would take the last manager, or make one of a node that can't read the store.
+/// [`Error`]: gone, moved on, or it would take the last manager, or make one of a node that can't read the store.
 pub fn update(
     view: &View,
     id: &NodeId,
     version: Version,
     spec: NodeSpec,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = find(view, id)?;
     if !old.has_spec_of(version) {
-        return Err(Refusal::OutOfSequence);
+        return Err(Error::out_of_sequence());
     }
     if old.spec.role == NodeRole::Manager && spec.role == NodeRole::Worker && managers(view) <= 1 {
-        return Err(Refusal::precondition(
+        return Err(Error::precondition(
             "attempting to demote the last manager of the swarm",
         ));
     }
@@ -42,24 +43,24 @@ pub fn update(
 /// A node goes. Its certificate is barred until it has run out, so it is locked out at once.
 ///
 /// # Errors
-/// [`Refusal`]: it is a manager; or, unless it is forced, it is not down or has the only good copy of a volume.
+/// [`Error`]: it is a manager; or, unless it is forced, it is not down or has the only good copy of a volume.
 pub fn remove(
     view: &View,
     reports: &Reports,
     id: &NodeId,
     force: bool,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let node = find(view, id)?;
     if node.spec.role == NodeRole::Manager || node.membership.role == NodeRole::Manager {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "node {id} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal"
         )));
     }
     let report = reports.nodes.get(id);
     let state = report.map_or(node.status.state, |report| report.state);
     if state == NodeState::Ready && !force {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "node {id} is not down and can't be removed"
         )));
     }
@@ -122,9 +123,9 @@ fn barred_until(cluster: &Cluster, now: Timestamp) -> Timestamp {
     last.checked_add(WEEK).unwrap_or(Timestamp::MAX)
 }
 
-fn find<'a>(view: &'a View, id: &NodeId) -> Result<&'a std::sync::Arc<Node>, Refusal> {
+fn find<'a>(view: &'a View, id: &NodeId) -> Result<&'a std::sync::Arc<Node>, Error> {
     view.node(id)
-        .ok_or_else(|| Refusal::NotFound(format!("node {id}")))
+        .ok_or_else(|| Error::not_found(format!("node {id}")))
 }
 
 fn managers(view: &View) -> usize {

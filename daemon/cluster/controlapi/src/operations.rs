@@ -1,6 +1,7 @@
 //! Operations that users start and cancel. `plan` advances them.
 
-use crate::{Refusal, volumes};
+use crate::volumes;
+use model::errdefs::Error;
 use model::{Operation, OperationId, OperationSpec, OperationState, Timestamp, is_id};
 use plan::Reports;
 use rand::Rng;
@@ -14,35 +15,35 @@ const MAX_VOLUMES: usize = 256;
 /// Starts an operation with this id. Nothing happens if it exists: an earlier leader created it and could not answer.
 ///
 /// # Errors
-/// [`Refusal`] if it can't be carried out as things are.
+/// [`Error`] if it can't be carried out as things are.
 pub fn create(
     view: &View,
     reports: &Reports,
     (id, spec): (&OperationId, &OperationSpec),
     now: Timestamp,
     rng: &mut impl Rng,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let mut transaction = Transaction::new();
     let all = plan::with_unstored::<Operation>(view, &reports.unstored);
     if all.contains_key(id) {
         return Ok(transaction);
     }
     if !is_id(id.as_str()) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "the id of an operation has 25 lowercase letters and digits",
         ));
     }
     check_volumes(spec)?;
     if all.values().filter(|one| !one.status.state.has_ended()).count() >= MAX_RUNNING {
-        return Err(Refusal::Conflict(format!(
+        return Err(Error::Conflict(format!(
             "{MAX_RUNNING} operations are under way: wait for some to end (bramble operation ls)"
         )));
     }
-    let title = plan::check_operation(view, reports, spec, now, rng).map_err(Refusal::Conflict)?;
+    let title = plan::check_operation(view, reports, spec, now, rng).map_err(Error::Conflict)?;
     if let OperationSpec::MoveReplicated(spec) = spec {
         for name in &spec.volumes {
             let volume = view.volumes().find(|volume| volume.spec.name == *name);
-            let volume = volume.ok_or_else(|| Refusal::NotFound(format!("volume {name}")))?;
+            let volume = volume.ok_or_else(|| Error::not_found(format!("volume {name}")))?;
             volumes::move_to(view, reports, &volume.id, spec.to.as_str(), now, rng)?;
         }
     }
@@ -50,16 +51,16 @@ pub fn create(
     Ok(transaction)
 }
 
-fn check_volumes(spec: &OperationSpec) -> Result<(), Refusal> {
+fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
     let names = spec.volumes();
     let is_move = matches!(spec, OperationSpec::Move(_) | OperationSpec::MoveReplicated(_));
     if names.len() > MAX_VOLUMES || is_move && names.is_empty() {
-        return Err(Refusal::invalid(format!("name 1 to {MAX_VOLUMES} volumes")));
+        return Err(Error::invalid(format!("name 1 to {MAX_VOLUMES} volumes")));
     }
     for (at, name) in names.iter().enumerate() {
-        model::check_volume_name(name).map_err(Refusal::Invalid)?;
+        model::check_volume_name(name).map_err(Error::Invalid)?;
         if names[..at].contains(name) {
-            return Err(Refusal::invalid(format!("volume {name} is named twice")));
+            return Err(Error::invalid(format!("volume {name} is named twice")));
         }
     }
     Ok(())
@@ -68,15 +69,15 @@ fn check_volumes(spec: &OperationSpec) -> Result<(), Refusal> {
 /// Has an operation undone.
 ///
 /// # Errors
-/// [`Refusal`] if there is none, or it is past its commit.
+/// [`Error`] if there is none, or it is past its commit.
 pub fn cancel(
     view: &View,
     reports: &Reports,
     id: &OperationId,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = view.operation(id).or_else(|| reports.unstored.operation(id));
-    let old = old.ok_or_else(|| Refusal::NotFound(format!("operation {id}")))?;
+    let old = old.ok_or_else(|| Error::not_found(format!("operation {id}")))?;
     let mut transaction = Transaction::new();
     match old.status.state {
         OperationState::Running if !old.cancel => {
@@ -86,7 +87,7 @@ pub fn cancel(
         }
         OperationState::Finishing | OperationState::Done => {
             let title = &old.title;
-            return Err(Refusal::Conflict(format!(
+            return Err(Error::Conflict(format!(
                 "\"{title}\" has taken effect, and can't be cancelled any more"
             )));
         }

@@ -86,9 +86,9 @@ fn set(spec: &mut ServiceSpec, form: impl FnOnce(&[PortConfig]) -> Vec<PortConfi
 
 #[cfg(test)]
 mod tests {
-    use crate::Refusal;
     use crate::services::{self, SpecSource};
     use crate::size_limits::Sizes;
+    use model::errdefs::Error;
     use model::{Node, PortConfig, Service, ServiceSpec, Timestamp, unfold_ports};
     use rand::SeedableRng as _;
     use serde_json::json;
@@ -125,7 +125,7 @@ mod tests {
             .unwrap()
     }
 
-    fn create(view: &View, spec: ServiceSpec) -> Result<View, Refusal> {
+    fn create(view: &View, spec: ServiceSpec) -> Result<View, Error> {
         let mut rng = rand::rngs::StdRng::seed_from_u64(view.index());
         let (transaction, _) = services::create(view, spec, Timestamp::UNIX_EPOCH, &mut rng)?;
         Sizes::default().check(view, &transaction)?;

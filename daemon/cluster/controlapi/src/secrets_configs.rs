@@ -4,8 +4,8 @@ mod references;
 
 pub use references::{exist, references};
 
-use super::Refusal;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use model::errdefs::Error;
 use model::{
     Config, ConfigId, ConfigSpec, ContainerSpec, Driver, Labels, Meta, Secret, SecretId, SecretSpec, Service,
     Timestamp, Version,
@@ -135,29 +135,29 @@ impl SecretOrConfig for Config {
     }
 }
 
-fn find<'a, D: SecretOrConfig>(view: &'a View, id: &str) -> Result<&'a D, Refusal> {
+fn find<'a, D: SecretOrConfig>(view: &'a View, id: &str) -> Result<&'a D, Error> {
     D::all(view)
         .find(|found| found.id() == id)
-        .ok_or_else(|| Refusal::NotFound(format!("{} {id}", D::KIND)))
+        .ok_or_else(|| Error::not_found(format!("{} {id}", D::KIND)))
 }
 
 /// A new one with this id. Nothing, if that is there already: an earlier leader made it and could not answer.
 ///
 /// # Errors
-/// [`Refusal`] if the spec can't be right or its name is taken.
+/// [`Error`] if the spec can't be right or its name is taken.
 pub fn create<D: SecretOrConfig>(
     view: &View,
     id: &str,
     spec: D::Spec,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     if find::<D>(view, id).is_ok() {
         return Ok(Transaction::new());
     }
     let fields = D::fields(&spec);
     validate::<D>(&fields)?;
     if D::all(view).any(|other| D::fields(other.spec()).name == fields.name) {
-        return Err(Refusal::Exists(format!(
+        return Err(Error::exists(format!(
             "{} {} already exists",
             D::KIND,
             fields.name
@@ -168,18 +168,18 @@ pub fn create<D: SecretOrConfig>(
     Ok(transaction)
 }
 
-fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Refusal> {
+fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Error> {
     let edge = |c: char| c.is_ascii_alphanumeric();
     let name = fields.name;
     if name.is_empty() {
-        return Err(Refusal::invalid("name must be provided"));
+        return Err(Error::invalid("name must be provided"));
     }
     if name.len() > NAME_LENGTH
         || !name.chars().all(|c| edge(c) || "-_.".contains(c))
         || !name.starts_with(edge)
         || !name.ends_with(edge)
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "invalid name, only {NAME_LENGTH} [a-zA-Z0-9-_.] characters allowed, and the start and end character must be \
              [a-zA-Z0-9]"
         )));
@@ -188,21 +188,21 @@ fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Refusal> {
         .driver
         .is_some_and(|driver| driver.name.as_deref().unwrap_or_default() != "")
     {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "secrets from a plugin (--driver) are not supported".to_owned(),
         ));
     }
     let templating = fields.templating.and_then(|driver| driver.name.as_deref());
     if let Some(other) = templating.filter(|name| !matches!(*name, "" | "golang")) {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "template driver {other} is not known: use golang"
         )));
     }
     let data = BASE64_STANDARD
         .decode(fields.data.unwrap_or_default())
-        .map_err(|error| Refusal::invalid(format!("{} data is not base 64: {error}", D::KIND)))?;
+        .map_err(|error| Error::invalid(format!("{} data is not base 64: {error}", D::KIND)))?;
     if data.is_empty() || data.len() > D::MAX_DATA {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "{} data must be larger than 0 and less than {} bytes",
             D::KIND,
             D::MAX_DATA
@@ -214,17 +214,17 @@ fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Refusal> {
 /// Another set of labels; nothing else of it ever changes, so that tasks can rely on it.
 ///
 /// # Errors
-/// [`Refusal`] if it is gone or has moved on, or more than labels is to change.
+/// [`Error`] if it is gone or has moved on, or more than labels is to change.
 pub fn update<D: SecretOrConfig>(
     view: &View,
     id: &str,
     version: Version,
     spec: &D::Spec,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let mut changed = find::<D>(view, id)?.clone();
     if changed.meta().version != version {
-        return Err(Refusal::OutOfSequence);
+        return Err(Error::out_of_sequence());
     }
     let (old, new) = (D::fields(changed.spec()), D::fields(spec));
     let other_data = new
@@ -232,7 +232,7 @@ pub fn update<D: SecretOrConfig>(
         .is_some_and(|data| !data.is_empty() && Some(data) != old.data);
     let other_name = !new.name.is_empty() && new.name != old.name;
     if other_data || other_name {
-        return Err(Refusal::invalid("only updates to Labels are allowed"));
+        return Err(Error::invalid("only updates to Labels are allowed"));
     }
     let labels = new.labels.clone();
     *changed.labels() = labels;
@@ -245,8 +245,8 @@ pub fn update<D: SecretOrConfig>(
 /// It goes, unless a service uses it.
 ///
 /// # Errors
-/// [`Refusal`] if it is gone, or which services use it.
-pub fn remove<D: SecretOrConfig>(view: &View, id: &str) -> Result<Transaction, Refusal> {
+/// [`Error`] if it is gone, or which services use it.
+pub fn remove<D: SecretOrConfig>(view: &View, id: &str) -> Result<Transaction, Error> {
     let found = find::<D>(view, id)?;
     let uses = |service: &&Service| {
         let container = service.spec.task_template.container_spec.as_ref();
@@ -259,7 +259,7 @@ pub fn remove<D: SecretOrConfig>(view: &View, id: &str) -> Result<Transaction, R
         .map(|service| service.spec.name.as_str())
         .collect();
     if !users.is_empty() {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "{} '{}' is in use by the following {}: {}",
             D::KIND,
             D::fields(found.spec()).name,
@@ -275,6 +275,7 @@ pub fn remove<D: SecretOrConfig>(view: &View, id: &str) -> Result<Transaction, R
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::errdefs::Reason;
     use model::{Hidden, SecretReference, ServiceId};
 
     fn spec(name: &str, bytes: usize) -> SecretSpec {
@@ -285,7 +286,7 @@ mod tests {
         }
     }
 
-    fn made(view: &View, spec: SecretSpec) -> Result<(View, String), Refusal> {
+    fn made(view: &View, spec: SecretSpec) -> Result<(View, String), Error> {
         let id = SecretId::generate(&mut rand::rng()).to_string();
         let transaction = create::<Secret>(view, &id, spec, Timestamp::UNIX_EPOCH)?;
         Ok((view.apply(view.index() + 1, &transaction).unwrap(), id))
@@ -302,10 +303,13 @@ mod tests {
             spec("a", 0),
             spec("a", Secret::MAX_DATA + 1),
         ] {
-            assert!(matches!(made(&view, bad), Err(Refusal::Invalid(_))));
+            assert!(matches!(made(&view, bad), Err(Error::Invalid(_))));
         }
         let (view, _) = made(&view, spec("a", 1)).unwrap();
-        assert!(matches!(made(&view, spec("a", 1)), Err(Refusal::Exists(_))));
+        assert!(matches!(
+            made(&view, spec("a", 1)),
+            Err(Error::Because(Reason::AlreadyExists, _))
+        ));
     }
 
     #[test]
@@ -328,10 +332,10 @@ mod tests {
         assert_eq!(kept.spec, labels);
         for other in [spec("a", 2), spec("b", 1)] {
             let refused = update::<Secret>(&view, &id, version, &other, now);
-            assert!(matches!(refused, Err(Refusal::Invalid(_))));
+            assert!(matches!(refused, Err(Error::Invalid(_))));
         }
         let stale = update::<Secret>(&after, &id, version, &labels, now);
-        assert_eq!(stale, Err(Refusal::OutOfSequence));
+        assert_eq!(stale, Err(Error::out_of_sequence()));
     }
 
     #[test]

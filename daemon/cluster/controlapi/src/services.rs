@@ -2,9 +2,9 @@
 
 use crate::name_conflict::name_conflict;
 use crate::{
-    Refusal, networks, port_ranges, secrets_configs, service_names, size_limits, standalone, validate,
-    volumes,
+    networks, port_ranges, secrets_configs, service_names, size_limits, standalone, validate, volumes,
 };
+use model::errdefs::Error;
 use model::{
     Endpoint, Hidden, JobStatus, Meta, NodeId, PortConfig, Service, ServiceId, ServiceSpec, Standalone,
     Timestamp, UpdateState, UpdateStatus, Version,
@@ -50,13 +50,13 @@ impl From<ServiceSpec> for ServiceRequest {
 /// A new service. Nothing, if that with the id is there already: an earlier leader made it and could not answer.
 ///
 /// # Errors
-/// [`Refusal`] if the spec can't be right or its name is taken.
+/// [`Error`] if the spec can't be right or its name is taken.
 pub fn create(
     view: &View,
     asked: impl Into<ServiceRequest>,
     now: Timestamp,
     rng: &mut impl Rng,
-) -> Result<(Transaction, ServiceId), Refusal> {
+) -> Result<(Transaction, ServiceId), Error> {
     let ServiceRequest {
         mut spec,
         registry_auth,
@@ -118,7 +118,7 @@ pub fn create(
 /// A service with another spec; made from `version`, or refused.
 ///
 /// # Errors
-/// [`Refusal`] if the service is gone or has moved on, or the spec can't be right.
+/// [`Error`] if the service is gone or has moved on, or the spec can't be right.
 pub fn update(
     view: &View,
     id: &ServiceId,
@@ -126,12 +126,12 @@ pub fn update(
     asked: impl Into<ServiceRequest>,
     wanted: SpecSource,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = view
         .service(id)
-        .ok_or_else(|| Refusal::NotFound(format!("service {id}")))?;
+        .ok_or_else(|| Error::not_found(format!("service {id}")))?;
     if !old.has_spec_of(version) {
-        return Err(Refusal::OutOfSequence);
+        return Err(Error::out_of_sequence());
     }
     let ServiceRequest {
         spec, registry_auth, ..
@@ -223,10 +223,10 @@ fn constraints(spec: &ServiceSpec) -> Option<&[String]> {
 /// The spec that a rollback goes back to, and the status that it begins with.
 ///
 /// # Errors
-/// [`Refusal::Precondition`] if the service has never had another spec.
-pub fn previous(service: &Service, now: Timestamp) -> Result<(ServiceSpec, Option<UpdateStatus>), Refusal> {
+/// [`Error::precondition`] if the service has never had another spec.
+pub fn previous(service: &Service, now: Timestamp) -> Result<(ServiceSpec, Option<UpdateStatus>), Error> {
     let spec = service.previous_spec.clone().ok_or_else(|| {
-        Refusal::precondition(format!(
+        Error::precondition(format!(
             "service {} does not have a previous spec",
             service.spec.name
         ))
@@ -236,22 +236,19 @@ pub fn previous(service: &Service, now: Timestamp) -> Result<(ServiceSpec, Optio
         started_at: Some(now),
         completed_at: None,
         message: "manually requested rollback".to_owned(),
+        reason: None,
     };
     // A job runs again: there is no rolling update that could come to an end.
     Ok((spec, Some(status).filter(|_| !service.spec.is_job())))
 }
 
 /// Refuses another name or mode: a service keeps both.
-fn keeps_identity(old: &ServiceSpec, new: &ServiceSpec) -> Result<(), Refusal> {
+fn keeps_identity(old: &ServiceSpec, new: &ServiceSpec) -> Result<(), Error> {
     if new.name != old.name {
-        return Err(Refusal::Unimplemented(
-            "renaming services is not supported".into(),
-        ));
+        return Err(Error::Unimplemented("renaming services is not supported".into()));
     }
     if kind(new) != kind(old) {
-        return Err(Refusal::Unimplemented(
-            "service mode change is not allowed".into(),
-        ));
+        return Err(Error::Unimplemented("service mode change is not allowed".into()));
     }
     Ok(())
 }
@@ -268,18 +265,18 @@ fn run_again(service: &mut Service, new: &ServiceSpec, now: Timestamp) {
 /// A service goes; the plan ends its tasks.
 ///
 /// # Errors
-/// [`Refusal::NotFound`].
-pub fn remove(view: &View, id: &ServiceId) -> Result<Transaction, Refusal> {
+/// [`Error::NotFound`].
+pub fn remove(view: &View, id: &ServiceId) -> Result<Transaction, Error> {
     let service = view
         .service(id)
-        .ok_or_else(|| Refusal::NotFound(format!("service {id}")))?;
+        .ok_or_else(|| Error::not_found(format!("service {id}")))?;
     let mut transaction = Transaction::new();
     transaction.remove((**service).clone());
     Ok(transaction)
 }
 
 /// Checks that all that the spec refers to is there.
-fn exists(view: &View, spec: &mut ServiceSpec) -> Result<(), Refusal> {
+fn exists(view: &View, spec: &mut ServiceSpec) -> Result<(), Error> {
     networks::resolve(view, spec)?;
     match &spec.task_template.container_spec {
         Some(container) => secrets_configs::exist(view, container),
@@ -288,11 +285,11 @@ fn exists(view: &View, spec: &mut ServiceSpec) -> Result<(), Refusal> {
 }
 
 /// Services that wait for each other would wait for ever.
-fn waits_for_itself(view: &View, spec: &ServiceSpec) -> Result<(), Refusal> {
+fn waits_for_itself(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
     let others: Vec<&ServiceSpec> = view.services().map(|service| &service.spec).collect();
     plan::dependency_cycle(&others, spec).map_or(Ok(()), |dependency_cycle| {
         let dependency_cycle = dependency_cycle.join(" waits for ");
-        Err(Refusal::invalid(format!(
+        Err(Error::invalid(format!(
             "label bramble.depends_on: {dependency_cycle}: none of them would ever start"
         )))
     })

@@ -28,7 +28,7 @@ fn updated(
     service: &Service,
     spec: ServiceSpec,
     wanted: SpecSource,
-) -> Result<(View, Service), Refusal> {
+) -> Result<(View, Service), Error> {
     let transaction = update(
         view,
         &service.id,
@@ -60,6 +60,7 @@ fn with_status(view: &View, mut service: Service, state: UpdateState) -> (View, 
         started_at: None,
         completed_at: None,
         message: String::new(),
+        reason: None,
     });
     let mut transaction = Transaction::new();
     transaction.update(service.clone());
@@ -103,7 +104,7 @@ fn a_taken_name_is_refused_in_swarms_words() {
     );
     assert_eq!(
         refused.unwrap_err().to_string(),
-        "rpc error: code = AlreadyExists desc = name conflicts with an existing object: service web already exists"
+        "name conflicts with an existing object: service web already exists"
     );
 }
 
@@ -232,7 +233,7 @@ fn a_stale_version_is_out_of_sequence() {
     let (view, _) = updated(&view, &service, web("nginx:2"), SpecSource::Given).unwrap();
     assert_eq!(
         updated(&view, &service, web("nginx:3"), SpecSource::Given).unwrap_err(),
-        Refusal::OutOfSequence
+        Error::out_of_sequence()
     );
 }
 
@@ -308,7 +309,7 @@ fn renaming_and_another_mode_are_refused() {
     };
     assert!(matches!(
         updated(&view, &service, renamed, SpecSource::Given),
-        Err(Refusal::Unimplemented(_))
+        Err(Error::Unimplemented(_))
     ));
     let mut global = web("nginx");
     global.mode = model::ServiceMode {
@@ -317,7 +318,7 @@ fn renaming_and_another_mode_are_refused() {
     };
     assert!(matches!(
         updated(&view, &service, global, SpecSource::Given),
-        Err(Refusal::Unimplemented(_))
+        Err(Error::Unimplemented(_))
     ));
 }
 

@@ -1,6 +1,6 @@
 //! The cluster's settings: what a user gave over what holds, and what of it can't be.
 
-use super::Refusal;
+use model::errdefs::Error;
 use model::{
     CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, Orchestration, RaftSettings,
     TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver,
@@ -68,15 +68,15 @@ pub(super) fn merged(given: ClusterSpec, old: &ClusterSpec) -> ClusterSpec {
 /// own clock is finer than Swarm's ticks, and only the newest snapshot is kept, to write less to cards.
 ///
 /// # Errors
-/// [`Refusal`], with what is wrong.
-pub fn validate(spec: &ClusterSpec) -> Result<(), Refusal> {
+/// [`Error`], with what is wrong.
+pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
     let ca = &spec.ca_config;
     if ca
         .external_cas
         .as_ref()
         .is_some_and(|external| !external.is_empty())
     {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "certificates are signed by the managers themselves, not by a certificate authority elsewhere (--external-ca): \
              to sign with a root of your own, give it with its key to docker swarm ca --rotate --ca-cert FILE --ca-key FILE"
                 .to_owned(),
@@ -84,10 +84,10 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Refusal> {
     }
     let expiry = ca.node_cert_expiry.unwrap_or_default();
     if expiry != 0 && expiry < HOUR {
-        return Err(Refusal::invalid("minimum certificate expiry time is 1h0m0s"));
+        return Err(Error::invalid("minimum certificate expiry time is 1h0m0s"));
     }
     if u64::try_from(expiry).is_ok_and(|nanos| Duration::from_nanos(nanos) > pki::ca::ROOT_VALIDITY) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "maximum certificate expiry time is 175200h0m0s, which is the root's own",
         ));
     }
@@ -95,7 +95,7 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Refusal> {
     if let Some(text) = labels.and_then(|labels| labels.get(TRUSTED_WORKERS))
         && TrustedWorkers::parse(text).is_none()
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "label {TRUSTED_WORKERS}={text}: must be {}",
             TrustedWorkers::ALLOWED
         )));
@@ -103,7 +103,7 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Refusal> {
     if let Some(text) = labels.and_then(|labels| labels.get(VOLUME_DRIVER))
         && VolumeDriver::parse(text).is_none()
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "label {VOLUME_DRIVER}={text}: must be {}",
             VolumeDriver::ALLOWED
         )));
@@ -111,21 +111,21 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Refusal> {
     if let Some(text) = labels.and_then(|labels| labels.get(VOLUME_AFFINITY))
         && text.parse::<bool>().is_err()
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "label {VOLUME_AFFINITY}={text}: must be true or false"
         )));
     }
     check_heartbeat(spec.dispatcher.heartbeat_period.unwrap_or_default())
 }
 
-fn check_heartbeat(period: i64) -> Result<(), Refusal> {
+fn check_heartbeat(period: i64) -> Result<(), Error> {
     if period < 0 {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "heartbeat time period cannot be a negative duration",
         ));
     }
     if period != 0 && !(MIN_HEARTBEAT..=MAX_HEARTBEAT).contains(&period) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "heartbeat time period must be between 100ms and 10m0s",
         ));
     }

@@ -4,7 +4,8 @@
 //! volumes stay as they are.
 
 use crate::founding::{FIRST_RAFT_ID, Founding, filled_in, with_mesh};
-use crate::{Refusal, authority, cluster};
+use crate::{authority, cluster};
+use model::errdefs::Error;
 use model::{Cluster, Network, Node, NodeId, NodeRole, NodeSpec, Service, Timestamp};
 use state::{Transaction, View};
 
@@ -18,12 +19,12 @@ pub fn is_empty(view: &View) -> bool {
 /// Refuses to let a board join with replicated volumes: its new managers don't know them, and would have it remove their files.
 ///
 /// # Errors
-/// [`Refusal::Precondition`] with what to do.
-pub fn without_volumes(view: &View) -> Result<(), Refusal> {
+/// [`Error::precondition`] with what to do.
+pub fn without_volumes(view: &View) -> Result<(), Error> {
     let names: Vec<&str> = view.volumes().map(|volume| volume.spec.name.as_str()).collect();
     match names.is_empty() {
         true => Ok(()),
-        false => Err(Refusal::precondition(format!(
+        false => Err(Error::precondition(format!(
             "replicated volumes of this board can't join the swarm: {}. Copy their files into local volumes and remove them first (docker \
              volume rm), or found the swarm on this board (docker swarm init), which keeps them, and let the others join it",
             names.join(", ")
@@ -67,14 +68,14 @@ pub fn is_swarm(view: &View) -> bool {
 /// the one of before was removed.
 ///
 /// # Errors
-/// [`Refusal`] if the store lacks this node, or no tokens can be made.
+/// [`Error`] if the store lacks this node, or no tokens can be made.
 pub fn init(
     view: &View,
     me: &NodeId,
     founding: &Founding,
     now: Timestamp,
     rng: &mut impl rand::Rng,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let (mut cluster, mut node) = own(view, me)?;
     cluster.spec = filled_in(founding.spec.clone(), &founding.name);
     if !founding.pools.is_empty() {
@@ -97,7 +98,7 @@ pub fn init(
 
 /// The transaction for the only node of a swarm that leaves: it removes services, secrets, configs, and networks that only services
 /// could use.
-pub fn leave(view: &View, me: &NodeId, now: Timestamp) -> Result<Transaction, Refusal> {
+pub fn leave(view: &View, me: &NodeId, now: Timestamp) -> Result<Transaction, Error> {
     let (mut cluster, mut node) = own(view, me)?;
     cluster.spec = filled_in(Default::default(), "");
     renew_keys(&mut cluster)?;
@@ -142,19 +143,19 @@ pub fn leave(view: &View, me: &NodeId, now: Timestamp) -> Result<Transaction, Re
     Ok(transaction)
 }
 
-fn own(view: &View, me: &NodeId) -> Result<(Cluster, Node), Refusal> {
+fn own(view: &View, me: &NodeId) -> Result<(Cluster, Node), Error> {
     let cluster = view.cluster().map(|cluster| (**cluster).clone());
     let node = view.node(me).map(|node| (**node).clone());
     cluster
         .zip(node)
-        .ok_or_else(|| Refusal::NotFound("this board in its own store".to_owned()))
+        .ok_or_else(|| Error::not_found("this board in its own store"))
 }
 
 /// Whoever could join before can't any more, and what locked the managers is open.
-fn renew_keys(cluster: &mut Cluster) -> Result<(), Refusal> {
-    let unlock_key = cluster::first_unlock_key(&cluster.spec).map_err(Refusal::internal)?;
+fn renew_keys(cluster: &mut Cluster) -> Result<(), Error> {
+    let unlock_key = cluster::first_unlock_key(&cluster.spec).map_err(Error::internal)?;
     if let Some(keys) = &mut cluster.keys {
-        keys.tokens = authority::new_tokens(&keys.ca_certificate).map_err(Refusal::internal)?;
+        keys.tokens = authority::new_tokens(&keys.ca_certificate).map_err(Error::internal)?;
         keys.join_key = None;
         keys.replaced_join_keys.clear();
         keys.unlock_key = unlock_key;

@@ -3,7 +3,8 @@
 //!
 //! A service is kept with the spec before. Each of its tasks has a copy of the spec, of the service's labels and of its networks, and a status.
 
-use super::{Refusal, port_ranges};
+use super::port_ranges;
+use model::errdefs::Error;
 use model::{PortConfig, Service};
 use state::{Change, Key, Object, Transaction, View, size};
 use std::collections::HashMap;
@@ -41,8 +42,8 @@ impl Sizes {
     /// Refuses what is too large, or what there is no room for, with a way out.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub fn check(&mut self, view: &View, transaction: &Transaction) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub fn check(&mut self, view: &View, transaction: &Transaction) -> Result<(), Error> {
         let mut written = Vec::new();
         for change in &transaction.changes {
             let (Change::Create(object) | Change::Update(object)) = change else {
@@ -69,7 +70,7 @@ impl Sizes {
         if all.saturating_add(growth) <= most {
             return Ok(());
         }
-        Err(Refusal::precondition(format!(
+        Err(Error::precondition(format!(
             "the cluster's store has no room for another {} kB: {} of {} MB are taken, by services, configs and secrets; remove \
              some that nobody uses",
             growth.div_ceil(1_000),
@@ -112,7 +113,7 @@ fn most(view: &View) -> usize {
 
 /// Refuses a service if managers have no memory for its tasks beside those of others. What a service is to have already it may keep, however much
 /// that is: it may be from a release without this limit.
-fn check_tasks(view: &View, service: &Service) -> Result<(), Refusal> {
+fn check_tasks(view: &View, service: &Service) -> Result<(), Error> {
     let own = tasks(view, service);
     let before = view.service(&service.id).map_or(0, |old| tasks(view, old));
     if own.saturating_sub(before) <= SMALL {
@@ -127,7 +128,7 @@ fn check_tasks(view: &View, service: &Service) -> Result<(), Refusal> {
         return Ok(());
     }
     let (size, largest) = copies(view, service).into_iter().max().unwrap_or_default();
-    Err(Refusal::precondition(format!(
+    Err(Error::precondition(format!(
         "the managers have no memory for {} tasks of {}: all tasks of the cluster would take {} MB, and may take {} MB; ask for fewer replicas, \
          or shorten {largest}, which each task copies ({} kB); large data belongs into configs or volumes",
         wanted(view, service),
@@ -187,7 +188,7 @@ fn excess(object: &Object) -> Option<String> {
     (stored > SERVICE).then(|| format!("it takes {takes} kB in the store, and may take {most} kB"))
 }
 
-fn alone(view: &View, object: &Object) -> Result<(), Refusal> {
+fn alone(view: &View, object: &Object) -> Result<(), Error> {
     let Some(excess) = excess(object) else {
         return Ok(());
     };
@@ -206,9 +207,7 @@ fn alone(view: &View, object: &Object) -> Result<(), Refusal> {
         }
         _ => "put large data into configs or volumes",
     });
-    Err(Refusal::invalid(format!(
-        "{what} is too large: {excess}; {advice}"
-    )))
+    Err(Error::invalid(format!("{what} is too large: {excess}; {advice}")))
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ pub use networks::{connect, disconnect};
 pub(super) use networks::{attachable, lose_network};
 
 use crate::name_conflict::name_conflict;
-use crate::{Refusal, validate};
+use crate::validate;
+use model::errdefs::Error;
 use model::{
     Node, NodeId, RestartName, Service, ServiceId, ServiceSpec, Standalone, StandaloneChange, Task, TaskSpec,
     Timestamp,
@@ -57,12 +58,12 @@ fn home(view: &View, task: &TaskSpec) -> Option<NodeId> {
 }
 
 /// A standalone container as the store has it.
-fn find(view: &View, id: &ServiceId) -> Result<(Service, Standalone), Refusal> {
+fn find(view: &View, id: &ServiceId) -> Result<(Service, Standalone), Error> {
     let service = view.service(id).map(|service| (**service).clone());
     let standalone = service.as_ref().and_then(|service| service.standalone.clone());
     service
         .zip(standalone)
-        .ok_or_else(|| Refusal::NotFound(format!("container {id}")))
+        .ok_or_else(|| Error::not_found(format!("container {id}")))
 }
 
 /// The container with a change, which its board gets by its number.
@@ -80,8 +81,8 @@ fn changed(mut service: Service, standalone: Standalone, now: Timestamp) -> Tran
 /// The container goes, with its anonymous volumes if `volumes`. Its board reads that from the task, also if it is away now.
 ///
 /// # Errors
-/// [`Refusal::NotFound`].
-pub fn remove(view: &View, id: &ServiceId, volumes: bool) -> Result<Transaction, Refusal> {
+/// [`Error::NotFound`].
+pub fn remove(view: &View, id: &ServiceId, volumes: bool) -> Result<Transaction, Error> {
     let (service, _) = find(view, id)?;
     let mut transaction = Transaction::new();
     for task in view.tasks_of_service(id).filter(|_| volumes) {
@@ -107,8 +108,8 @@ pub fn remove_all(view: &View, ids: &[ServiceId]) -> Transaction {
 /// Another name.
 ///
 /// # Errors
-/// [`Refusal`] if it can't be one, or something has it.
-pub fn rename(view: &View, id: &ServiceId, name: &str, now: Timestamp) -> Result<Transaction, Refusal> {
+/// [`Error`] if it can't be one, or something has it.
+pub fn rename(view: &View, id: &ServiceId, name: &str, now: Timestamp) -> Result<Transaction, Error> {
     let (mut service, standalone) = find(view, id)?;
     validate::container_name(name)?;
     if let Some(other) = view.services().find(|other| other.spec.name == name) {
@@ -121,17 +122,17 @@ pub fn rename(view: &View, id: &ServiceId, name: &str, now: Timestamp) -> Result
 /// Another restart policy, and other limits.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such container, or a limit can't be.
+/// [`Error`] if there is no such container, or a limit can't be.
 pub fn change(
     view: &View,
     id: &ServiceId,
     change: &StandaloneChange,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let (mut service, mut standalone) = find(view, id)?;
     standalone.restart = change.restart.unwrap_or(standalone.restart);
     if standalone.auto_remove && standalone.restart.name != RestartName::No {
-        return Err(Refusal::Conflict(
+        return Err(Error::Conflict(
             "Restart policy cannot be updated because AutoRemove is enabled for the container".to_owned(),
         ));
     }
@@ -149,7 +150,7 @@ pub fn change(
         all.swap_bytes = match (new.swap_bytes, kept) {
             // Docker's limit is one of memory and swap together, here with the memory that it has.
             (Some(both), Some(memory)) if (0..memory).contains(&both) => {
-                return Err(Refusal::Invalid(
+                return Err(Error::Invalid(
                     "Minimum memoryswap limit should be larger than memory limit, see usage".to_owned(),
                 ));
             }

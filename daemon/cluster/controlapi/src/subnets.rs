@@ -1,7 +1,7 @@
 //! The subnets that networks may ask for, and whether there are others to be had.
 
-use super::Refusal;
 use ipnet::Ipv6Net;
+use model::errdefs::Error;
 use model::{DualStack, IpamConfig, IpamOptions, MTU_OPTION, Network, Subnet};
 use plan::ipam::TakenSubnets;
 use state::View;
@@ -22,25 +22,25 @@ const SPECIAL: [(Ipv6Addr, u8); 3] = [
 /// Pools that networks are to get their subnets from, at a cluster's founding.
 ///
 /// # Errors
-/// [`Refusal::Invalid`]
-pub fn pools(pools: &[String], size: u32) -> Result<(), Refusal> {
+/// [`Error::Invalid`]
+pub fn pools(pools: &[String], size: u32) -> Result<(), Error> {
     let mut all: Vec<Subnet> = Vec::new();
     for text in pools {
         let pool = subnet(text)?;
         if all.iter().any(|other| other.overlaps(pool)) {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "default address pool {text} overlaps another one"
             )));
         }
         if size != 0 && size < pool.prefix().into() {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "invalid subnet size {size}: the default address pool {text} is smaller"
             )));
         }
         all.push(pool);
     }
     if size != 0 && !u8::try_from(size).is_ok_and(|size| PREFIXES.contains(&size)) {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "invalid subnet size {size}: 8 to 29 bits are possible"
         )));
     }
@@ -50,8 +50,8 @@ pub fn pools(pools: &[String], size: u32) -> Result<(), Refusal> {
 /// Checks that a new network can have the subnets that it asks for, or that there are some for it.
 ///
 /// # Errors
-/// [`Refusal`] if they can't be right or are taken, or if the cluster's pools are used up.
-pub(super) fn check(view: &View, network: &Network) -> Result<(), Refusal> {
+/// [`Error`] if they can't be right or are taken, or if the cluster's pools are used up.
+pub(super) fn check(view: &View, network: &Network) -> Result<(), Error> {
     let (ipv4, ipv6) = configs(network.spec.ipam_options.as_ref())?;
     let (taken, cluster) = (taken(view), view.cluster().map(|cluster| &**cluster));
     let subnet = match ipv4.map(asked).transpose()?.flatten() {
@@ -61,7 +61,7 @@ pub(super) fn check(view: &View, network: &Network) -> Result<(), Refusal> {
     };
     if !network.has_ipv6() {
         return match ipv6 {
-            Some(config) => Err(Refusal::invalid(format!(
+            Some(config) => Err(Error::invalid(format!(
                 "invalid subnet {}: it is of IPv6, which the network carries with --ipv6 only",
                 said(config)
             ))),
@@ -70,7 +70,7 @@ pub(super) fn check(view: &View, network: &Network) -> Result<(), Refusal> {
     }
     let mtu = network.option(MTU_OPTION).and_then(|mtu| mtu.parse().ok());
     if mtu.is_some_and(|mtu: u16| mtu < LEAST_MTU) {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "invalid {MTU_OPTION}: IPv6 needs {LEAST_MTU} bytes"
         )));
     }
@@ -84,11 +84,11 @@ pub(super) fn check(view: &View, network: &Network) -> Result<(), Refusal> {
 /// Checks that a new network on the LAN says which addresses it has there, and that no other one gives out the same.
 ///
 /// # Errors
-/// [`Refusal`]
-pub(super) fn on_lan(view: &View, network: &Network) -> Result<(), Refusal> {
+/// [`Error`]
+pub(super) fn on_lan(view: &View, network: &Network) -> Result<(), Error> {
     let (ipv4, _) = configs(network.spec.ipam_options.as_ref())?;
     let Some(subnet) = ipv4.map(asked).transpose()?.flatten() else {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "network {} needs the subnet of the LAN (--subnet 192.168.1.0/24), and a part of it that the router gives to nobody \
              (--ip-range 192.168.1.192/27)",
             network.spec.name
@@ -101,34 +101,34 @@ pub(super) fn on_lan(view: &View, network: &Network) -> Result<(), Refusal> {
     Ok(())
 }
 
-fn overlaps(subnet: impl Display) -> Refusal {
-    Refusal::invalid(format!(
+fn overlaps(subnet: impl Display) -> Error {
+    Error::invalid(format!(
         "invalid pool request: Pool overlaps with other one on this address space: {subnet}"
     ))
 }
 
-fn used_up(family: &str) -> Refusal {
-    Refusal::precondition(format!(
+fn used_up(family: &str) -> Error {
+    Error::precondition(format!(
         "could not find an available, non-overlapping {family} address pool among the defaults to assign to the network: \
          give one with --subnet, or remove networks"
     ))
 }
 
 /// The subnets that are asked for, of IPv4 and of IPv6.
-fn configs(ipam: Option<&IpamOptions>) -> Result<(Option<&IpamConfig>, Option<&IpamConfig>), Refusal> {
+fn configs(ipam: Option<&IpamOptions>) -> Result<(Option<&IpamConfig>, Option<&IpamConfig>), Error> {
     let Some(ipam) = ipam else {
         return Ok((None, None));
     };
     let name = ipam.driver.as_ref().and_then(|driver| driver.name.as_deref());
     if let Some(name) = name.filter(|name| !matches!(*name, "default" | "")) {
-        return Err(Refusal::Unimplemented(format!(
+        return Err(Error::Unimplemented(format!(
             "there is no IPAM driver {name} here: only the default one"
         )));
     }
     let both = (ipam.of_ipv4(), ipam.of_ipv6());
     let read = [both.0, both.1].into_iter().flatten().count();
     if ipam.configs.iter().flatten().count() > read {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "an overlay network has one subnet here, and one of IPv6: give a larger one".to_owned(),
         ));
     }
@@ -143,7 +143,7 @@ fn said(config: &IpamConfig) -> &str {
 }
 
 /// The IPv4 subnet that is asked for, if one is.
-fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Refusal> {
+fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Error> {
     let IpamConfig {
         subnet: whole,
         range,
@@ -160,7 +160,7 @@ fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Refusal> {
     if let Some(range) = range.as_ref().filter(|range| !range.is_empty())
         && !whole.holds(range.parse().map_err(invalid)?)
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "IP range {range} is not in subnet {whole}"
         )));
     }
@@ -170,7 +170,7 @@ fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Refusal> {
             whole.contains(*address) && *address != whole.first() && *address != whole.last()
         };
         if !address.as_ref().is_some_and(inner) {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "gateway {gateway} is no address in subnet {whole}"
             )));
         }
@@ -178,17 +178,17 @@ fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Refusal> {
     Ok(Some(whole))
 }
 
-fn in_no_subnet(given: &str) -> Refusal {
-    Refusal::invalid(format!("{given} is in no subnet: give it with --subnet"))
+fn in_no_subnet(given: &str) -> Error {
+    Error::invalid(format!("{given} is in no subnet: give it with --subnet"))
 }
 
 /// The IPv6 subnet that is asked for, to stand beside `ipv4`.
-fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Refusal> {
+fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Error> {
     let Some(text) = &config.subnet else {
         return Err(in_no_subnet(said(config)));
     };
     let subnet = config.subnet6().ok_or_else(|| {
-        Refusal::invalid(format!(
+        Error::invalid(format!(
             "invalid subnet {text}: an IPv6 network such as fd00:1::/64 is needed"
         ))
     })?;
@@ -201,7 +201,7 @@ fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Refusal> {
     }
     let range = config.range6();
     if config.range.is_some() && !range.is_some_and(|range| subnet.contains(&range)) {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "IP range {} is not in subnet {subnet}",
             config.range.as_deref().unwrap_or_default()
         )));
@@ -209,13 +209,13 @@ fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Refusal> {
     if let Some(gateway) = &config.gateway {
         let address: Option<Ipv6Addr> = gateway.parse().ok();
         if !address.is_some_and(|address| subnet.contains(&address) && address != subnet.network()) {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "gateway {gateway} is no address in subnet {subnet}"
             )));
         }
     }
     if DualStack::new(ipv4, subnet, range).is_none() {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "{} has fewer addresses than {ipv4}: each container needs an address of both",
             range.unwrap_or(subnet)
         )));
@@ -223,15 +223,15 @@ fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Refusal> {
     Ok(subnet)
 }
 
-fn not_ones_own(subnet: &str) -> Refusal {
-    Refusal::invalid(format!("invalid subnet {subnet}: not for networks of one's own"))
+fn not_ones_own(subnet: &str) -> Error {
+    Error::invalid(format!("invalid subnet {subnet}: not for networks of one's own"))
 }
 
 /// A subnet that networks can have.
-pub(crate) fn subnet(text: &str) -> Result<Subnet, Refusal> {
+pub(crate) fn subnet(text: &str) -> Result<Subnet, Error> {
     let subnet: Subnet = text.parse().map_err(invalid)?;
     if !PREFIXES.contains(&subnet.prefix()) {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "invalid subnet {text}: prefixes of 8 to 29 bits are possible"
         )));
     }
@@ -242,8 +242,8 @@ pub(crate) fn subnet(text: &str) -> Result<Subnet, Refusal> {
     Ok(subnet)
 }
 
-fn invalid(error: model::SubnetError) -> Refusal {
-    Refusal::invalid(error.to_string())
+fn invalid(error: model::SubnetError) -> Error {
+    Error::invalid(error.to_string())
 }
 
 /// The address space that networks have or have asked for, and that boards have themselves.

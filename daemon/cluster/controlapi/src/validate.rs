@@ -2,7 +2,8 @@
 //!
 //! Everything in a spec takes effect or is rejected with an explanation.
 
-use super::{Refusal, container_spec};
+use super::container_spec;
+use model::errdefs::{Error, Reason};
 use model::{
     ContainerSpec, EndpointMode, EndpointSpec, Placement, PortConfig, ResourceRequirements, RestartPolicy,
     ServiceSpec, TaskSpec, UpdateConfig,
@@ -26,19 +27,19 @@ const MIN_MEMORY: i64 = 4 << 20;
 /// Checks a spec whose name has been filled in.
 ///
 /// # Errors
-/// [`Refusal::Invalid`] or [`Refusal::Unimplemented`], with what is wrong.
-pub fn service(spec: &ServiceSpec) -> Result<(), Refusal> {
+/// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
+pub fn service(spec: &ServiceSpec) -> Result<(), Error> {
     let mut ports = spec
         .endpoint_spec
         .iter()
         .flat_map(|endpoint| endpoint.ports.iter().flatten());
     let mut networks = spec.networks().iter();
     if ports.any(|port| port.host_ip.is_some()) || networks.any(|config| config.endpoint.is_some()) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "only standalone containers can choose host addresses of ports and settings of their endpoints",
         ));
     }
-    name(&spec.name)?;
+    name(&spec.name).map_err(|error| error.because(Reason::InvalidName))?;
     checked(spec, container_spec::container)
 }
 
@@ -46,17 +47,14 @@ pub fn service(spec: &ServiceSpec) -> Result<(), Refusal> {
 ///
 /// # Errors
 /// As for [`service`].
-pub fn standalone(spec: &ServiceSpec) -> Result<(), Refusal> {
+pub fn standalone(spec: &ServiceSpec) -> Result<(), Error> {
     container_name(&spec.name)?;
     checked(spec, container_spec::literal)
 }
 
-fn checked(
-    spec: &ServiceSpec,
-    container: impl Fn(&ContainerSpec) -> Result<(), Refusal>,
-) -> Result<(), Refusal> {
+fn checked(spec: &ServiceSpec, container: impl Fn(&ContainerSpec) -> Result<(), Error>) -> Result<(), Error> {
     mode(spec)?;
-    LabelOptions::of_service(spec).map_err(|error| Refusal::invalid(error.to_string()))?;
+    LabelOptions::of_service(spec).map_err(|error| Error::invalid(error.to_string()))?;
     task(&spec.task_template, container)?;
     for config in [&spec.update_config, &spec.rollback_config].into_iter().flatten() {
         update(config)?;
@@ -68,42 +66,42 @@ fn checked(
 }
 
 /// Letters, digits, `-`, `_` and inner dots, as swarmkit has it (its own made-up names hold `_`).
-pub(super) fn name(name: &str) -> Result<(), Refusal> {
+pub(super) fn name(name: &str) -> Result<(), Error> {
     let edge = |c: char| c.is_ascii_alphanumeric();
     let inner = |c: char| edge(c) || "-_.".contains(c);
     if name.is_empty() {
-        return Err(Refusal::invalid("meta: name must be provided"));
+        return Err(Error::invalid("meta: name must be provided"));
     }
     if name.len() > NAME_LENGTH {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "name must be {NAME_LENGTH} characters or fewer"
         )));
     }
     if !name.chars().all(inner) || !name.starts_with(edge) || !name.ends_with(edge) {
-        return Err(Refusal::invalid("name must be valid as a DNS name component"));
+        return Err(Error::invalid("name must be valid as a DNS name component"));
     }
     Ok(())
 }
 
 /// Docker's rule for networks of a board's own drivers: nearly everything. Compose makes their names of a project's and a network's.
-pub(super) fn network_name(name: &str) -> Result<(), Refusal> {
+pub(super) fn network_name(name: &str) -> Result<(), Error> {
     match name.trim().is_empty() || name.contains(char::is_control) || name.len() > NETWORK_NAME_LENGTH {
-        true => Err(Refusal::invalid(format!("invalid name: {name:?}"))),
+        true => Err(Error::invalid(format!("invalid name: {name:?}"))),
         false => Ok(()),
     }
 }
 
 /// Docker's rule for containers, which is wider: Compose puts an id before a name while it makes a container anew.
-pub(super) fn container_name(name: &str) -> Result<(), Refusal> {
+pub(super) fn container_name(name: &str) -> Result<(), Error> {
     let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let begins = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     match begins && name.chars().all(fits) && name.len() <= model::CONTAINER_NAME_LENGTH {
         true => Ok(()),
-        false => Err(Refusal::invalid(format!("Invalid container name ({name})"))),
+        false => Err(Error::invalid(format!("Invalid container name ({name})"))),
     }
 }
 
-fn mode(spec: &ServiceSpec) -> Result<(), Refusal> {
+fn mode(spec: &ServiceSpec) -> Result<(), Error> {
     let mode = &spec.mode;
     let given = [
         mode.replicated.is_some(),
@@ -113,29 +111,29 @@ fn mode(spec: &ServiceSpec) -> Result<(), Refusal> {
     ];
     match given.iter().filter(|given| **given).count() {
         0 => {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "Unrecognized service mode: one of replicated, global or a job is needed",
             ));
         }
         1 => {}
-        _ => return Err(Refusal::invalid("must specify only one service mode")),
+        _ => return Err(Error::invalid("must specify only one service mode")),
     }
     if spec.is_job() && (spec.update_config.is_some() || spec.rollback_config.is_some()) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "job-mode services cannot have update or rollback config",
         ));
     }
     let too_many = |count: Option<u64>| count.is_some_and(|count| count > 100_000);
     let job = mode.replicated_job.unwrap_or_default();
     if too_many(spec.replicas()) || too_many(job.max_concurrent) || too_many(job.total_completions) {
-        return Err(Refusal::invalid("more than 100000 tasks for one service"));
+        return Err(Error::invalid("more than 100000 tasks for one service"));
     }
     Ok(())
 }
 
-fn task(spec: &TaskSpec, container: impl Fn(&ContainerSpec) -> Result<(), Refusal>) -> Result<(), Refusal> {
+fn task(spec: &TaskSpec, container: impl Fn(&ContainerSpec) -> Result<(), Error>) -> Result<(), Error> {
     if spec.plugin_spec.is_some() || spec.network_attachment_spec.is_some() {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "only container tasks can run here: give a ContainerSpec".into(),
         ));
     }
@@ -144,12 +142,12 @@ fn task(spec: &TaskSpec, container: impl Fn(&ContainerSpec) -> Result<(), Refusa
         .as_deref()
         .is_some_and(|runtime| !matches!(runtime, "" | "container"))
     {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "only the runtime 'container' is known here".into(),
         ));
     }
     let Some(container_spec) = &spec.container_spec else {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "TaskSpec: missing runtime: a ContainerSpec is needed",
         ));
     };
@@ -159,12 +157,12 @@ fn task(spec: &TaskSpec, container: impl Fn(&ContainerSpec) -> Result<(), Refusa
     spec.placement.as_ref().map_or(Ok(()), placement)
 }
 
-fn resources(resources: &ResourceRequirements) -> Result<(), Refusal> {
+fn resources(resources: &ResourceRequirements) -> Result<(), Error> {
     let limits = resources.limits.clone().unwrap_or_default();
     let kept = resources.reservations.clone().unwrap_or_default();
     for cpus in [limits.nano_cpus, kept.nano_cpus].into_iter().flatten() {
         if cpus != 0 && cpus < MIN_NANO_CPUS {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "invalid cpu value {}: Must be at least 0.001",
                 cpus as f64 / 1e9
             )));
@@ -172,55 +170,55 @@ fn resources(resources: &ResourceRequirements) -> Result<(), Refusal> {
     }
     for memory in [limits.memory_bytes, kept.memory_bytes].into_iter().flatten() {
         if memory != 0 && memory < MIN_MEMORY {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "invalid memory value {memory}: Must be at least 4MiB"
             )));
         }
     }
     if limits.pids.is_some_and(|pids| pids < -1) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "invalid pids limit: must be positive, or -1 for none",
         ));
     }
     container_spec::swap(resources)
 }
 
-fn restart(policy: &RestartPolicy) -> Result<(), Refusal> {
+fn restart(policy: &RestartPolicy) -> Result<(), Error> {
     if policy.delay.is_some_and(|delay| delay < 0) {
-        return Err(Refusal::invalid("TaskSpec: restart-delay cannot be negative"));
+        return Err(Error::invalid("TaskSpec: restart-delay cannot be negative"));
     }
     if policy.window.is_some_and(|window| window < 0) {
-        return Err(Refusal::invalid("TaskSpec: restart-window cannot be negative"));
+        return Err(Error::invalid("TaskSpec: restart-window cannot be negative"));
     }
     Ok(())
 }
 
-fn placement(placement: &Placement) -> Result<(), Refusal> {
+fn placement(placement: &Placement) -> Result<(), Error> {
     for text in placement.constraints.iter().flatten() {
-        Constraint::parse(text).map_err(|error| Refusal::invalid(error.to_string()))?;
+        Constraint::parse(text).map_err(|error| Error::invalid(error.to_string()))?;
     }
     Ok(())
 }
 
-fn update(config: &UpdateConfig) -> Result<(), Refusal> {
+fn update(config: &UpdateConfig) -> Result<(), Error> {
     if config.delay.is_some_and(|delay| delay < 0) {
-        return Err(Refusal::invalid("TaskSpec: update-delay cannot be negative"));
+        return Err(Error::invalid("TaskSpec: update-delay cannot be negative"));
     }
     if config.monitor.is_some_and(|monitor| monitor < 0) {
-        return Err(Refusal::invalid("TaskSpec: update-monitor cannot be negative"));
+        return Err(Error::invalid("TaskSpec: update-monitor cannot be negative"));
     }
     if !(0.0..=1.0).contains(&config.max_failure_ratio.0) {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "TaskSpec: update-maxfailureratio cannot be less than 0 or bigger than 1",
         ));
     }
     Ok(())
 }
 
-fn ranges(ports: &[PortConfig]) -> Result<(), Refusal> {
+fn ranges(ports: &[PortConfig]) -> Result<(), Error> {
     let count = |port: &PortConfig| usize::from(port.following) + 1;
     if ports.iter().map(count).sum::<usize>() > MAX_PORTS {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "EndpointSpec: at most {MAX_PORTS} ports can be published"
         )));
     }
@@ -229,7 +227,7 @@ fn ranges(ports: &[PortConfig]) -> Result<(), Refusal> {
         .iter()
         .any(|port| first(port).checked_add(port.following).is_none())
     {
-        return Err(Refusal::invalid(
+        return Err(Error::invalid(
             "EndpointSpec: a range of ports goes beyond port 65535",
         ));
     }
@@ -239,31 +237,29 @@ fn ranges(ports: &[PortConfig]) -> Result<(), Refusal> {
         .map(count)
         .sum();
     if open > MAX_OPEN_PORTS {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "EndpointSpec: numbers can be chosen for {MAX_OPEN_PORTS} ports, not for {open}: name the published ports"
         )));
     }
     Ok(())
 }
 
-pub(crate) fn ports(endpoint: &EndpointSpec) -> Result<(), Refusal> {
+pub(crate) fn ports(endpoint: &EndpointSpec) -> Result<(), Error> {
     ranges(endpoint.ports.as_deref().unwrap_or_default())?;
     let mut seen = BTreeSet::new();
     for port in endpoint.ports.iter().flatten().flat_map(PortConfig::unfolded) {
         if port.target_port == 0 {
-            return Err(Refusal::invalid("EndpointSpec: target port must be 1 to 65535"));
+            return Err(Error::invalid("EndpointSpec: target port must be 1 to 65535"));
         }
         if endpoint.mode == Some(EndpointMode::Dnsrr) && port.is_of_mesh() {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "EndpointSpec: port published with ingress mode can't be used with dnsrr mode",
             ));
         }
         let published = port.published_port.unwrap_or_default();
         let number = (port.protocol.unwrap_or_default(), published, port.host_ip);
         if published != 0 && !seen.insert(number) {
-            return Err(Refusal::invalid(
-                "EndpointSpec: duplicate published ports provided",
-            ));
+            return Err(Error::invalid("EndpointSpec: duplicate published ports provided"));
         }
     }
     Ok(())

@@ -2,7 +2,8 @@
 
 use crate::Manager;
 use controlapi::adoption::{JoiningBoard, adopt};
-use controlapi::{Refusal, nodes, single_node, standalone};
+use controlapi::{nodes, single_node, standalone};
+use model::errdefs::Error;
 use model::{NodeId, TaskState};
 use rpc::proto;
 use state::View;
@@ -85,12 +86,12 @@ async fn take_in(
 ) -> Result<(), Status> {
     match manager.adopt(node, is_trusted, brought).await {
         Ok(()) => Ok(()),
-        Err(Refusal::Unavailable(text)) => Err(Status::unavailable(text)),
+        Err(Error::Unavailable(text)) => Err(Status::unavailable(text)),
         Err(refusal) => {
             if !brought.is_member {
                 manager.turn_away(node).await;
             }
-            Err(Status::failed_precondition(refusal.text()))
+            Err(Status::failed_precondition(refusal.to_string()))
         }
     }
 }
@@ -99,8 +100,8 @@ impl Manager {
     /// All that a board outside of a cluster has.
     ///
     /// # Errors
-    /// [`Refusal::Unavailable`] while a container is being made, [`Refusal::Precondition`] if it has replicated volumes.
-    pub fn joining_board(&self) -> Result<JoiningBoard, Refusal> {
+    /// [`Error::Unavailable`] while a container is being made, [`Error::precondition`] if it has replicated volumes.
+    pub fn joining_board(&self) -> Result<JoiningBoard, Error> {
         let seen = self.seen();
         single_node::without_volumes(&seen.view)?;
         let mut containers = Vec::new();
@@ -109,7 +110,7 @@ impl Manager {
             let made = task.filter(|task| task.status.state >= TaskState::Assigned);
             let task = made.ok_or_else(|| {
                 let name = &service.spec.name;
-                Refusal::Unavailable(format!("container {name} is being made: try again"))
+                Error::Unavailable(format!("container {name} is being made: try again"))
             })?;
             containers.push(((**service).clone(), task));
         }
@@ -124,7 +125,7 @@ impl Manager {
     }
 
     /// Takes in what a node's board brings. All of it is looked at before any of it counts.
-    async fn adopt(&self, node: &NodeId, is_trusted: bool, brought: &JoiningBoard) -> Result<(), Refusal> {
+    async fn adopt(&self, node: &NodeId, is_trusted: bool, brought: &JoiningBoard) -> Result<(), Error> {
         let now = self.now();
         let view = self.read().await?;
         may_bring(had_session(&view, node), is_trusted, brought)?;
@@ -170,12 +171,12 @@ fn had_session(view: &View, node: &NodeId) -> bool {
 
 /// Rejects what a node may not bring now. A member gets the names, ports and addresses that it says its containers have: only one that
 /// could ask for them anyway is believed.
-fn may_bring(had_session: bool, is_trusted: bool, brought: &JoiningBoard) -> Result<(), Refusal> {
+fn may_bring(had_session: bool, is_trusted: bool, brought: &JoiningBoard) -> Result<(), Error> {
     match brought.is_member {
-        true if !is_trusted => Err(Refusal::precondition(
+        true if !is_trusted => Err(Error::precondition(
             "the cluster doesn't trust this worker (see bramble swarm update --trusted-workers)",
         )),
-        false if had_session => Err(Refusal::precondition(
+        false if had_session => Err(Error::precondition(
             "this node is in the cluster already: only a board that joins brings what it has",
         )),
         _ => Ok(()),

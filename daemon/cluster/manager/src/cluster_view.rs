@@ -1,7 +1,8 @@
 //! The cluster as users see it.
 
-use crate::{Manager, Refusal};
+use crate::Manager;
 use controlapi::{conditions, nodes, volumes};
+use model::errdefs::Error;
 use model::{
     Condition, Node, NodeId, NodeState, Reachability, ReplicatedVolume, Task, VolumeId, VolumeReport,
 };
@@ -117,8 +118,8 @@ impl Manager {
     /// The cluster as of now: linearizable, so only the leader has an answer.
     ///
     /// # Errors
-    /// [`Refusal::Unavailable`] without quorum or on a follower.
-    pub async fn merged(&self) -> Result<ClusterView, Refusal> {
+    /// [`Error::Unavailable`] without quorum or on a follower.
+    pub async fn merged(&self) -> Result<ClusterView, Error> {
         Ok(ClusterView {
             view: self.read().await?,
             manager: self.clone(),

@@ -1,8 +1,8 @@
 //! Decisions on a view of the store, committed. While others are faster, they are made again.
 
 use crate::ManagerContext;
-use controlapi::Refusal;
 use controlapi::size_limits::Sizes;
+use model::errdefs::Error;
 use state::{Transaction, View};
 use store::CommitError;
 use tokio::sync::Mutex;
@@ -11,17 +11,17 @@ use tokio::sync::Mutex;
 const ATTEMPTS: usize = 16;
 
 /// The refusal of what could not be committed.
-pub(crate) fn not_committed(error: CommitError) -> Refusal {
+pub(crate) fn not_committed(error: CommitError) -> Error {
     match error {
-        CommitError::Conflict(_) => Refusal::Unavailable("too many changes at once: try again".to_owned()),
-        error @ CommitError::TooLarge(_) => Refusal::Invalid(error.to_string()),
+        CommitError::Conflict(_) => Error::Unavailable("too many changes at once: try again".to_owned()),
+        error @ CommitError::TooLarge(_) => Error::Invalid(error.to_string()),
         error => no_quorum(&error),
     }
 }
 
 /// The refusal while the store does not answer.
-pub(crate) fn no_quorum(error: &dyn std::fmt::Display) -> Refusal {
-    Refusal::Unavailable(format!(
+pub(crate) fn no_quorum(error: &dyn std::fmt::Display) -> Error {
+    Error::Unavailable(format!(
         "The swarm does not have a leader: {error}. It's possible that too few managers are online. Make sure more \
          than half of the managers are online (running tasks keep running meanwhile)."
     ))
@@ -32,13 +32,13 @@ impl ManagerContext {
     /// what users ask for.
     ///
     /// # Errors
-    /// [`Refusal`] of `decide`, by the sizes, or since it could not be committed.
+    /// [`Error`] of `decide`, by the sizes, or since it could not be committed.
     pub(crate) async fn commit_decided<T>(
         &self,
         mut view: View,
         sizes: Option<&Mutex<Sizes>>,
-        mut decide: impl FnMut(&View) -> Result<(Transaction, T), Refusal>,
-    ) -> Result<T, Refusal> {
+        mut decide: impl FnMut(&View) -> Result<(Transaction, T), Error>,
+    ) -> Result<T, Error> {
         let mut attempts = 0;
         loop {
             let (transaction, value) = decide(&view)?;

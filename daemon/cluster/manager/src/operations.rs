@@ -1,7 +1,8 @@
 //! Requests about operations and local volumes.
 
 use crate::{ClusterView, Manager};
-use controlapi::{Refusal, local_volumes, operations};
+use controlapi::{local_volumes, operations};
+use model::errdefs::Error;
 use model::{LocalVolume, NodeId, Operation, OperationId, OperationSpec, Progress, Step, StepEvent};
 use plan::{DataWait, Reports, with_unstored};
 use state::{Transaction, View};
@@ -12,8 +13,8 @@ impl Manager {
     /// Starts an operation with this id, unless it exists.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn create_operation(&self, id: &OperationId, spec: &OperationSpec) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn create_operation(&self, id: &OperationId, spec: &OperationSpec) -> Result<(), Error> {
         let now = self.now();
         self.change_later_kinds(|view, reports| {
             operations::create(view, reports, (id, spec), now, &mut rand::rng())
@@ -24,8 +25,8 @@ impl Manager {
     /// Has an operation undone.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn cancel_operation(&self, id: &OperationId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn cancel_operation(&self, id: &OperationId) -> Result<(), Error> {
         let now = self.now();
         self.change_later_kinds(|view, reports| operations::cancel(view, reports, id, now))
             .await
@@ -34,8 +35,8 @@ impl Manager {
     /// Makes the files on a node the volume or folder of this name. Without a node, its users go on without the lost copies.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn choose_copy(&self, name: &str, node: Option<&NodeId>) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn choose_copy(&self, name: &str, node: Option<&NodeId>) -> Result<(), Error> {
         let now = self.now();
         self.change_later_kinds(|view, reports| match node {
             Some(node) => local_volumes::use_copy(view, reports, name, node, now),
@@ -71,8 +72,8 @@ impl Manager {
     /// Like [`Self::change`], for kinds that stay in this leader's memory while a manager could not read them.
     async fn change_later_kinds(
         &self,
-        decide: impl Fn(&View, &Reports) -> Result<Transaction, Refusal>,
-    ) -> Result<(), Refusal> {
+        decide: impl Fn(&View, &Reports) -> Result<Transaction, Error>,
+    ) -> Result<(), Error> {
         // No plan runs meanwhile, and no other request takes the same volume.
         let _claim = self.inner.claims.lock().await;
         self.change(|view| {

@@ -4,7 +4,8 @@ use crate::Manager;
 use crate::decisions::{no_quorum, not_committed};
 use controlapi::founding::Founding;
 use controlapi::secrets_configs::{self, SecretOrConfig};
-use controlapi::{Refusal, access, cluster, key_rotation, networks, nodes, services, single_node};
+use controlapi::{access, cluster, key_rotation, networks, nodes, services, single_node};
+use model::errdefs::Error;
 use model::{
     AccessRole, Cluster, ClusterSpec, Grant, KeyStatus, NetworkId, NetworkSpec, NodeId, NodeRole, NodeSpec,
     ServiceId, Timestamp, Version,
@@ -23,8 +24,8 @@ impl Manager {
     /// The newest view of the store, which only the leader can vouch for.
     ///
     /// # Errors
-    /// [`Refusal::Unavailable`] without a quorum, or on a follower.
-    pub(crate) async fn read(&self) -> Result<View, Refusal> {
+    /// [`Error::Unavailable`] without a quorum, or on a follower.
+    pub(crate) async fn read(&self) -> Result<View, Error> {
         let view = self.inner.store.read().await;
         view.map_err(|error| no_quorum(&error))
     }
@@ -38,8 +39,8 @@ impl Manager {
     /// see (a version given by the user) is its own to refuse.
     pub(crate) async fn change<T>(
         &self,
-        decide: impl FnMut(&View) -> Result<(Transaction, T), Refusal>,
-    ) -> Result<T, Refusal> {
+        decide: impl FnMut(&View) -> Result<(Transaction, T), Error>,
+    ) -> Result<T, Error> {
         // A service that was refused for want of an answer may be there in a moment, and has its ports.
         self.inner.store.settle().await.map_err(not_committed)?;
         let view = self.read().await?;
@@ -49,13 +50,13 @@ impl Manager {
     }
 
     /// Refuses to make what an earlier try of the same request has made, and its owner has removed since.
-    fn ensure_not_removed(&self, transaction: &Transaction) -> Result<(), Refusal> {
+    fn ensure_not_removed(&self, transaction: &Transaction) -> Result<(), Error> {
         let mut created = transaction.changes.iter().filter_map(|change| match change {
             Change::Create(object) => Some(object.key()),
             _ => None,
         });
         match created.find(|key| self.inner.store.was_removed(key)) {
-            Some(key) => Err(Refusal::Exists(format!(
+            Some(key) => Err(Error::exists(format!(
                 "{key} was made by an earlier try of this request, and removed since"
             ))),
             None => Ok(()),
@@ -65,8 +66,8 @@ impl Manager {
     /// Makes a service.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn create_service(&self, asked: services::ServiceRequest) -> Result<ServiceId, Refusal> {
+    /// [`Error`]
+    pub async fn create_service(&self, asked: services::ServiceRequest) -> Result<ServiceId, Error> {
         let now = self.now();
         let _claim = self.inner.claims.lock().await;
         self.change(|view| {
@@ -81,14 +82,14 @@ impl Manager {
     /// Changes a service.
     ///
     /// # Errors
-    /// [`Refusal`]
+    /// [`Error`]
     pub async fn update_service(
         &self,
         id: &ServiceId,
         version: Version,
         asked: services::ServiceRequest,
         wanted: services::SpecSource,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Error> {
         let now = self.now();
         let _claim = self.inner.claims.lock().await;
         self.change(|view| {
@@ -102,8 +103,8 @@ impl Manager {
     /// Removes a service.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_service(&self, id: &ServiceId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_service(&self, id: &ServiceId) -> Result<(), Error> {
         self.change(|view| Ok((services::remove(view, id)?, ()))).await
     }
 
@@ -111,12 +112,8 @@ impl Manager {
     /// unless it is there already.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn create_network(
-        &self,
-        id: Option<NetworkId>,
-        spec: NetworkSpec,
-    ) -> Result<NetworkId, Refusal> {
+    /// [`Error`]
+    pub async fn create_network(&self, id: Option<NetworkId>, spec: NetworkSpec) -> Result<NetworkId, Error> {
         let now = self.now();
         let made = id.unwrap_or_else(|| NetworkId::generate(&mut rand::rng()));
         let claim = self.inner.claims.lock().await;
@@ -140,8 +137,8 @@ impl Manager {
     /// Removes a network that no service is in.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_network(&self, id: &NetworkId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_network(&self, id: &NetworkId) -> Result<(), Error> {
         let removes = |change: &Change| matches!(change, Change::Remove(Key::Network(_), _));
         loop {
             let step = self.change(|view| {
@@ -158,12 +155,12 @@ impl Manager {
     /// Keeps a secret or config with this id, unless it is there already.
     ///
     /// # Errors
-    /// [`Refusal`]
+    /// [`Error`]
     pub async fn create_secret_or_config<D: SecretOrConfig>(
         &self,
         id: String,
         spec: D::Spec,
-    ) -> Result<String, Refusal> {
+    ) -> Result<String, Error> {
         let now = self.now();
         // Another try for the same object waits until this one is over.
         let _claim = self.inner.claims.lock().await;
@@ -179,13 +176,13 @@ impl Manager {
     /// Changes the labels of a secret or config.
     ///
     /// # Errors
-    /// [`Refusal`]
+    /// [`Error`]
     pub async fn update_secret_or_config<D: SecretOrConfig>(
         &self,
         id: &str,
         version: Version,
         spec: &D::Spec,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Error> {
         let now = self.now();
         self.change(|view| Ok((secrets_configs::update::<D>(view, id, version, spec, now)?, ())))
             .await
@@ -194,8 +191,8 @@ impl Manager {
     /// Removes a secret or config that no service uses.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_secret_or_config<D: SecretOrConfig>(&self, id: &str) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_secret_or_config<D: SecretOrConfig>(&self, id: &str) -> Result<(), Error> {
         self.change(|view| Ok((secrets_configs::remove::<D>(view, id)?, ())))
             .await
     }
@@ -203,8 +200,8 @@ impl Manager {
     /// Changes a node.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn update_node(&self, id: &NodeId, version: Version, spec: NodeSpec) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn update_node(&self, id: &NodeId, version: Version, spec: NodeSpec) -> Result<(), Error> {
         let now = self.now();
         // Not beside a first replicated volume, which older managers can't read.
         let _claim = self.inner.claims.lock().await;
@@ -215,8 +212,8 @@ impl Manager {
     /// Removes a node.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_node(&self, id: &NodeId, force: bool) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_node(&self, id: &NodeId, force: bool) -> Result<(), Error> {
         let (now, reports) = (self.now(), self.inner.reported.reports());
         self.change(|view| Ok((nodes::remove(view, &reports, id, force, now)?, ())))
             .await
@@ -225,8 +222,8 @@ impl Manager {
     /// A node is about to leave by itself: it is made a worker, so that the others' quorum is right without it.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub(crate) async fn step_out(&self, id: &NodeId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub(crate) async fn step_out(&self, id: &NodeId) -> Result<(), Error> {
         self.change(|view| {
             let mut transaction = Transaction::new();
             if let Some(node) = view.node(id).filter(|node| node.spec.role == NodeRole::Manager) {
@@ -243,13 +240,13 @@ impl Manager {
     /// Changes the cluster; rotates tokens that are asked for.
     ///
     /// # Errors
-    /// [`Refusal`]
+    /// [`Error`]
     pub async fn update_cluster(
         &self,
         version: Version,
         spec: ClusterSpec,
         rotate: cluster::Rotate,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Error> {
         let now = self.now();
         self.change(|view| Ok((cluster::update(view, version, spec.clone(), rotate, now)?, ())))
             .await
@@ -258,8 +255,8 @@ impl Manager {
     /// Replaces keys of the cluster.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn rotate_keys(&self, which: key_rotation::Keys) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn rotate_keys(&self, which: key_rotation::Keys) -> Result<(), Error> {
         let now = self.now();
         // Not beside the promotion of a node of an older release.
         let _claim = self.inner.claims.lock().await;
@@ -272,8 +269,8 @@ impl Manager {
     /// The cluster's keys, and the nodes that lack them.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn key_status(&self) -> Result<KeyStatus, Refusal> {
+    /// [`Error`]
+    pub async fn key_status(&self) -> Result<KeyStatus, Error> {
         let merged = self.merged().await?;
         key_rotation::status(&merged.view, |node| merged.node(node))
     }
@@ -281,8 +278,8 @@ impl Manager {
     /// Makes a swarm of this board's own store; all that is in it stays.
     ///
     /// # Errors
-    /// [`Refusal`] if the store can't be written.
-    pub async fn found_swarm(&self, founding: &Founding) -> Result<(), Refusal> {
+    /// [`Error`] if the store can't be written.
+    pub async fn found_swarm(&self, founding: &Founding) -> Result<(), Error> {
         let now = self.now();
         let _claim = self.inner.claims.lock().await;
         self.change(|view| {
@@ -296,8 +293,8 @@ impl Manager {
     /// Ends the swarm that has only this node; its containers stay.
     ///
     /// # Errors
-    /// [`Refusal`] if the store can't be written.
-    pub async fn end_swarm(&self) -> Result<(), Refusal> {
+    /// [`Error`] if the store can't be written.
+    pub async fn end_swarm(&self) -> Result<(), Error> {
         let now = self.now();
         self.change(|view| Ok((single_node::leave(view, self.node_id(), now)?, ())))
             .await
@@ -306,13 +303,13 @@ impl Manager {
     /// Gives out a client certificate for the Engine API.
     ///
     /// # Errors
-    /// [`Refusal`]
+    /// [`Error`]
     pub async fn grant_access(
         &self,
         name: &str,
         role: AccessRole,
         days: u64,
-    ) -> Result<access::ClientCredentials, Refusal> {
+    ) -> Result<access::ClientCredentials, Error> {
         let now = self.now();
         self.change(|view| access::grant(view, name, role, days, now))
             .await
@@ -321,8 +318,8 @@ impl Manager {
     /// Takes a client certificate back.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn revoke_access(&self, id: &str) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn revoke_access(&self, id: &str) -> Result<(), Error> {
         let now = self.now();
         self.change(|view| Ok((access::revoke(view, id, now)?, ()))).await
     }
@@ -330,16 +327,16 @@ impl Manager {
     /// Client certificates that are out.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn access_grants(&self) -> Result<Vec<Grant>, Refusal> {
+    /// [`Error`]
+    pub async fn access_grants(&self) -> Result<Vec<Grant>, Error> {
         Ok(access::grants(&self.read().await?, self.now()))
     }
 
     /// The key that opens locked managers; empty while they are not locked.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn unlock_key(&self) -> Result<String, Refusal> {
+    /// [`Error`]
+    pub async fn unlock_key(&self) -> Result<String, Error> {
         let view = self.read().await?;
         let key = view.cluster_keys().and_then(|keys| keys.unlock_key.clone());
         Ok(key.map(|key| key.reveal().clone()).unwrap_or_default())
@@ -348,11 +345,11 @@ impl Manager {
     /// The cluster, with its join tokens.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn cluster(&self) -> Result<Cluster, Refusal> {
+    /// [`Error`]
+    pub async fn cluster(&self) -> Result<Cluster, Error> {
         let view = self.read().await?;
         view.cluster()
             .map(|cluster| cluster.with_tokens())
-            .ok_or_else(|| Refusal::NotFound("the cluster".to_owned()))
+            .ok_or_else(|| Error::not_found("the cluster"))
     }
 }

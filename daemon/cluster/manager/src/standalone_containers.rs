@@ -1,7 +1,8 @@
 //! Standalone containers: made, and changed, as users ask.
 
 use crate::Manager;
-use controlapi::{Refusal, services, standalone};
+use controlapi::{services, standalone};
+use model::errdefs::Error;
 use model::{
     NetworkAttachmentConfig, NetworkId, Node, NodeId, NodeState, ServiceId, StandaloneChange, Task, TaskState,
 };
@@ -16,21 +17,21 @@ impl Manager {
     /// Makes a standalone container and waits until its board has it ready to start, however long its image takes.
     ///
     /// # Errors
-    /// [`Refusal`] if it can't be, no board will do, or the board could not make it. Then nothing is left of it, nor if whoever asked
-    /// does not wait any more. If another manager leads by then, it is [`Refusal::Unavailable`], and the container stays until that one
+    /// [`Error`] if it can't be, no board will do, or the board could not make it. Then nothing is left of it, nor if whoever asked
+    /// does not wait any more. If another manager leads by then, it is [`Error::Unavailable`], and the container stays until that one
     /// discards it.
-    pub async fn create_container(&self, asked: services::ServiceRequest) -> Result<Task, Refusal> {
+    pub async fn create_container(&self, asked: services::ServiceRequest) -> Result<Task, Error> {
         let (reply, made) = oneshot::channel();
         let manager = self.clone();
         tokio::spawn(async move { manager.make_container(asked, reply).await });
-        let closing = || Refusal::Unavailable("this manager closes".to_owned());
+        let closing = || Error::Unavailable("this manager closes".to_owned());
         made.await.unwrap_or_else(|_| Err(closing()))
     }
 
     async fn make_container(
         &self,
         asked: services::ServiceRequest,
-        mut reply: oneshot::Sender<Result<Task, Refusal>>,
+        mut reply: oneshot::Sender<Result<Task, Error>>,
     ) {
         let name = asked.spec.name.clone();
         let id = match self.create_service(asked).await {
@@ -59,9 +60,9 @@ impl Manager {
         }
     }
 
-    async fn discard(&self, id: &ServiceId) -> Result<(), Refusal> {
+    async fn discard(&self, id: &ServiceId) -> Result<(), Error> {
         match self.remove_container(id, true).await {
-            Err(Refusal::NotFound(_)) => Ok(()),
+            Err(Error::NotFound(_)) => Ok(()),
             removed => removed,
         }
     }
@@ -69,8 +70,8 @@ impl Manager {
     /// Removes those of these containers that are there. Leaders that went away had begun them, and nobody got their ids.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn discard_containers(&self, ids: &[ServiceId]) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn discard_containers(&self, ids: &[ServiceId]) -> Result<(), Error> {
         for id in ids {
             // The request for it may still be under way here.
             self.store().note_removed(Key::Service(id.clone()));
@@ -83,7 +84,7 @@ impl Manager {
         Ok(())
     }
 
-    async fn made_ready(&self, id: &ServiceId) -> Result<Task, Refusal> {
+    async fn made_ready(&self, id: &ServiceId) -> Result<Task, Error> {
         let (mut views, mut reports) = (self.store().watch(), self.reported());
         let (mut planned, mut all_heard) = (self.inner.planned.subscribe(), None);
         let replaced = self.replaced();
@@ -95,14 +96,14 @@ impl Manager {
             reports.borrow_and_update();
             let seen = self.seen();
             if seen.view.service(id).is_none() {
-                return Err(Refusal::NotFound("the container".to_owned()));
+                return Err(Error::not_found("the container"));
             }
             if let Some(task) = standalone::task(&seen.view, id) {
                 let task = seen.task(task);
                 let state = task.status.state;
-                let why = task.status.err.clone();
+                let (why, reason) = (task.status.err.clone(), task.status.reason);
                 if state.is_final() {
-                    return Err(Refusal::Internal(why.unwrap_or_else(|| state.to_string())));
+                    return Err(Error::Internal(why.unwrap_or_else(|| state.to_string())).because(reason));
                 }
                 if state >= TaskState::Ready {
                     return Ok(task);
@@ -115,12 +116,12 @@ impl Manager {
                     // Nor has it been planned with those that have one since a moment ago.
                     && planned_from >= *all_heard.get_or_insert_with(|| *reports.borrow())
                 {
-                    return Err(Refusal::Unavailable(why));
+                    return Err(Error::Unavailable(why).because(reason));
                 }
                 let node = task.node_id.as_ref().and_then(|id| seen.view.node(id));
                 if let Some(node) = node.filter(|node| seen.node(node).status.state == NodeState::Down) {
                     let name = &node.description.hostname;
-                    return Err(Refusal::Unavailable(format!(
+                    return Err(Error::Unavailable(format!(
                         "{name}, which was to run it, is down"
                     )));
                 }
@@ -132,7 +133,7 @@ impl Manager {
                 () = &mut replaced => break,
             }
         }
-        Err(Refusal::Unavailable("another manager leads now".to_owned()))
+        Err(Error::Unavailable("another manager leads now".to_owned()))
     }
 
     /// Waits until another manager leads, or this one closes. One that loses its lead for a moment may be elected again.
@@ -146,16 +147,16 @@ impl Manager {
 
     async fn edit_container(
         &self,
-        mut decide: impl FnMut(&View) -> Result<Transaction, Refusal>,
-    ) -> Result<(), Refusal> {
+        mut decide: impl FnMut(&View) -> Result<Transaction, Error>,
+    ) -> Result<(), Error> {
         self.change(|view| Ok((decide(view)?, ()))).await
     }
 
     /// Removes a standalone container, with its anonymous volumes if `volumes`.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_container(&self, id: &ServiceId, volumes: bool) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_container(&self, id: &ServiceId, volumes: bool) -> Result<(), Error> {
         self.edit_container(|view| standalone::remove(view, id, volumes))
             .await
     }
@@ -163,8 +164,8 @@ impl Manager {
     /// Removes standalone containers by one transaction. Their volumes stay.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_containers(&self, ids: &[ServiceId]) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_containers(&self, ids: &[ServiceId]) -> Result<(), Error> {
         self.edit_container(|view| Ok(standalone::remove_all(view, ids)))
             .await
     }
@@ -172,8 +173,8 @@ impl Manager {
     /// Gives a standalone container another name.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn rename_container(&self, id: &ServiceId, name: &str) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn rename_container(&self, id: &ServiceId, name: &str) -> Result<(), Error> {
         let now = self.now();
         self.edit_container(|view| standalone::rename(view, id, name, now))
             .await
@@ -182,8 +183,8 @@ impl Manager {
     /// Gives a standalone container another restart policy and other limits.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn change_container(&self, id: &ServiceId, change: &StandaloneChange) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn change_container(&self, id: &ServiceId, change: &StandaloneChange) -> Result<(), Error> {
         let now = self.now();
         self.edit_container(|view| standalone::change(view, id, change, now))
             .await
@@ -192,12 +193,12 @@ impl Manager {
     /// Puts a standalone container into one more network.
     ///
     /// # Errors
-    /// [`Refusal`]
+    /// [`Error`]
     pub async fn connect_container(
         &self,
         id: &ServiceId,
         config: NetworkAttachmentConfig,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Error> {
         let now = self.now();
         self.edit_container(|view| standalone::connect(view, id, config.clone(), now))
             .await
@@ -206,8 +207,8 @@ impl Manager {
     /// Takes a standalone container out of a network.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn disconnect_container(&self, id: &ServiceId, network: &NetworkId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn disconnect_container(&self, id: &ServiceId, network: &NetworkId) -> Result<(), Error> {
         let now = self.now();
         self.edit_container(|view| standalone::disconnect(view, id, network.as_str(), now))
             .await

@@ -1,7 +1,8 @@
 //! Requests for replicated volumes.
 
 use crate::Manager;
-use controlapi::{Refusal, volumes};
+use controlapi::volumes;
+use model::errdefs::Error;
 use model::{NodeId, ReplicatedVolumeSpec, Timestamp, VolumeId};
 use state::{Transaction, View};
 use std::time::Duration;
@@ -13,8 +14,8 @@ impl Manager {
     /// Makes a replicated volume with this id, unless it is there already.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn create_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn create_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
         let (now, reports) = (self.now(), self.inner.reported.reports());
         // Nobody becomes a manager meanwhile who could not read it.
         let _claim = self.inner.claims.lock().await;
@@ -28,8 +29,8 @@ impl Manager {
     /// Changes a replicated volume: a larger size, other labels, another number of copies.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn update_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn update_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
         let (now, reports) = (self.now(), self.inner.reported.reports());
         self.change(|view| Ok((volumes::update(view, &reports, id, spec.clone(), now)?, ())))
             .await
@@ -38,8 +39,8 @@ impl Manager {
     /// Goes on with the outdated copy on a board, since the other one is lost.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn accept_outdated_copy(&self, id: &VolumeId, board: &str) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn accept_outdated_copy(&self, id: &VolumeId, board: &str) -> Result<(), Error> {
         let (now, reports) = (self.now(), self.inner.reported.reports());
         self.change(|view| {
             let accepted = volumes::accept_outdated(view, &reports, id, board, now)?;
@@ -51,8 +52,8 @@ impl Manager {
     /// Gives the name of a volume whose boards are all lost to the one that its backup was restored to.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Error> {
         let (now, reports) = (self.now(), self.inner.reported.reports());
         self.change(|view| {
             let replaced = volumes::replace_lost(view, &reports, lost, new, now)?;
@@ -64,8 +65,8 @@ impl Manager {
     /// Has a replicated volume go to a board, and the tasks that use it; without a board it stays where it is.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn move_volume(&self, id: &VolumeId, board: &str) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn move_volume(&self, id: &VolumeId, board: &str) -> Result<(), Error> {
         let (now, reports) = (self.now(), self.inner.reported.reports());
         self.change(|view| {
             let moved = volumes::move_to(view, &reports, id, board, now, &mut rand::rng())?;
@@ -77,8 +78,8 @@ impl Manager {
     /// Removes a replicated volume that nothing uses, with its files on all boards.
     ///
     /// # Errors
-    /// [`Refusal`]
-    pub async fn remove_volume(&self, id: &VolumeId) -> Result<(), Refusal> {
+    /// [`Error`]
+    pub async fn remove_volume(&self, id: &VolumeId) -> Result<(), Error> {
         // `docker compose down --volumes` removes it right after its containers, whose end the managers learn a moment later.
         let (mut views, reports) = (self.inner.store.watch(), self.inner.reported.reports());
         let released = views.wait_for(|view| !volumes::is_being_released(view, &reports, id));
@@ -94,18 +95,13 @@ impl Manager {
         view: &View,
         transaction: &mut Transaction,
         now: Timestamp,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Error> {
         let reports = self.inner.reported.reports();
         volumes::add_mounted(view, &reports, transaction, now, &mut rand::rng())
     }
 
     /// Marks the other copy of a volume as outdated, for its writer. Gives the volume's new generation once that is committed.
-    pub(crate) async fn outdate_peer(
-        &self,
-        node: &NodeId,
-        id: &VolumeId,
-        epoch: u64,
-    ) -> Result<u64, Refusal> {
+    pub(crate) async fn outdate_peer(&self, node: &NodeId, id: &VolumeId, epoch: u64) -> Result<u64, Error> {
         let now = self.now();
         self.change(|view| volumes::outdate_peer(view, node, id, epoch, now))
             .await

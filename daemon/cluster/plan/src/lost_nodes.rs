@@ -56,6 +56,7 @@ fn orphan(draft: &mut Draft<'_>, task: &Task, host_state: HostState) {
             state: TaskState::Orphaned,
             message: "orphaned".to_owned(),
             err: Some(err.to_owned()),
+            reason: None,
             ..task.status.clone()
         };
     });

@@ -19,6 +19,7 @@ pub mod parts;
 mod pool;
 mod probe;
 mod protocol;
+mod refusal;
 mod server;
 
 use bytes::Bytes;

@@ -2,6 +2,7 @@
 
 use crate::{Change, Key, Object, Transaction, View};
 use model::Version;
+use model::errdefs;
 use serde::{Deserialize, Serialize};
 
 /// The reason why a transaction was not applied. Nothing of it was.
@@ -19,6 +20,16 @@ pub enum Conflict {
     /// Another object of its kind has the name.
     #[error("name conflicts with an existing object: {0}")]
     NameTaken(String),
+}
+
+impl From<Conflict> for errdefs::Error {
+    fn from(conflict: Conflict) -> Self {
+        match conflict {
+            Conflict::Stale(_) => Self::out_of_sequence(),
+            Conflict::Missing(key) => Self::not_found(key),
+            Conflict::Exists(_) | Conflict::NameTaken(_) => Self::exists(conflict.to_string()),
+        }
+    }
 }
 
 impl View {

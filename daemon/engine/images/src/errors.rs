@@ -23,6 +23,7 @@ pub(crate) fn invalid(error: Error) -> errdefs::Error {
 pub(crate) fn unavailable(error: Error) -> errdefs::Error {
     match error {
         Error::Fatal(text) => errdefs::Error::NotFound(text),
+        Error::Because(reason, text) => errdefs::Error::NotFound(text).because(reason),
         error => failed(error),
     }
 }

@@ -93,6 +93,7 @@ impl Images {
         };
         match (error, other) {
             (Error::Fatal(text), Some(_)) => Error::Fatal(advised(text)),
+            (Error::Because(reason, text), Some(_)) => Error::Because(reason, advised(text)),
             (Error::Temporary(text), Some(_)) => Error::Temporary(advised(text)),
             (error, _) => error,
         }

@@ -96,7 +96,7 @@ impl Backend {
 #[async_trait]
 impl Backups for Backend {
     async fn settings(&self) -> Result<Option<Secret>, Error> {
-        let merged = self.manager()?.merged().await.map_err(super::errors::refused)?;
+        let merged = self.manager()?.merged().await?;
         let secret = merged
             .view
             .secrets()

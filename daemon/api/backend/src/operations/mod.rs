@@ -14,9 +14,9 @@ mod steps;
 pub(crate) use steps::Steps;
 
 use super::Backend;
-use super::errors::refused;
 use async_trait::async_trait;
 use bytes::Bytes;
+use model::errdefs::REASON_HEADER;
 use model::{LocalVolume, Node, NodeId, Operation, OperationId, OperationSpec, StepEvent, StepRequest};
 use server::Error;
 use server::backend::operations::Operations;
@@ -29,19 +29,28 @@ const MAX_ERROR: usize = 64 << 10;
 #[async_trait]
 impl Operations for Backend {
     async fn list(&self) -> Result<Vec<Operation>, Error> {
-        Ok(self.manager()?.merged().await.map_err(refused)?.operations())
+        Ok(self.manager()?.merged().await?.operations())
     }
 
     async fn create(&self, id: &OperationId, spec: &OperationSpec) -> Result<(), Error> {
-        self.manager()?.create_operation(id, spec).await.map_err(refused)
+        self.manager()?
+            .create_operation(id, spec)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn cancel(&self, id: &OperationId) -> Result<(), Error> {
-        self.manager()?.cancel_operation(id).await.map_err(refused)
+        self.manager()?
+            .cancel_operation(id)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn choose_copy(&self, name: &str, node: Option<&NodeId>) -> Result<(), Error> {
-        self.manager()?.choose_copy(name, node).await.map_err(refused)
+        self.manager()?
+            .choose_copy(name, node)
+            .await
+            .map_err(Error::with_grpc_prefix)
     }
 
     async fn perform(&self, request: StepRequest) -> Result<Stream<StepEvent>, Error> {
@@ -78,11 +87,13 @@ impl Backend {
             .body(once(body))
             .map_err(|error| Error::Internal(error.to_string()))?;
         let answer = self.ask_node(node, request).await?;
+        let reason = answer.headers().get(REASON_HEADER).cloned();
         let (status, body) = (answer.status(), answer.into_body());
         match status.is_success() {
             true => Ok(body),
             false => Err(Error::from_answer(
                 status.as_u16(),
+                reason.as_ref().map(AsRef::as_ref),
                 &whole(body, MAX_ERROR).await?,
             )),
         }

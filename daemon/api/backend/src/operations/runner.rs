@@ -1,9 +1,7 @@
 //! While this board leads, it has the current step of each operation performed, and reports the outcome to the plan.
 
 use crate::Backend;
-use crate::errors::refused;
 use containers::Cluster as _;
-use controlapi::Refusal;
 use futures::{StreamExt as _, TryStreamExt as _};
 use manager::Manager;
 use model::{Action, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
@@ -104,7 +102,7 @@ async fn attempt(
     request: &StepRequest,
 ) -> Result<StepEvent, Error> {
     // A leader that was cut off must not repeat a step that its successor is past.
-    let cluster = manager.merged().await.map_err(refused)?;
+    let cluster = manager.merged().await?;
     if let Action::Backup(work) = &step.action {
         let node = step
             .node
@@ -155,14 +153,13 @@ async fn on_leader(manager: &Manager, action: &Action) -> Result<StepOutput, Err
     let done = match action {
         Action::CreateReplicated(id, spec) => manager.create_volume(id, spec.clone()).await,
         Action::RemoveReplicated(id) => match manager.remove_volume(id).await {
-            Err(Refusal::NotFound(_)) => Ok(()),
+            Err(Error::NotFound(_)) => Ok(()),
             removed => removed,
         },
         other => return Err(Error::Invalid(format!("{other:?} is a step for a board"))),
     };
-    done.map(|()| StepOutput::default())
-        .map_err(|refusal| match refusal {
-            Refusal::Unavailable(reason) => Error::Unavailable(reason),
-            refusal => Error::Conflict(refusal.text()),
-        })
+    done.map(|()| StepOutput::default()).map_err(|error| match error {
+        Error::Unavailable(_) => error,
+        error => Error::Conflict(error.to_string()),
+    })
 }

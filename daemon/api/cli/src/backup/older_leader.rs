@@ -4,13 +4,13 @@ use super::request;
 use super::restore_steps::show;
 use super::settings::Settings;
 use anyhow::ensure;
-use client::{ApiClient, Refused, Upload};
+use client::{ApiClient, Upload};
 use http::Method;
 use model::{Backup, Cluster, Contents, LocalVolume, Node, TrustedWorkers};
 use serde_json::{Value, json};
 
 pub(super) fn is_cause_of(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<Refused>().is_some_and(Refused::is_unknown)
+    client::is_unknown_route(error)
 }
 
 /// The local volumes of these names, as the boards report them.

@@ -14,7 +14,7 @@ use crate::question::confirm;
 use crate::terminal::show_progress;
 use crate::volume::{discard, keep_open, remove, when_closed};
 use anyhow::{Context as _, bail, ensure};
-use client::{ApiClient, Refused, explain_older_release, status};
+use client::{ApiClient, explain_older_release, is_missing, status};
 use http::Method;
 use model::{
     Node, NodeId, NodeState, REPLICATED, ReplicatedVolume, Service, VolumeId, is_being_filled, restoring_name,
@@ -149,9 +149,9 @@ async fn restore(
     }
     let path = format!("/bramble/volumes/{volume}/replace-lost?lost={}", lost.id);
     let replaced = when_closed(api_client, &path, async |_| anyhow::Ok(())).await;
-    replaced.map_err(|error| match error.downcast_ref::<Refused>() {
-        Some(refused) if refused.is_missing() => error.context(GONE),
-        _ => explain_older_release(error, "the leader", "do this"),
+    replaced.map_err(|error| match is_missing(&error) {
+        true => error.context(GONE),
+        false => explain_older_release(error, "the leader", "do this"),
     })?;
     println!("{name} is restored, and its services and containers are starting");
     tell_problems(&problems);

@@ -3,7 +3,7 @@
 use super::Snapshot;
 use crate::terminal::{percent, show_progress};
 use anyhow::{Context as _, bail};
-use client::{ApiClient, Refused, Upload};
+use client::{ApiClient, Upload, is_missing};
 use http::Method;
 use model::Volume;
 use serde_json::Value;
@@ -74,12 +74,10 @@ pub(super) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<O
 
 /// None only if the API reports that the object does not exist.
 fn unless_missing<T>(asked: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
-    asked
-        .map(Some)
-        .or_else(|error| match error.downcast_ref::<Refused>() {
-            Some(refused) if refused.is_missing() => Ok(None),
-            _ => Err(error),
-        })
+    match asked {
+        Err(error) if is_missing(&error) => Ok(None),
+        asked => asked.map(Some),
+    }
 }
 
 #[cfg(test)]
@@ -89,8 +87,9 @@ mod tests {
     #[test]
     fn what_can_not_be_asked_for_is_not_taken_for_missing() {
         let refused = |status| {
-            let message = String::new();
-            unless_missing::<()>(Err(Refused { status, message }.into()))
+            unless_missing::<()>(Err(
+                model::errdefs::Error::from_status(status, String::new()).into()
+            ))
         };
         assert!(matches!(refused(404), Ok(None)));
         assert!(refused(503).is_err() && unless_missing::<()>(Err(anyhow::anyhow!("no answer"))).is_err());

@@ -7,7 +7,7 @@ use super::step::{
     Cluster, ClusterNode, Progress, Step, blockers, explain_stop, next_step, protocol_blocker,
 };
 use anyhow::bail;
-use client::{ApiClient, Refused};
+use client::ApiClient;
 use http::Method;
 use model::Availability;
 use serde::{Deserialize, Serialize};
@@ -316,11 +316,7 @@ impl Run<'_> {
     /// Retries a change that failed for a temporary reason, with the same timeout as polling the cluster.
     async fn try_change(&mut self, changed: anyhow::Result<()>) -> anyhow::Result<()> {
         match changed {
-            Err(error)
-                if error
-                    .downcast_ref::<Refused>()
-                    .is_none_or(|refused| refused.status >= 500) =>
-            {
+            Err(error) if client::status(&error).is_none_or(|status| status >= 500) => {
                 self.follower.note(&format!("waiting for the cluster: {error:#}"));
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 Ok(())

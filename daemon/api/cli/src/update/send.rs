@@ -2,7 +2,6 @@
 
 use super::rollout::{CHECK_INTERVAL, Run, boards};
 use super::step::{Cluster, Step};
-use client::Refused;
 use serde_json::Value;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -87,9 +86,8 @@ impl Run<'_> {
                 ));
             }
             (Ok(Err(error)), _) => {
-                let refused = error.downcast_ref::<Refused>();
                 // Another run's bundle is being installed, or the board is unreachable: retry.
-                if refused.is_none_or(|refused| matches!(refused.status, 409 | 503))
+                if client::status(&error).is_none_or(|status| matches!(status, 409 | 503))
                     && !self.over_time(&Step::Send(id.to_owned()))
                 {
                     self.rollout.progress.sent.remove(id);

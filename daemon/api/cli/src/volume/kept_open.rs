@@ -2,7 +2,7 @@
 //! runs.
 
 use anyhow::Context as _;
-use client::{ApiClient, Refused, status};
+use client::{ApiClient, is_missing, status};
 use http::Method;
 use serde_json::Value;
 use std::time::Duration;
@@ -58,11 +58,10 @@ pub(crate) async fn when_closed(
         let Err(error) = api_client.ask(Method::POST, path, None).await else {
             return Ok(());
         };
-        let refused = error.downcast_ref::<Refused>();
         match status(&error) {
             // The managers are electing a leader, and the previous leader may have made the change.
             Some(503) => may_be_done = true,
-            Some(404) if may_be_done && refused.is_some_and(Refused::is_missing) => return Ok(()),
+            Some(404) if may_be_done && is_missing(&error) => return Ok(()),
             // The volume is still open.
             Some(409) => {}
             _ => return Err(error),

@@ -96,7 +96,9 @@ impl Containers {
         };
         match self.cluster.create_network(None, spec).await {
             // Another container with links came first.
-            Err(Error::Conflict(text)) => self.known_link_network().await?.ok_or(Error::Conflict(text)),
+            Err(error) if matches!(error.kind(), Error::Conflict(_)) => {
+                self.known_link_network().await?.ok_or(error)
+            }
             created => Ok(created?.to_string()),
         }
     }

@@ -136,7 +136,8 @@ impl Containers {
                 .create_container(service.clone(), spec, standalone, node)
         };
         let mut created = begin().await;
-        if !earlier.is_empty() && matches!(created, Err(Error::Conflict(_) | Error::Invalid(_))) {
+        let failed = created.as_ref().err().map(Error::kind);
+        if !earlier.is_empty() && matches!(failed, Some(Error::Conflict(_) | Error::Invalid(_))) {
             // This very leader may have been asked before, and have gone on: an earlier one has taken the name or a port only now.
             self.cluster.discard_containers(&earlier).await?;
             created = begin().await;

@@ -4,6 +4,7 @@ use super::new_container::NewContainer;
 use crate::volumes::home;
 use crate::{Containers, Error};
 use model::Node;
+use model::errdefs::Reason;
 use spec::Constraint;
 
 /// The board that has a container's volumes.
@@ -15,15 +16,11 @@ pub(super) struct VolumesBoard {
 }
 
 impl VolumesBoard {
-    /// Adds to an error what its reader has to know.
+    /// Adds the board's name to the error for a missing bind source: the user expects the container on another board.
     pub fn explain(&self, error: Error) -> Error {
-        match error {
-            Error::Internal(text)
-                if text.contains("bind source path does not exist") && !self.elsewhere.is_empty() =>
-            {
-                Error::Invalid(format!("{text}{}", self.elsewhere))
-            }
-            error => error,
+        match error.is(Reason::MissingBindSource) && !self.elsewhere.is_empty() {
+            true => Error::Invalid(format!("{error}{}", self.elsewhere)).because(error.reason()),
+            false => error,
         }
     }
 }
@@ -82,5 +79,25 @@ impl Containers {
         }
         new.warnings.extend(home.warnings);
         Ok(Some(board))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_bind_source_is_recognised_by_its_reason() {
+        let board = VolumesBoard {
+            node: "n2".to_owned(),
+            elsewhere: ": on board-2".to_owned(),
+        };
+        let explained = board.explain(Error::internal("reworded").because(Reason::MissingBindSource));
+        assert_eq!(
+            explained,
+            Error::invalid("reworded: on board-2").because(Reason::MissingBindSource)
+        );
+        let other = Error::internal("bind source path does not exist");
+        assert_eq!(board.explain(other.clone()), other);
     }
 }

@@ -1,12 +1,12 @@
-//! Errors as answers in Docker's form: the kind's status, and `{"message": …}`.
+//! Errors as responses in Docker's form: the kind's status and `{"message": …}`. The reason is sent as a header.
 
 use axum::Json;
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
-use model::errdefs::Error;
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use model::errdefs::{Error, REASON_HEADER};
 use serde_json::json;
 
-/// An error that a handler answers with.
+/// An error that a handler responds with.
 #[derive(Debug)]
 pub struct HttpError(pub Error);
 
@@ -19,6 +19,12 @@ impl From<Error> for HttpError {
 impl IntoResponse for HttpError {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.0.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        (status, Json(json!({ "message": self.0.to_string() }))).into_response()
+        let reason = self.0.reason().map(|reason| (REASON_HEADER, reason.to_string()));
+        (
+            status,
+            AppendHeaders(reason),
+            Json(json!({ "message": self.0.to_string() })),
+        )
+            .into_response()
     }
 }

@@ -13,5 +13,5 @@ pub(crate) async fn not_implemented(request: Request) -> HttpError {
 
 /// The answer where there is no route.
 pub(crate) async fn no_such_page() -> HttpError {
-    Error::NotFound("page not found".to_owned()).into()
+    Error::unknown_route().into()
 }

@@ -36,7 +36,7 @@ async fn answer(State(state): State<ApiState>, request: Request) -> Result<Respo
     let (id, rest) = asked
         .strip_prefix("/bramble/nodes/")
         .and_then(|rest| rest.split_once('/'))
-        .ok_or_else(|| Error::NotFound("page not found".to_owned()))?;
+        .ok_or_else(Error::unknown_route)?;
     let there = format!("/bramble/board/{rest}");
     if let Some(node) = state.other_board(id).await? {
         return Ok(pass(&*state.backend, &node, request, &there).await?);

@@ -35,9 +35,7 @@ pub(crate) async fn distribution(
     Path(rest): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<Distribution>, HttpError> {
-    let name = rest
-        .strip_suffix("/json")
-        .ok_or_else(|| Error::NotFound("page not found".to_owned()))?;
+    let name = rest.strip_suffix("/json").ok_or_else(Error::unknown_route)?;
     let found = state.backend.resolve_image(name, registry_auth(&headers)).await;
     let notes = &state.unconfirmed_images;
     match &found {

@@ -49,6 +49,7 @@ fn rejected(status: TaskStatus, error: &serde_json::Error, now: Timestamp) -> Ta
         timestamp: now,
         state,
         err: Some(unreadable("the task", error)),
+        reason: None,
         ..status
     }
 }

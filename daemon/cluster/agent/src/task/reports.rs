@@ -84,6 +84,7 @@ pub(super) async fn failure(worker: &WorkerState, task: &mut Task, error: &Error
         TaskState::Failed
     };
     task.status.err = Some(error.to_string());
+    task.status.reason = error.reason();
     task.status.timestamp = (worker.now)();
     worker.report(task).await;
 }

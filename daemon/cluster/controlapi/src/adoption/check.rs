@@ -1,6 +1,7 @@
 //! Checks of what a board brings: it can be in this cluster, and is the board's own.
 
-use crate::{Refusal, networks, standalone, subnets, validate};
+use crate::{networks, standalone, subnets, validate};
+use model::errdefs::Error;
 use model::{FileKey, Network, NetworkId, Node, NodeId, Service, Task};
 use plan::ipam::TakenSubnets;
 use state::{Format, View};
@@ -12,10 +13,10 @@ pub(super) fn with_free_subnets(
     taken: &TakenSubnets,
     network: &Network,
     is_member: bool,
-) -> Result<Network, Refusal> {
+) -> Result<Network, Error> {
     let name = &network.spec.name;
     let refuse = |why: String| {
-        Err(Refusal::precondition(match is_member {
+        Err(Error::precondition(match is_member {
             true => format!("its network {name} can't be restored: {why}"),
             false => format!(
                 "network {name} of this board can't join the swarm: {why}. Remove it first (docker network rm {name}), and make it anew \
@@ -31,7 +32,7 @@ pub(super) fn with_free_subnets(
     };
     // Its board has checked that, but a node could say anything.
     if let Err(refusal) = subnets::subnet(&subnet.to_string()) {
-        return refuse(refusal.text());
+        return refuse(refusal.to_string());
     }
     let mut others = view.networks();
     if network.lan().is_some() {
@@ -67,10 +68,10 @@ pub(super) fn check(
     service: &Service,
     task: &Task,
     is_member: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), Error> {
     let name = &service.spec.name;
     let refuse = |why: String| {
-        Err(Refusal::precondition(match is_member {
+        Err(Error::precondition(match is_member {
             true => why,
             false => format!(
                 "container {name} of this board can't join the swarm: {why}. Remove it first (docker rm -f {name})"
@@ -135,7 +136,7 @@ pub(super) fn check(
     }
     let checked = spec.endpoint_spec.as_ref().map_or(Ok(()), validate::ports);
     match checked.and_then(|()| networks::ports(view, Some(&service.id), &spec, true)) {
-        Err(refusal) => refuse(refusal.text()),
+        Err(refusal) => refuse(refusal.to_string()),
         Ok(()) => Ok(()),
     }
 }

@@ -8,8 +8,9 @@ mod check;
 mod kept;
 mod rename;
 
-use crate::{Refusal, standalone, subnets};
+use crate::{standalone, subnets};
 use check::{check, with_free_subnets};
+use model::errdefs::Error;
 use model::{Network, NetworkId, NodeId, PREDEFINED, Service, Task, Timestamp};
 use rename::{free_name, moved, rename};
 use state::{Transaction, View};
@@ -77,11 +78,11 @@ impl JoiningBoard {
 /// The transaction that adopts them, without those that were adopted before.
 ///
 /// # Errors
-/// [`Refusal`] if one of them can't be in this cluster.
-pub fn adopt(view: &View, me: &NodeId, board: &JoiningBoard, now: Timestamp) -> Result<Transaction, Refusal> {
+/// [`Error`] if one of them can't be in this cluster.
+pub fn adopt(view: &View, me: &NodeId, board: &JoiningBoard, now: Timestamp) -> Result<Transaction, Error> {
     let node = view
         .node(me)
-        .ok_or_else(|| Refusal::NotFound(format!("node {me}")))?;
+        .ok_or_else(|| Error::not_found(format!("node {me}")))?;
     let hostname = node.description.hostname.as_str();
     let mut transaction = Transaction::new();
     let mut taken = subnets::taken(view);
@@ -93,7 +94,7 @@ pub fn adopt(view: &View, me: &NodeId, board: &JoiningBoard, now: Timestamp) -> 
         if let Some(known) = view.network(&network.id) {
             let same = (known.vni(), known.meta.created_at) == (network.vni(), network.meta.created_at);
             if !same {
-                return Err(Refusal::Conflict(format!(
+                return Err(Error::Conflict(format!(
                     "network {} is another one here",
                     network.id
                 )));

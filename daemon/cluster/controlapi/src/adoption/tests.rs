@@ -106,7 +106,7 @@ fn cluster(more: &Transaction) -> View {
     view.apply(2, &all).unwrap().apply(3, more).unwrap()
 }
 
-fn join(view: &View, brought: &JoiningBoard) -> Result<View, Refusal> {
+fn join(view: &View, brought: &JoiningBoard) -> Result<View, Error> {
     let transaction = adopt(view, &"new".into(), brought, NOW)?;
     Ok(view.apply(view.index() + 1, &transaction).unwrap())
 }

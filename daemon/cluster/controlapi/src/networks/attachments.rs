@@ -1,6 +1,6 @@
 //! Networks that the tasks of services are attached to.
 
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{Network, NetworkAttachmentConfig, PortConfig, ServiceSpec};
 use state::View;
 use std::collections::BTreeSet;
@@ -13,15 +13,15 @@ const ALIAS_LENGTH: usize = 253;
 /// tasks can be in them.
 ///
 /// # Errors
-/// [`Refusal`], in Docker's words where it has some.
-pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Refusal> {
+/// [`Error`], in Docker's words where it has some.
+pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Error> {
     let publishes = publishes(spec);
     // In a cluster that was founded just now there will be one in a moment.
     if publishes
         && view.cluster().is_some_and(|cluster| cluster.mesh_by_hand)
         && !view.networks().any(|network| network.is_ingress())
     {
-        return Err(Refusal::precondition(
+        return Err(Error::precondition(
             "service needs ingress network, but no ingress network is present: make one (docker network create --driver \
              overlay --ingress ingress)",
         ));
@@ -32,19 +32,19 @@ pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Refusal> {
         for network in networks.iter_mut() {
             attachment(view, network)?;
             if !seen.insert(network.target().to_owned()) {
-                return Err(Refusal::invalid(format!(
+                return Err(Error::invalid(format!(
                     "network {} is named twice",
                     network.target()
                 )));
             }
         }
         if seen.contains("host") && seen.len() > 1 {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "a task on the network host can't be in other networks",
             ));
         }
         if seen.contains("host") && publishes {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "EndpointSpec: a service on the network host can't publish ports with ingress mode: use mode=host",
             ));
         }
@@ -55,14 +55,14 @@ pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Refusal> {
 /// Services can't have addresses on the LAN; Docker's words.
 ///
 /// # Errors
-/// [`Refusal::Invalid`]
-pub(crate) fn for_services(view: &View, spec: &ServiceSpec) -> Result<(), Refusal> {
+/// [`Error::Invalid`]
+pub(crate) fn for_services(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
     let mut networks = spec
         .networks()
         .iter()
         .filter_map(|config| view.network(&config.target().into()));
     match networks.find(|network| network.lan().is_some()) {
-        Some(network) => Err(Refusal::invalid(format!(
+        Some(network) => Err(Error::invalid(format!(
             "network {} cannot be used with services. Only networks scoped to the swarm can be used, such as those created \
              with the overlay driver.",
             network.spec.name
@@ -71,23 +71,23 @@ pub(crate) fn for_services(view: &View, spec: &ServiceSpec) -> Result<(), Refusa
     }
 }
 
-pub(super) fn attachment(view: &View, config: &mut NetworkAttachmentConfig) -> Result<(), Refusal> {
+pub(super) fn attachment(view: &View, config: &mut NetworkAttachmentConfig) -> Result<(), Error> {
     for alias in config.aliases.iter().flatten() {
         let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         if alias.is_empty() || alias.len() > ALIAS_LENGTH || !alias.chars().all(fits) {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "network alias {alias:?} must be valid as a DNS name"
             )));
         }
     }
     match config.target() {
-        "" => return Err(Refusal::invalid("TaskSpec: a network without a name")),
+        "" => return Err(Error::invalid("TaskSpec: a network without a name")),
         "bridge" | "host" => return Ok(()),
         // Only standalone containers have such settings.
         "none" if config.endpoint.is_some() => return Ok(()),
         _ if config.endpoint.is_some() && config.container().is_some() => return Ok(()),
         "none" => {
-            return Err(Refusal::invalid(
+            return Err(Error::invalid(
                 "network none cannot be used with services. Only networks scoped to the swarm can be used, such as \
                  those created with the overlay driver.",
             ));
@@ -95,15 +95,15 @@ pub(super) fn attachment(view: &View, config: &mut NetworkAttachmentConfig) -> R
         _ => {}
     }
     let network = find(view, config.target())
-        .ok_or_else(|| Refusal::NotFound(format!("network {}", config.target())))?;
+        .ok_or_else(|| Error::not_found(format!("network {}", config.target())))?;
     if network.is_ingress() {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "Service cannot be explicitly attached to the ingress network {:?}",
             network.spec.name
         )));
     }
     if network.is_config_only() {
-        return Err(Refusal::Forbidden(
+        return Err(Error::Forbidden(
             "cannot create endpoint on configuration-only network".to_owned(),
         ));
     }
@@ -115,7 +115,7 @@ pub(super) fn attachment(view: &View, config: &mut NetworkAttachmentConfig) -> R
 }
 
 /// Docker's rules and words for an address that a container asks for.
-fn own_address(network: &Network, address: Ipv4Addr) -> Result<(), Refusal> {
+fn own_address(network: &Network, address: Ipv4Addr) -> Result<(), Error> {
     let why = match network.asked().and_then(|asked| asked.subnet.as_ref()) {
         None => "user specified IP address is supported only when connecting to networks with user configured subnets"
             .to_owned(),
@@ -124,7 +124,7 @@ fn own_address(network: &Network, address: Ipv4Addr) -> Result<(), Refusal> {
         }
         Some(_) => return Ok(()),
     };
-    Err(Refusal::invalid(format!(
+    Err(Error::invalid(format!(
         "invalid config for network {}: invalid endpoint settings:\n{why}",
         network.spec.name
     )))

@@ -1,6 +1,6 @@
 //! Drivers of networks, and their options.
 
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{Driver, ENCRYPTED_OPTION, MTU_OPTION};
 use state::View;
 
@@ -12,10 +12,10 @@ const IPVLAN_MODES: [&str; 3] = ["l2", "l3", "l3s"];
 /// So many boards are named in a refusal.
 const BOARDS_NAMED: usize = 10;
 /// Docker's words for a way of being tied to the LAN that a driver does not know.
-fn lan_mode(driver: &str, asked: &str, known: &[&str]) -> Result<(), Refusal> {
+fn lan_mode(driver: &str, asked: &str, known: &[&str]) -> Result<(), Error> {
     match asked.is_empty() || known.contains(&asked) {
         true => Ok(()),
-        false => Err(Refusal::invalid(format!(
+        false => Err(Error::invalid(format!(
             "requested {driver} mode '{asked}' is not valid, '{}' mode is the {driver} driver default",
             known[0]
         ))),
@@ -23,12 +23,12 @@ fn lan_mode(driver: &str, asked: &str, known: &[&str]) -> Result<(), Refusal> {
 }
 
 /// Checks a driver and its options.
-pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Refusal> {
+pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Error> {
     let name = driver
         .and_then(|driver| driver.name.as_deref())
         .unwrap_or_default();
     if !matches!(name, "overlay" | "bridge" | "macvlan" | "ipvlan" | "") {
-        return Err(Refusal::Unimplemented(format!(
+        return Err(Error::Unimplemented(format!(
             "networks of the driver {name} can't be made here: use --driver overlay"
         )));
     }
@@ -37,13 +37,13 @@ pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Refusal> {
         match key.as_str() {
             MTU_OPTION if value.parse().is_ok_and(|mtu: u16| MTUS.contains(&mtu)) => {}
             MTU_OPTION => {
-                return Err(Refusal::invalid(format!(
+                return Err(Error::invalid(format!(
                     "invalid {MTU_OPTION} {value}: 576 to 9000 bytes are possible"
                 )));
             }
             ENCRYPTED_OPTION if matches!(value.as_str(), "" | "true" | "1" | "false" | "0") => {}
             ENCRYPTED_OPTION => {
-                return Err(Refusal::invalid(format!(
+                return Err(Error::invalid(format!(
                     "invalid {ENCRYPTED_OPTION} {value}: true or false"
                 )));
             }
@@ -57,7 +57,7 @@ pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Refusal> {
 }
 
 /// An encrypted network needs a board that can be in it; those that can't will get no task that is.
-pub(super) fn encryption(view: &View, name: &str) -> Result<(), Refusal> {
+pub(super) fn encryption(view: &View, name: &str) -> Result<(), Error> {
     if view.nodes().any(|node| node.description.wireguard.is_some()) {
         return Ok(());
     }
@@ -73,7 +73,7 @@ pub(super) fn encryption(view: &View, name: &str) -> Result<(), Refusal> {
     } else {
         String::new()
     };
-    Err(Refusal::precondition(format!(
+    Err(Error::precondition(format!(
         "network {name} can't be encrypted: the kernels of all boards ({}{more}) are without WireGuard. Nothing is carried \
          in the clear instead: load the kernel module wireguard on boards, or leave --opt encrypted out",
         boards.join(", ")

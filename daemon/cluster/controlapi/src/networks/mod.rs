@@ -8,9 +8,10 @@ pub(crate) use attachments::for_services;
 pub use attachments::resolve;
 pub use ports::ports;
 
-use crate::{Refusal, standalone, subnets, validate};
+use crate::{standalone, subnets, validate};
 use attachments::publishes;
 use driver::{driver, encryption};
+use model::errdefs::Error;
 use model::{
     Cluster, Meta, Network, NetworkAttachmentConfig, NetworkId, NetworkSpec, PREDEFINED, TaskState, Timestamp,
 };
@@ -19,18 +20,13 @@ use state::{Transaction, View};
 /// A new network with this id. Nothing, if that is there already: an earlier leader made it and could not answer.
 ///
 /// # Errors
-/// [`Refusal`] if the spec can't be right, its name or its subnet is taken, or the cluster's pools are used up.
-pub fn create(
-    view: &View,
-    id: &NetworkId,
-    spec: NetworkSpec,
-    now: Timestamp,
-) -> Result<Transaction, Refusal> {
+/// [`Error`] if the spec can't be right, its name or its subnet is taken, or the cluster's pools are used up.
+pub fn create(view: &View, id: &NetworkId, spec: NetworkSpec, now: Timestamp) -> Result<Transaction, Error> {
     if view.network(id).is_some() {
         return Ok(Transaction::new());
     }
     if view.networks().any(|other| other.spec.name == spec.name) || PREDEFINED.contains(&spec.name.as_str()) {
-        return Err(Refusal::Exists(format!("network {} already exists", spec.name)));
+        return Err(Error::exists(format!("network {} already exists", spec.name)));
     }
     let network = Network {
         id: id.clone(),
@@ -64,15 +60,15 @@ pub fn create(
 }
 
 /// The routing mesh has one network, and what that can be.
-fn mesh(view: &View, network: &Network) -> Result<(), Refusal> {
+fn mesh(view: &View, network: &Network) -> Result<(), Error> {
     if let Some(other) = view.networks().find(|other| other.is_ingress()) {
-        return Err(Refusal::Exists(format!(
+        return Err(Error::exists(format!(
             "ingress network ({}) is already present",
             other.id
         )));
     }
     if network.spec.attachable == Some(true) {
-        return Err(Refusal::invalid("ingress network cannot be attachable"));
+        return Err(Error::invalid("ingress network cannot be attachable"));
     }
     let refused = [
         (network.is_encrypted(), "--opt encrypted"),
@@ -80,7 +76,7 @@ fn mesh(view: &View, network: &Network) -> Result<(), Refusal> {
         (network.spec.internal == Some(true), "--internal"),
     ];
     match refused.into_iter().find(|(asked, _)| *asked) {
-        Some((_, option)) => Err(Refusal::Unimplemented(format!(
+        Some((_, option)) => Err(Error::Unimplemented(format!(
             "an ingress network can't have {option} here: ports are published by IPv4, to anybody who reaches a board"
         ))),
         None => Ok(()),
@@ -93,16 +89,16 @@ fn mesh(view: &View, network: &Network) -> Result<(), Refusal> {
 /// for one transaction, the network is still there after it, and the caller repeats this.
 ///
 /// # Errors
-/// [`Refusal`]
-pub fn remove(view: &View, id: &NetworkId) -> Result<Transaction, Refusal> {
+/// [`Error`]
+pub fn remove(view: &View, id: &NetworkId) -> Result<Transaction, Error> {
     let network = view
         .network(id)
-        .ok_or_else(|| Refusal::NotFound(format!("network {id}")))?;
+        .ok_or_else(|| Error::not_found(format!("network {id}")))?;
     let publisher = view
         .services()
         .find(|service| network.is_ingress() && publishes(&service.spec));
     if let Some(service) = publisher {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "ingress network cannot be removed because service {} depends on it",
             service.id
         )));
@@ -110,12 +106,12 @@ pub fn remove(view: &View, id: &NetworkId) -> Result<Transaction, Refusal> {
     let name = &network.spec.name;
     let is_made_from_it = |other: &Network| other.spec.config_from.as_ref() == Some(name);
     if network.is_config_only() && view.networks().any(|other| is_made_from_it(other)) {
-        return Err(Refusal::Forbidden(format!(
+        return Err(Error::Forbidden(format!(
             "configuration network {name:?} is in use"
         )));
     }
     if let Some(user) = user(view, id) {
-        return Err(Refusal::precondition(format!("network {id} is in use by {user}")));
+        return Err(Error::precondition(format!("network {id} is in use by {user}")));
     }
     let mut transaction = Transaction::new();
     if !standalone::lose_network(view, network, &mut transaction) {

@@ -1,6 +1,6 @@
 //! Ports that services publish: one belongs to one service.
 
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{PortProtocol, PortSpan, PublishMode, Service, ServiceId, ServiceSpec};
 use state::View;
 use std::collections::BTreeSet;
@@ -21,13 +21,13 @@ fn of_cluster(view: &View) -> impl Iterator<Item = ((PortProtocol, u16), &'stati
 /// No two services may publish one port: Swarm's rules and words. Standalone containers may, for only one of them can run with it.
 ///
 /// # Errors
-/// [`Refusal::Invalid`]
+/// [`Error::Invalid`]
 pub fn ports(
     view: &View,
     own: Option<&ServiceId>,
     spec: &ServiceSpec,
     is_standalone: bool,
-) -> Result<(), Refusal> {
+) -> Result<(), Error> {
     let (mut mesh, mut host) = (BTreeSet::new(), BTreeSet::new());
     for port in spec.ports() {
         let kind = if port.is_of_mesh() { &mut mesh } else { &mut host };
@@ -39,7 +39,7 @@ pub fn ports(
     if let Some((number, what)) =
         of_cluster(view).find(|(number, _)| mesh.contains(number) || host.contains(number))
     {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "port '{}' is already in use by the swarm itself: {what}",
             number.1
         )));
@@ -65,7 +65,7 @@ pub fn ports(
                 PublishMode::Ingress => (first_of(&mesh).or_else(|| first_of(&host)), "an ingress port"),
             };
             if let Some(number) = clash {
-                return Err(Refusal::invalid(format!(
+                return Err(Error::invalid(format!(
                     "port '{}' is already in use by service '{}' ({}) as {what}",
                     number.1, service.spec.name, service.id
                 )));

@@ -1,7 +1,7 @@
 //! References of containers to secrets and configs.
 
 use super::SecretOrConfig;
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{Config, ContainerSpec, FileTarget, Secret};
 use state::View;
 use std::collections::BTreeMap;
@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 /// Checks what a container's references say by themselves: complete, and no two at the same place.
 ///
 /// # Errors
-/// [`Refusal::Invalid`], in swarmkit's words.
-pub fn references(container: &ContainerSpec) -> Result<(), Refusal> {
+/// [`Error::Invalid`], in swarmkit's words.
+pub fn references(container: &ContainerSpec) -> Result<(), Error> {
     let secrets = container.secrets.iter().flatten();
     distinct::<Secret>(secrets.map(|used| {
         let complete = !used.secret_id.is_empty() && !used.secret_name.is_empty();
@@ -18,7 +18,7 @@ pub fn references(container: &ContainerSpec) -> Result<(), Refusal> {
     }))?;
     let configs = container.configs.iter().flatten();
     if configs.clone().any(|used| used.runtime.is_some()) {
-        return Err(Refusal::Unimplemented(
+        return Err(Error::Unimplemented(
             "configs for the runtime (credential specs of Windows) can't be used here".to_owned(),
         ));
     }
@@ -30,34 +30,34 @@ pub fn references(container: &ContainerSpec) -> Result<(), Refusal> {
 
 fn distinct<'a, D: SecretOrConfig>(
     references: impl Iterator<Item = (&'a str, bool, Option<&'a FileTarget>)>,
-) -> Result<(), Refusal> {
+) -> Result<(), Error> {
     let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
     for (name, complete, target) in references {
         if !complete {
-            return Err(Refusal::invalid(format!("malformed {} reference", D::KIND)));
+            return Err(Error::invalid(format!("malformed {} reference", D::KIND)));
         }
         let Some(target) = target else {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "malformed {} reference, no target provided",
                 D::KIND
             )));
         };
         if target.name.is_empty() || target.name.contains('\0') {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "malformed file {} reference, invalid target file name provided",
                 D::KIND
             )));
         }
         for (what, number) in [("UID", &target.uid), ("GID", &target.gid)] {
             if !number.is_empty() && number.parse::<u32>().is_err() {
-                return Err(Refusal::invalid(format!(
+                return Err(Error::invalid(format!(
                     "{} reference {name}: {what} {number} is not a number",
                     D::KIND
                 )));
             }
         }
         if let Some(other) = seen.insert(&target.name, name) {
-            return Err(Refusal::invalid(format!(
+            return Err(Error::invalid(format!(
                 "{} references '{name}' and '{other}' have a conflicting target: '{}'",
                 D::KIND,
                 target.name
@@ -70,8 +70,8 @@ fn distinct<'a, D: SecretOrConfig>(
 /// Checks that all that a container refers to is there.
 ///
 /// # Errors
-/// [`Refusal::Invalid`] with the names of those that are not.
-pub fn exist(view: &View, container: &ContainerSpec) -> Result<(), Refusal> {
+/// [`Error::Invalid`] with the names of those that are not.
+pub fn exist(view: &View, container: &ContainerSpec) -> Result<(), Error> {
     let secrets = container.secrets.iter().flatten();
     missing::<Secret>(
         secrets
@@ -86,13 +86,13 @@ pub fn exist(view: &View, container: &ContainerSpec) -> Result<(), Refusal> {
     )
 }
 
-fn missing<'a, D: SecretOrConfig>(names: impl Iterator<Item = &'a str>) -> Result<(), Refusal> {
+fn missing<'a, D: SecretOrConfig>(names: impl Iterator<Item = &'a str>) -> Result<(), Error> {
     let names: Vec<&str> = names.collect();
     if names.is_empty() {
         return Ok(());
     }
     let plural = if names.len() == 1 { "" } else { "s" };
-    Err(Refusal::invalid(format!(
+    Err(Error::invalid(format!(
         "{}{plural} not found: {}",
         D::KIND,
         names.join(", ")

@@ -1,18 +1,18 @@
 //! Networks of standalone containers.
 
 use super::{changed, find};
-use crate::Refusal;
 use crate::networks::resolve;
+use model::errdefs::Error;
 use model::{BRIDGE, Network, NetworkAttachmentConfig, ServiceId, ServiceSpec, Timestamp};
 use state::{Transaction, View, size};
 
 /// Standalone containers may only be in networks that were made for that (`--attachable`).
-pub(crate) fn attachable(view: &View, spec: &ServiceSpec) -> Result<(), Refusal> {
+pub(crate) fn attachable(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
     for config in spec.networks().iter().filter(|config| !config.is_local()) {
         if let Some(network) = view.network(&config.target().into())
             && network.spec.attachable != Some(true)
         {
-            return Err(Refusal::Forbidden(format!(
+            return Err(Error::Forbidden(format!(
                 "Could not attach to network {name}: network {name} not manually attachable (docker network create --attachable)",
                 name = network.spec.name
             )));
@@ -24,29 +24,29 @@ pub(crate) fn attachable(view: &View, spec: &ServiceSpec) -> Result<(), Refusal>
 /// One more network.
 ///
 /// # Errors
-/// [`Refusal`] if it can't be in that network, or is in it.
+/// [`Error`] if it can't be in that network, or is in it.
 pub fn connect(
     view: &View,
     id: &ServiceId,
     config: NetworkAttachmentConfig,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let (mut service, mut standalone) = find(view, id)?;
     let host = |config: &NetworkAttachmentConfig| config.target() == "host";
     if host(&config) || service.spec.networks().iter().any(host) {
-        return Err(Refusal::Forbidden(
+        return Err(Error::Forbidden(
             "container cannot be disconnected from host network or connected to host network".to_owned(),
         ));
     }
     let mut own = service.spec.networks().iter();
     if own.any(|own| own.container().is_some()) {
-        return Err(Refusal::Forbidden(
+        return Err(Error::Forbidden(
             "container sharing network namespace with another container or host cannot be connected to any other network"
                 .to_owned(),
         ));
     }
     if service.spec.networks().iter().any(|own| own.target() == "none") {
-        return Err(Refusal::Forbidden(
+        return Err(Error::Forbidden(
             "container cannot be connected to multiple networks with one of the networks in private (none) mode"
                 .to_owned(),
         ));
@@ -68,7 +68,7 @@ pub fn connect(
         .iter()
         .find(|other| Some(other.target()) == config.as_ref().map(|config| config.target()))
     {
-        return Err(Refusal::Forbidden(format!(
+        return Err(Error::Forbidden(format!(
             "endpoint with name {} already exists in network {}",
             service.spec.name,
             network_name(view, same.target())
@@ -85,13 +85,8 @@ pub fn connect(
 /// One network less.
 ///
 /// # Errors
-/// [`Refusal`] if it is not in that network, or would be in none.
-pub fn disconnect(
-    view: &View,
-    id: &ServiceId,
-    network: &str,
-    now: Timestamp,
-) -> Result<Transaction, Refusal> {
+/// [`Error`] if it is not in that network, or would be in none.
+pub fn disconnect(view: &View, id: &ServiceId, network: &str, now: Timestamp) -> Result<Transaction, Error> {
     let (mut service, mut standalone) = find(view, id)?;
     let lost = standalone.lost_networks.len();
     standalone.lost_networks.retain(|lost| lost != network);
@@ -100,7 +95,7 @@ pub fn disconnect(
     }
     let all = service.spec.task_template.networks.get_or_insert_default();
     if network == BRIDGE && all.iter().all(|config| config.target() == BRIDGE) {
-        return Err(Refusal::Forbidden(format!(
+        return Err(Error::Forbidden(format!(
             "container {} has no other network than {BRIDGE}: connect it to another one first",
             service.spec.name
         )));
@@ -108,7 +103,7 @@ pub fn disconnect(
     let before = all.len();
     all.retain(|config| config.target() != network);
     if all.len() == before {
-        return Err(Refusal::Forbidden(format!(
+        return Err(Error::Forbidden(format!(
             "container {} is not connected to network {}",
             service.spec.name,
             network_name(view, network)

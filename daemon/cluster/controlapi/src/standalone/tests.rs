@@ -25,7 +25,7 @@ fn cluster() -> View {
     View::default().apply(1, &all).unwrap()
 }
 
-fn run(view: &View, name: &str, networks: &[&str]) -> Result<(View, ServiceId), Refusal> {
+fn run(view: &View, name: &str, networks: &[&str]) -> Result<(View, ServiceId), Error> {
     let mut spec = ServiceSpec {
         name: name.to_owned(),
         ..ServiceSpec::default()
@@ -50,11 +50,11 @@ fn only_attachable_networks_take_plain_containers() {
     let view = cluster();
     let (view, id) = run(&view, "c1", &["open"]).unwrap();
     let refused = run(&view, "c2", &["shut"]).unwrap_err();
-    assert!(matches!(&refused, Refusal::Forbidden(text) if text.contains("shut not manually attachable")));
+    assert!(matches!(&refused, Error::Forbidden(text) if text.contains("shut not manually attachable")));
     let now = Timestamp::UNIX_EPOCH;
     assert!(matches!(
         connect(&view, &id, config("shut"), now),
-        Err(Refusal::Forbidden(_))
+        Err(Error::Forbidden(_))
     ));
     let again = connect(&view, &id, config("open"), now).unwrap_err();
     assert_eq!(
@@ -63,7 +63,7 @@ fn only_attachable_networks_take_plain_containers() {
     );
     assert!(matches!(
         connect(&view, &id, config("none-such"), now),
-        Err(Refusal::NotFound(_))
+        Err(Error::NotFound(_))
     ));
 }
 

@@ -1,7 +1,7 @@
 //! Going on with a copy that lacks something, since the one with everything is lost for good.
 
 use super::find;
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{CopyState, NodeId, Timestamp, VolumeId};
 use plan::Reports;
 use state::{Transaction, View};
@@ -10,14 +10,14 @@ use state::{Transaction, View};
 /// have is kept there.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such copy, it was never complete, or a board that may be there has everything.
+/// [`Error`] if there is no such copy, it was never complete, or a board that may be there has everything.
 pub fn accept_outdated(
     view: &View,
     reports: &Reports,
     id: &VolumeId,
     board: &str,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = find(view, id)?;
     let (name, host) = (&old.spec.name, |node: &NodeId| {
         view.node(node)
@@ -26,11 +26,11 @@ pub fn accept_outdated(
     let mut copies = old.copies.iter();
     let copy = copies
         .find(|copy| copy.node.as_str() == board || host(&copy.node).eq_ignore_ascii_case(board))
-        .ok_or_else(|| Refusal::NotFound(format!("a copy of volume {name} on board {board}")))?;
+        .ok_or_else(|| Error::not_found(format!("a copy of volume {name} on board {board}")))?;
     let report = |node: &NodeId| reports.volumes.get(node)?.copies.get(id);
     let lacks_some = |node: &NodeId| report(node).is_some_and(|report| report.mixed || report.behind);
     if copy.state == CopyState::InStep && !lacks_some(&copy.node) {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "the copy of volume {name} on board {board} has everything: there is nothing to accept"
         )));
     }
@@ -38,13 +38,13 @@ pub fn accept_outdated(
     // One whose files are gone has nothing, whatever the store says.
     let mut whole = others.filter(|other| other.state == CopyState::InStep && !lacks_some(&other.node));
     if let Some(other) = whole.find(|other| !reports.is_down(&other.node)) {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "board {} has everything of volume {name} and is not down: tasks that use the volume can run there",
             host(&other.node)
         )));
     }
     if copy.has_nothing(report(&copy.node)) {
-        return Err(Refusal::precondition(format!(
+        return Err(Error::precondition(format!(
             "the copy of volume {name} on board {board} was never complete, or has lost its files: if no other board has some, restore \
              the last backup (bramble restore --lost)"
         )));

@@ -1,7 +1,7 @@
 //! Going on with a backup, since all boards with files of a volume are lost.
 
 use super::{find, update};
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{NodeId, Timestamp, VolumeId};
 use plan::Reports;
 use state::{Transaction, View};
@@ -9,14 +9,14 @@ use state::{Transaction, View};
 /// The volume `new`, to which a backup was restored, gets the name and all settings of the lost one. What uses that goes on with it.
 ///
 /// # Errors
-/// [`Refusal`] if one of them is not there, the old one is not lost, or the new one is in use: [`Refusal::Conflict`] if that may pass by itself.
+/// [`Error`] if one of them is not there, the old one is not lost, or the new one is in use: [`Error::Conflict`] if that may pass by itself.
 pub fn replace_lost(
     view: &View,
     reports: &Reports,
     lost: &VolumeId,
     new: &VolumeId,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = find(view, lost)?;
     let is_gone = |node: &NodeId| view.node(node).is_none() || reports.is_down(node);
     let report = |node: &NodeId| reports.volumes.get(node)?.copies.get(lost);
@@ -28,8 +28,8 @@ pub fn replace_lost(
         // Managers that have just taken over have not heard of all boards yet. Whoever asks may try again.
         let is_silent = |node: &NodeId| is_gone(node) || report(node).is_none();
         return Err(match old.is_lost(is_silent, report) {
-            true => Refusal::Conflict(text),
-            false => Refusal::precondition(text),
+            true => Error::Conflict(text),
+            false => Error::precondition(text),
         });
     }
     let mut transaction = Transaction::new();

@@ -15,7 +15,7 @@ pub use moves::{move_obstacle, move_to};
 pub(crate) use releases::can_read;
 pub use room::missing_copy;
 
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{
     Hidden, MAX_VOLUMES, Meta, NodeId, ReplicatedVolume, ReplicatedVolumeSpec, Service, Task, Timestamp,
     VolumeId, container_id,
@@ -32,7 +32,7 @@ const REMEMBERED: usize = 200;
 /// a second copy may have to wait until there is a board for it.
 ///
 /// # Errors
-/// [`Refusal`] if its name is taken, it was removed since, a manager could not read it, or no board has room for it.
+/// [`Error`] if its name is taken, it was removed since, a manager could not read it, or no board has room for it.
 pub fn create(
     view: &View,
     reports: &Reports,
@@ -40,20 +40,20 @@ pub fn create(
     spec: ReplicatedVolumeSpec,
     now: Timestamp,
     rng: &mut impl Rng,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     if view.volume(id).is_some() {
         return Ok(Transaction::new());
     }
     let keys = view.cluster_keys();
     if keys.is_some_and(|keys| keys.removed_volumes.contains(id)) {
-        return Err(Refusal::Exists(format!(
+        return Err(Error::exists(format!(
             "volume {} was made by an earlier try of this request, and removed since",
             spec.name
         )));
     }
-    model::check_volume_name(&spec.name).map_err(Refusal::Invalid)?;
+    model::check_volume_name(&spec.name).map_err(Error::Invalid)?;
     if view.volumes().any(|volume| volume.spec.name == spec.name) {
-        return Err(Refusal::Exists(format!("volume {} already exists", spec.name)));
+        return Err(Error::exists(format!("volume {} already exists", spec.name)));
     }
     releases::all_read(view)?;
     room::for_new(view, reports, &spec)?;
@@ -62,7 +62,7 @@ pub fn create(
     let first = u16::try_from(rng.next_u64() % u64::from(MAX_VOLUMES)).unwrap_or_default();
     let mut numbers = (first..MAX_VOLUMES).chain(0..first).map(|number| number + 1);
     let number = numbers.find(is_free).ok_or_else(|| {
-        Refusal::precondition(format!("a cluster has {MAX_VOLUMES} replicated volumes at most"))
+        Error::precondition(format!("a cluster has {MAX_VOLUMES} replicated volumes at most"))
     })?;
     let volume = ReplicatedVolume {
         id: id.clone(),
@@ -81,7 +81,7 @@ pub fn create(
 /// A volume with another size, other labels, another number of copies, or another name.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such volume, it would get smaller, or a board with a copy has no room for more; and if it is renamed while it is
+/// [`Error`] if there is no such volume, it would get smaller, or a board with a copy has no room for more; and if it is renamed while it is
 /// in use, or the name is taken.
 pub fn update(
     view: &View,
@@ -89,13 +89,13 @@ pub fn update(
     id: &VolumeId,
     spec: ReplicatedVolumeSpec,
     now: Timestamp,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = find(view, id)?;
     if spec.name != old.spec.name {
         may_rename(view, old, &spec.name)?;
     }
     if spec.size < old.spec.size {
-        return Err(Refusal::invalid(format!(
+        return Err(Error::invalid(format!(
             "volume {} has {} and can't get smaller: create another one and copy its files there",
             old.spec.name,
             room::in_words(old.spec.size)
@@ -113,14 +113,14 @@ pub fn update(
 }
 
 /// Its file system is mounted by its name, so it must be closed.
-fn may_rename(view: &View, volume: &ReplicatedVolume, name: &str) -> Result<(), Refusal> {
-    model::check_volume_name(name).map_err(Refusal::Invalid)?;
+fn may_rename(view: &View, volume: &ReplicatedVolume, name: &str) -> Result<(), Error> {
+    model::check_volume_name(name).map_err(Error::Invalid)?;
     if view.volumes().any(|other| other.spec.name == name) {
-        return Err(Refusal::Exists(format!("volume {name} already exists")));
+        return Err(Error::exists(format!("volume {name} already exists")));
     }
     let mut users = users(view, &volume.spec.name);
     if volume.writer.is_some() || volume.closing.is_some() || users.next().is_some() {
-        return Err(Refusal::Conflict(format!(
+        return Err(Error::Conflict(format!(
             "rename {}: the volume is in use, or was so a moment ago",
             volume.spec.name
         )));
@@ -159,8 +159,8 @@ pub fn is_being_released(view: &View, reports: &Reports, id: &VolumeId) -> bool 
 /// A volume goes, with its files on all boards.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such volume, or something uses it: in the words of Docker's engine.
-pub fn remove(view: &View, reports: &Reports, id: &VolumeId) -> Result<Transaction, Refusal> {
+/// [`Error`] if there is no such volume, or something uses it: in the words of Docker's engine.
+pub fn remove(view: &View, reports: &Reports, id: &VolumeId) -> Result<Transaction, Error> {
     let volume = find(view, id)?;
     let name = &volume.spec.name;
     let mut users: Vec<String> = users(view, name)
@@ -171,7 +171,7 @@ pub fn remove(view: &View, reports: &Reports, id: &VolumeId) -> Result<Transacti
         .collect();
     users.extend(left_users(view, reports, name).map(|task| container_id(&task.id)));
     if !users.is_empty() {
-        return Err(Refusal::Conflict(format!(
+        return Err(Error::Conflict(format!(
             "remove {name}: volume is in use - [{}]",
             users.join(", ")
         )));
@@ -194,19 +194,19 @@ pub fn remove(view: &View, reports: &Reports, id: &VolumeId) -> Result<Transacti
 /// generation.
 ///
 /// # Errors
-/// [`Refusal::Precondition`] if the node is not the volume's writer in this epoch.
+/// [`Error::precondition`] if the node is not the volume's writer in this epoch.
 pub fn outdate_peer(
     view: &View,
     node: &NodeId,
     id: &VolumeId,
     epoch: u64,
     now: Timestamp,
-) -> Result<(Transaction, u64), Refusal> {
+) -> Result<(Transaction, u64), Error> {
     let volume = view.volume(id);
     let next = volume
         .and_then(|volume| volume.with_outdated_peer(node, epoch, now))
         .ok_or_else(|| {
-            Refusal::precondition(format!(
+            Error::precondition(format!(
                 "node {node} is not the writer of volume {id} in epoch {epoch}"
             ))
         })?;
@@ -217,14 +217,14 @@ pub fn outdate_peer(
 }
 
 /// Refuses to let a node go that has the only copy of a volume with everything in it.
-pub(crate) fn others_in_step(view: &View, node: &NodeId) -> Result<(), Refusal> {
+pub(crate) fn others_in_step(view: &View, node: &NodeId) -> Result<(), Error> {
     let is_last = |volume: &&Arc<ReplicatedVolume>| {
         let mut others = volume.copies.iter().filter(|copy| copy.node != *node);
         volume.is_in_step_on(node) && !others.any(|copy| volume.is_in_step_on(&copy.node))
     };
     match view.volumes().find(is_last) {
         None => Ok(()),
-        Some(volume) => Err(Refusal::precondition(format!(
+        Some(volume) => Err(Error::precondition(format!(
             "node {node} has the only copy of volume {} that is in step: wait until another node has one, or lose the volume by \
              force (docker node rm --force)",
             volume.spec.name
@@ -232,9 +232,9 @@ pub(crate) fn others_in_step(view: &View, node: &NodeId) -> Result<(), Refusal> 
     }
 }
 
-fn find<'a>(view: &'a View, id: &VolumeId) -> Result<&'a Arc<ReplicatedVolume>, Refusal> {
+fn find<'a>(view: &'a View, id: &VolumeId) -> Result<&'a Arc<ReplicatedVolume>, Error> {
     view.volume(id)
-        .ok_or_else(|| Refusal::NotFound(format!("volume {id}")))
+        .ok_or_else(|| Error::not_found(format!("volume {id}")))
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Volumes that come with the service that mounts them.
 
 use super::{create, update};
-use crate::Refusal;
+use crate::invalid_container;
+use model::errdefs::Error;
 use model::{
     Labels, Mount, Node, REPLICATED, ReplicatedVolumeSpec, Service, ServiceSpec, Timestamp, VolumeDriver,
     VolumeId,
@@ -46,14 +47,14 @@ fn are_replicated(view: &View, spec: &ServiceSpec) -> bool {
 /// larger size than before.
 ///
 /// # Errors
-/// [`Refusal`] as for a volume that is created or changed by itself; also if a board has a local volume of that name.
+/// [`Error`] as for a volume that is created or changed by itself; also if a board has a local volume of that name.
 pub fn add_mounted(
     view: &View,
     reports: &Reports,
     transaction: &mut Transaction,
     now: Timestamp,
     rng: &mut impl Rng,
-) -> Result<(), Refusal> {
+) -> Result<(), Error> {
     let services = transaction.changes.iter().filter_map(|change| match change {
         Change::Create(Object::Service(service)) | Change::Update(Object::Service(service)) => Some(service),
         _ => None,
@@ -105,12 +106,12 @@ fn mounts(service: &Service) -> impl Iterator<Item = &Mount> {
 }
 
 /// Refuses a replicated volume whose name differs from task to task: managers choose the boards of volumes that they know by name.
-fn check_name(mount: &Mount) -> Result<(), Refusal> {
+fn check_name(mount: &Mount) -> Result<(), Error> {
     let options = mount.volume_options.as_ref();
     let driver = options.and_then(|options| options.driver_config.as_ref()?.name.as_deref());
     let name = mount.source.as_deref().unwrap_or_default();
     match driver == Some(REPLICATED) && name.contains("{{") {
-        true => Err(Refusal::container_spec(format!(
+        true => Err(invalid_container(format!(
             "the name of replicated volume {name} can't be a template: create a service for each volume"
         ))),
         false => Ok(()),
@@ -118,7 +119,7 @@ fn check_name(mount: &Mount) -> Result<(), Refusal> {
 }
 
 /// The replicated volume that a service's mount needs and that is not there: it names the driver, or no driver where that is the usual one.
-fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<ReplicatedVolumeSpec>, Refusal> {
+fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<ReplicatedVolumeSpec>, Error> {
     let name = mount.source.as_deref().unwrap_or_default();
     let exists = view.volumes().any(|volume| volume.spec.name == name);
     if mount.kind.as_deref() != Some("volume") || name.is_empty() || name.contains("{{") || exists {
@@ -129,7 +130,7 @@ fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<Replic
     let is_replicated = match (driver.name.as_deref().unwrap_or_default(), local(view, name)) {
         // Its programs would begin without their files.
         (REPLICATED, Some(node)) => {
-            return Err(Refusal::Conflict(format!(
+            return Err(Error::Conflict(format!(
                 "board {} has a local volume {name}, and a replicated one would be empty. To keep its files: bramble volume replicate {name}. \
                  If you don't need them: docker volume rm {name}",
                 node.description.hostname
@@ -145,7 +146,7 @@ fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<Replic
     let labels: Labels = options.labels.unwrap_or_default();
     spec::replicated_volume(name, labels, driver.options.unwrap_or_default())
         .map(Some)
-        .map_err(Refusal::container_spec)
+        .map_err(invalid_container)
 }
 
 /// The board that has a local volume of this name.

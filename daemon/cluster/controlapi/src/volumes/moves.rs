@@ -1,7 +1,7 @@
 //! Moves of replicated volumes to boards that persons name. `plan` carries them out.
 
 use super::{find, room};
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{Availability, Node, ReplicatedVolume, Timestamp, VolumeId};
 use plan::Reports;
 use rand::Rng;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 /// A volume is to go to a board, which goes by its name or id, and the tasks that use it follow. Without a board it stays where it is.
 ///
 /// # Errors
-/// [`Refusal`] if there is no such volume or board, or it can't have the volume and all that uses it.
+/// [`Error`] if there is no such volume or board, or it can't have the volume and all that uses it.
 pub fn move_to(
     view: &View,
     reports: &Reports,
@@ -19,7 +19,7 @@ pub fn move_to(
     board: &str,
     now: Timestamp,
     rng: &mut impl Rng,
-) -> Result<Transaction, Refusal> {
+) -> Result<Transaction, Error> {
     let old = find(view, id)?;
     let mut volume = (**old).clone();
     volume.move_to = None;
@@ -28,10 +28,10 @@ pub fn move_to(
             node.id.as_str() == board || node.description.hostname.eq_ignore_ascii_case(board)
         };
         let node = view.nodes().find(is_named);
-        let node = node.ok_or_else(|| Refusal::NotFound(format!("board {board}")))?;
+        let node = node.ok_or_else(|| Error::not_found(format!("board {board}")))?;
         if let Some(obstacle) = obstacle(view, reports, old, node, now, rng) {
             let name = &old.spec.name;
-            return Err(Refusal::precondition(format!(
+            return Err(Error::precondition(format!(
                 "volume {name} can't be moved to {}: {obstacle}",
                 node.description.hostname
             )));

@@ -1,14 +1,14 @@
 //! Room for copies of volumes, as boards have reported it.
 
-use crate::Refusal;
+use model::errdefs::Error;
 use model::{Availability, MAX_VOLUME_SIZE, Node, NodeState, ReplicatedVolume, ReplicatedVolumeSpec};
 use plan::Reports;
 use state::View;
 
 /// Refuses a size that a volume can't have on any board.
-fn check_size(size: u64) -> Result<(), Refusal> {
+fn check_size(size: u64) -> Result<(), Error> {
     match size > MAX_VOLUME_SIZE {
-        true => Err(Refusal::invalid(format!(
+        true => Err(Error::invalid(format!(
             "a replicated volume can't have {}: the largest size is 1t",
             in_words(size)
         ))),
@@ -17,7 +17,7 @@ fn check_size(size: u64) -> Result<(), Refusal> {
 }
 
 /// Refuses a volume that no board can hold. One that has not reported its room yet may have enough.
-pub(super) fn for_new(view: &View, reports: &Reports, spec: &ReplicatedVolumeSpec) -> Result<(), Refusal> {
+pub(super) fn for_new(view: &View, reports: &Reports, spec: &ReplicatedVolumeSpec) -> Result<(), Error> {
     check_size(spec.size)?;
     let boards: Vec<&Node> = view
         .nodes()
@@ -25,7 +25,7 @@ pub(super) fn for_new(view: &View, reports: &Reports, spec: &ReplicatedVolumeSpe
         .filter(|node| node.description.replicates_volumes())
         .collect();
     if boards.is_empty() {
-        return Err(Refusal::precondition(
+        return Err(Error::precondition(
             "no board can hold replicated volumes: they need the kernel's module drbd and the package drbd-utils, which Bramble's image \
              has",
         ));
@@ -35,7 +35,7 @@ pub(super) fn for_new(view: &View, reports: &Reports, spec: &ReplicatedVolumeSpe
         (reported.map_or(u64::MAX, |reported| reported.room), *node)
     });
     match rooms.max_by_key(|(room, _)| *room) {
-        Some((room, node)) if room < spec.size => Err(Refusal::precondition(format!(
+        Some((room, node)) if room < spec.size => Err(Error::precondition(format!(
             "no board has room for {}: the most is {} on {}",
             in_words(spec.size),
             in_words(room),
@@ -51,7 +51,7 @@ pub(super) fn for_growth(
     reports: &Reports,
     volume: &ReplicatedVolume,
     size: u64,
-) -> Result<(), Refusal> {
+) -> Result<(), Error> {
     let more = size.saturating_sub(volume.spec.size);
     // An earlier release may have taken a larger one, which can be changed otherwise.
     if more > 0 {
@@ -63,7 +63,7 @@ pub(super) fn for_growth(
             .get(&copy.node)
             .filter(|reported| reported.room < more);
         if let (Some(reported), Some(node)) = (reported, view.node(&copy.node)) {
-            return Err(Refusal::precondition(format!(
+            return Err(Error::precondition(format!(
                 "board {} has no room for another {} of volume {}: it has {}",
                 node.description.hostname,
                 in_words(more),

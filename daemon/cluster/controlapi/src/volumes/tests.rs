@@ -2,6 +2,7 @@ mod copies;
 
 use super::*;
 use crate::{nodes, services};
+use model::errdefs::Reason;
 use model::{
     ContainerSpec, CopyState, Driver, Labels, Mount, Node, NodeRole, NodeSpec, NodeState, PluginDescription,
     Protocol, REPLICATED, Service, TaskState, VolumeCopy, VolumeOptions,
@@ -61,8 +62,8 @@ fn edited(view: &View, node: &str, edit: impl FnOnce(&mut Node)) -> View {
 fn made(view: &View, reports: &Reports, spec: ReplicatedVolumeSpec) -> Result<(View, VolumeId), String> {
     let mut rng = rand::rngs::StdRng::seed_from_u64(view.index());
     let id = VolumeId::generate(&mut rng);
-    let transaction =
-        create(view, reports, &id, spec, Timestamp::UNIX_EPOCH, &mut rng).map_err(Refusal::text)?;
+    let transaction = create(view, reports, &id, spec, Timestamp::UNIX_EPOCH, &mut rng)
+        .map_err(|error| error.to_string())?;
     Ok((view.apply(view.index() + 1, &transaction).unwrap(), id))
 }
 
@@ -120,7 +121,8 @@ fn while_a_manager_runs_the_release_before_there_are_no_volumes() {
             role: NodeRole::Manager,
             ..NodeSpec::default()
         };
-        nodes::update(view, &"n2".into(), version, spec, Timestamp::UNIX_EPOCH).map_err(Refusal::text)
+        nodes::update(view, &"n2".into(), version, spec, Timestamp::UNIX_EPOCH)
+            .map_err(|error| error.to_string())
     };
     promoted(&old).unwrap();
     let (old, _) = made(&old, &reports, spec("db", "")).unwrap();
@@ -148,7 +150,9 @@ fn a_volume_grows_where_there_is_room_and_never_gets_smaller() {
     let view = view.apply(9, Transaction::new().update(volume)).unwrap();
     let sized = |size| {
         let changed = update(&view, &reports, &id, spec("db", size), Timestamp::UNIX_EPOCH);
-        changed.map_err(Refusal::text).map(|change| change.changes.len())
+        changed
+            .map_err(|error| error.to_string())
+            .map(|change| change.changes.len())
     };
     assert_eq!(sized("size=4g"), Ok(1));
     assert_eq!(sized("size=2g"), Ok(0));
@@ -209,7 +213,7 @@ fn task(state: TaskState) -> Task {
 }
 
 /// The creation of a service, or its update, with what comes of its volumes.
-fn with_volumes(view: &View, reports: &Reports, service: Service) -> Result<Transaction, Refusal> {
+fn with_volumes(view: &View, reports: &Reports, service: Service) -> Result<Transaction, Error> {
     let (mut transaction, mut rng) = (Transaction::new(), rand::rngs::StdRng::seed_from_u64(1));
     match view.service(&service.id) {
         Some(_) => transaction.update(service),
@@ -303,7 +307,7 @@ fn a_service_gets_no_empty_volume_in_the_place_of_a_local_one() {
         node.description.volumes = Some(vec!["db".to_owned()])
     });
     let refused = with_volumes(&local, &reports, service(Some(REPLICATED)));
-    let refused = refused.unwrap_err().text();
+    let refused = refused.unwrap_err().to_string();
     assert!(
         refused.starts_with("board board-2 has a local volume db"),
         "{refused}"
@@ -318,7 +322,7 @@ fn a_replicated_volume_has_one_name_for_all_tasks() {
     let container = asked.spec.task_template.container_spec.as_mut().unwrap();
     container.mounts.as_mut().unwrap()[0].source = Some("db-{{.Task.Slot}}".to_owned());
     let refused = |view: &View| with_volumes(view, &reports, asked.clone()).err();
-    let text = refused(&view).unwrap().text();
+    let text = refused(&view).unwrap().to_string();
     assert!(text.contains("db-{{.Task.Slot}} can't be a template"), "{text}");
     // One that an earlier release has taken can be scaled down, say.
     let there = view.apply(2, Transaction::new().create(asked.clone())).unwrap();
@@ -364,7 +368,10 @@ fn a_late_try_does_not_bring_back_a_volume_that_was_removed() {
     assert!(again(&view).unwrap().is_empty(), "it is there");
     let removal = remove(&view, &reports, &id).unwrap();
     let view = view.apply(view.index() + 1, &removal).unwrap();
-    assert!(matches!(again(&view), Err(Refusal::Exists(_))));
+    assert!(matches!(
+        again(&view),
+        Err(Error::Because(Reason::AlreadyExists, _))
+    ));
     assert!(made(&view, &reports, spec("db", "")).is_ok(), "another one");
 }
 

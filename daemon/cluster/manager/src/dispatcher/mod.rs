@@ -29,7 +29,8 @@ mod session;
 pub mod sessions;
 mod volumes;
 
-use crate::{Manager, Refusal, adoption};
+use crate::{Manager, adoption};
+use model::errdefs::Reason;
 use rpc::Caller;
 use rpc::proto::sessions_server::Sessions;
 use rpc::proto::{
@@ -84,7 +85,9 @@ impl Sessions for Service {
             .await;
         match outdated {
             Ok(generation) => Ok(Response::new(OutdatePeerReply { generation })),
-            Err(refusal @ Refusal::Precondition(_)) => Err(Status::failed_precondition(refusal.text())),
+            Err(refusal) if refusal.is(Reason::FailedPrecondition) => {
+                Err(Status::failed_precondition(refusal.to_string()))
+            }
             Err(refusal) => Err(Status::unavailable(refusal.to_string())),
         }
     }

@@ -277,7 +277,7 @@ async fn commit<T>(
     // By other codes a node would give up its containers or its identity.
     committed
         .await
-        .map_err(|refusal| Status::unavailable(refusal.text()))
+        .map_err(|refusal| Status::unavailable(refusal.to_string()))
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Certificates for nodes, signed by whoever leads.
 
-use crate::{Manager, Refusal};
+use crate::Manager;
 use controlapi::authority;
+use model::errdefs::Error;
 use model::{Cluster, Node, NodeId, Timestamp};
 use pki::{Role, Subject};
 use state::View;
@@ -51,15 +52,15 @@ pub(super) fn sign(
     node: &NodeId,
     role: Role,
     now: Timestamp,
-) -> Result<(String, String), Refusal> {
+) -> Result<(String, String), Error> {
     let cluster = founded(view)?;
     let signed = authority::sign(cluster, csr, &subject(cluster, node, role), now);
-    let (chain, root) = signed.map_err(|error| Refusal::invalid(error.to_string()))?;
+    let (chain, root) = signed.map_err(|error| Error::invalid(error.to_string()))?;
     Ok((root, chain))
 }
 
 /// The cluster, once its founder has written it down.
-pub(super) fn founded(view: &View) -> Result<&Cluster, Refusal> {
+pub(super) fn founded(view: &View) -> Result<&Cluster, Error> {
     let cluster = view.cluster().map(|cluster| &**cluster);
-    cluster.ok_or_else(|| Refusal::Unavailable("the cluster is being founded".to_owned()))
+    cluster.ok_or_else(|| Error::Unavailable("the cluster is being founded".to_owned()))
 }

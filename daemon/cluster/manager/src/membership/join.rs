@@ -4,9 +4,10 @@ use super::certificates::{founded, sign, wanted_role};
 use super::join_keys::Proven;
 use super::status;
 use crate::callers::listening;
-use crate::{Manager, Refusal, dispatcher};
+use crate::{Manager, dispatcher};
 use controlapi::{authority, nodes};
 use model::{Availability, Meta, Node, NodeId, NodeRole, NodeState, Protocol, Timestamp};
+use model::errdefs::Error;
 use pki::Token;
 use rpc::Caller;
 use rpc::proto::{JoinCall, JoinReply};
@@ -122,11 +123,11 @@ fn proven_key(caller: &Caller, call: &JoinCall) -> Result<Option<String>, Status
     Ok(Some(call.board_public.clone()))
 }
 
-fn admit(view: &View, proven: Option<&Proven>, call: &JoinCall) -> Result<Admitted, Refusal> {
-    let forbidden = |text: &str| Refusal::Forbidden(text.to_owned());
+fn admit(view: &View, proven: Option<&Proven>, call: &JoinCall) -> Result<Admitted, Error> {
+    let forbidden = |text: &str| Error::Forbidden(text.to_owned());
     let cluster = founded(view)?;
     let keys = cluster.keys.as_ref();
-    let keys = keys.ok_or_else(|| Refusal::Internal("the cluster has no keys".to_owned()))?;
+    let keys = keys.ok_or_else(|| Error::Internal("the cluster has no keys".to_owned()))?;
     if let Some(proven) = proven {
         if keys.join_key.as_ref() != Some(&proven.key) {
             return Err(forbidden("this card's join key was replaced a moment ago"));
@@ -140,7 +141,7 @@ fn admit(view: &View, proven: Option<&Proven>, call: &JoinCall) -> Result<Admitt
     let shown: Token = call
         .token
         .parse()
-        .map_err(|_| Refusal::invalid("invalid join token"))?;
+        .map_err(|_| Error::invalid("invalid join token"))?;
     let is = |known: &str| known.parse::<Token>().is_ok_and(|known| known.same(&shown));
     let role = match (is(&keys.tokens.manager), is(&keys.tokens.worker)) {
         (true, _) => NodeRole::Manager,

@@ -4,13 +4,14 @@ mod certificates;
 mod join;
 mod join_keys;
 
+use crate::CurrentManager;
 use crate::copied_card::CardHistory;
-use crate::{CurrentManager, Refusal};
 use async_trait::async_trait;
 use certificates::{sign, wanted_role};
 pub use join::context;
 use join::join;
 use join_keys::StretchedJoinKeys;
+use model::errdefs::Error;
 use pki::{JoinKey, Side};
 use rpc::Caller;
 use rpc::proto::membership_server::Membership;
@@ -46,13 +47,13 @@ pub trait Promises: Send + Sync + 'static {
 }
 
 /// A refusal as a board that joins reads it: it gives up if it can't be let in as it is, and else tries again.
-fn status(refusal: Refusal) -> Status {
+fn status(refusal: Error) -> Status {
     let code = match refusal {
-        Refusal::Forbidden(_) => Code::PermissionDenied,
-        Refusal::Invalid(_) => Code::InvalidArgument,
+        Error::Forbidden(_) => Code::PermissionDenied,
+        Error::Invalid(_) => Code::InvalidArgument,
         _ => Code::Unavailable,
     };
-    Status::new(code, refusal.text())
+    Status::new(code, refusal.to_string())
 }
 
 pub(crate) struct Service {

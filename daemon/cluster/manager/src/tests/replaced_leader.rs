@@ -8,8 +8,9 @@
 use super::in_process::LocalTransport;
 use super::two_managers::{self, NO_ELECTION};
 use super::unanswered_plan::{beat, container, founding, tasks};
-use crate::{Manager, Refusal};
+use crate::Manager;
 use controlapi::services::ServiceRequest;
+use model::errdefs::{Error, Reason};
 use model::{Hidden, Secret, SecretSpec, ServiceId, TaskState};
 use state::{Transaction, View};
 use std::time::Duration;
@@ -43,7 +44,7 @@ async fn the_next_leader_can_discard_what_the_last_one_began() {
             }
         };
         let (created, ()) = tokio::join!(before.create_container(asked), replacing);
-        assert!(matches!(created, Err(Refusal::Unavailable(_))), "{created:?}");
+        assert!(matches!(created, Err(Error::Unavailable(_))), "{created:?}");
         let mut status = second.status();
         let leads = status.wait_for(|status| status.is_leader).await.is_ok();
         assert!(leads && second.view().service(&id).is_some());
@@ -84,7 +85,10 @@ async fn a_late_try_does_not_bring_back_what_was_removed() {
         assert!(made.iter().all(Result::is_ok), "{made:?}");
         manager.remove_secret_or_config::<Secret>("first").await.unwrap();
         let late = create("first").await;
-        assert!(matches!(late, Err(Refusal::Exists(_))), "{late:?}");
+        assert!(
+            matches!(late, Err(Error::Because(Reason::AlreadyExists, _))),
+            "{late:?}"
+        );
         create("second").await.unwrap();
 
         manager.discard_containers(&["given up".into()]).await.unwrap();
@@ -93,7 +97,10 @@ async fn a_late_try_does_not_bring_back_what_was_removed() {
             ..container("db")
         };
         let late = manager.create_container(asked).await;
-        assert!(matches!(late, Err(Refusal::Exists(_))), "{late:?}");
+        assert!(
+            matches!(late, Err(Error::Because(Reason::AlreadyExists, _))),
+            "{late:?}"
+        );
     };
     tokio::select! {
         never = beat(&manager) => match never {},

@@ -132,6 +132,7 @@ fn rejected(task: Task, size: usize, most: usize) -> Task {
             state: TaskState::Rejected,
             message: "rejected".to_owned(),
             err: Some(why),
+            reason: None,
             ..task.status
         },
         networks_attachments: None,

@@ -232,9 +232,9 @@ fn report(simulated: &mut SimulatedCluster) {
 /// A user's request, as the leader carries it out.
 pub fn request(
     simulated: &mut SimulatedCluster,
-    decide: impl FnOnce(&mut SimulatedCluster) -> Result<Transaction, controlapi::Refusal>,
+    decide: impl FnOnce(&mut SimulatedCluster) -> Result<Transaction, model::errdefs::Error>,
 ) -> Result<(), String> {
-    let transaction = decide(simulated).map_err(controlapi::Refusal::text)?;
+    let transaction = decide(simulated).map_err(|error| error.to_string())?;
     match simulated.view.manager_before(transaction.format()) {
         None => simulated.commit(&transaction),
         Some(_) => simulated.keep_unstored(&transaction),

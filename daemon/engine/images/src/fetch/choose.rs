@@ -7,6 +7,7 @@ use crate::manifest::{Manifest, candidates, platforms};
 use crate::platform::rank;
 use exec::Error;
 use model::Platform;
+use model::errdefs::Reason;
 use oci_spec::image::{ImageManifest, MediaType};
 
 /// Most manifests that are looked at for one image: an index may hold others, and entries that say nothing of a platform.
@@ -58,10 +59,13 @@ pub(super) async fn choose(fetch: &Fetch<'_>) -> Result<SourceImage, Error> {
             }
         }
     }
-    Err(Error::Fatal(format!(
-        "no matching manifest for {} in the manifest list entries",
-        fetch.platform
-    )))
+    Err(Error::Because(
+        Reason::UnsupportedPlatform,
+        format!(
+            "no matching manifest for {} in the manifest list entries",
+            fetch.platform
+        ),
+    ))
 }
 
 fn chosen(

@@ -4,6 +4,7 @@ use super::Parts;
 use super::process::{INIT, init};
 use super::volume_mounts::{data, subpath, volume_name};
 use exec::Error;
+use model::errdefs::Reason;
 use model::{BindOptions, ContainerSpec, HostConfig, Mount, TmpfsOptions};
 use oci_spec::runtime as spec;
 use std::path::{Path, PathBuf};
@@ -293,7 +294,7 @@ fn is_dockers(source: &Path) -> bool {
 /// Makes sources of bind mounts that are to be made, and says which are not there.
 ///
 /// # Errors
-/// [`Error::Fatal`] in Docker's words.
+/// [`Reason::MissingBindSource`], with Docker's message: leaders of 1af505fb read it.
 pub fn make_sources(container: &ContainerSpec) -> Result<(), Error> {
     for mount in container.mounts.iter().flatten() {
         let source = mount.source.as_deref().unwrap_or_default();
@@ -302,9 +303,10 @@ pub fn make_sources(container: &ContainerSpec) -> Result<(), Error> {
         }
         let options = mount.bind_options.clone().unwrap_or_default();
         let missing = || {
-            Error::Fatal(format!(
-                "invalid mount config for type \"bind\": bind source path does not exist: {source}"
-            ))
+            Error::Because(
+                Reason::MissingBindSource,
+                format!("invalid mount config for type \"bind\": bind source path does not exist: {source}"),
+            )
         };
         let is_to_be_made = options.create_mountpoint.unwrap_or(false) || is_dockers(Path::new(source));
         if !source.starts_with('/') || !is_to_be_made {

@@ -205,7 +205,9 @@ impl Controller for StandaloneController {
         match self.supervise().await {
             Ok(over) => over,
             // Only its own end is the container's end: whatever else goes wrong is tried again.
-            Err(Error::Fatal(text) | Error::NotFound(text)) => Err(Error::Temporary(text)),
+            Err(Error::Fatal(text) | Error::Because(_, text) | Error::NotFound(text)) => {
+                Err(Error::Temporary(text))
+            }
             Err(error) => Err(error),
         }
     }

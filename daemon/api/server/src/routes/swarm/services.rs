@@ -256,9 +256,7 @@ pub(crate) async fn update(
     }
     // A version that the service gets only later would pass the store's check, with decisions about an older spec.
     if client.role < AccessRole::Admin && version > service.meta.version {
-        return Err(
-            Error::Internal("rpc error: code = Unknown desc = update out of sequence".to_owned()).into(),
-        );
+        return Err(Error::out_of_sequence().into());
     }
     let mut warnings: Vec<String> = spec
         .iter()

@@ -111,7 +111,7 @@ pub(super) async fn prune(
                 names.push(one.name);
             }
             // Another request was faster.
-            Err(Error::Conflict(_) | Error::NotFound(_)) => {}
+            Err(error) if matches!(error.kind(), Error::Conflict(_) | Error::NotFound(_)) => {}
             Err(error) => return Err(error),
         }
     }

@@ -45,11 +45,11 @@ fn what_is_not_implemented_is_rejected_with_an_explanation() {
     assert!(make(&founded(), options("encrypted", "false")).is_ok());
     assert!(matches!(
         make(&founded(), options(MTU_OPTION, "9999")),
-        Err(Refusal::Invalid(_))
+        Err(Error::Invalid(_))
     ));
     assert!(matches!(
         make(&founded(), options("encrypted", "perhaps")),
-        Err(Refusal::Invalid(_))
+        Err(Error::Invalid(_))
     ));
     let ingress = NetworkSpec {
         ingress: Some(true),
@@ -57,7 +57,7 @@ fn what_is_not_implemented_is_rejected_with_an_explanation() {
     };
     assert_eq!(
         make(&founded(), ingress).unwrap_err().to_string(),
-        "rpc error: code = AlreadyExists desc = ingress network (ing) is already present"
+        "ingress network (ing) is already present"
     );
 }
 

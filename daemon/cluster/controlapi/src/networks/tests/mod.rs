@@ -1,6 +1,7 @@
 use super::attachments::attachment;
 use super::*;
 use crate::subnets::pools;
+use model::errdefs::Reason;
 use model::{
     Driver, EndpointSpec, IpamConfig, IpamOptions, MTU_OPTION, Node, PortConfig, PublishMode, Service,
 };
@@ -32,7 +33,7 @@ fn with_config(name: &str, subnet: &str, range: &str, gateway: &str) -> NetworkS
     }
 }
 
-fn make(view: &View, spec: NetworkSpec) -> Result<View, Refusal> {
+fn make(view: &View, spec: NetworkSpec) -> Result<View, Error> {
     let mut rng = rand::rngs::StdRng::seed_from_u64(view.index());
     let transaction = create(view, &NetworkId::generate(&mut rng), spec, Timestamp::UNIX_EPOCH)?;
     Ok(view.apply(view.index() + 1, &transaction).unwrap())
@@ -95,10 +96,7 @@ fn names_and_subnets_are_their_networks_own() {
     )
     .unwrap();
     let text = |spec| make(&view, spec).unwrap_err().to_string();
-    assert_eq!(
-        text(named("one")),
-        "rpc error: code = AlreadyExists desc = network one already exists"
-    );
+    assert_eq!(text(named("one")), "network one already exists");
     assert!(text(with_config("two", "192.168.0.0/16", "", "")).contains("Pool overlaps with other one"));
     assert!(text(with_config("two", "172.30.4.0/24", "", "")).contains("Pool overlaps"));
     for bad in [
@@ -113,7 +111,7 @@ fn names_and_subnets_are_their_networks_own() {
         named(""),
     ] {
         assert!(
-            matches!(make(&view, bad.clone()), Err(Refusal::Invalid(_))),
+            matches!(make(&view, bad.clone()), Err(Error::Invalid(_))),
             "{bad:?}"
         );
     }
@@ -219,7 +217,10 @@ fn pools_that_are_used_up_are_told_before_anything_is_made() {
     for (name, subnet) in [("a", "10.3.0.0/25"), ("b", "10.3.0.128/25")] {
         view = make(&view, with_config(name, subnet, "", "")).unwrap();
     }
-    assert!(matches!(make(&view, named("c")), Err(Refusal::Precondition(_))));
+    assert!(matches!(
+        make(&view, named("c")),
+        Err(Error::Because(Reason::FailedPrecondition, _))
+    ));
     assert!(pools(&["10.0.0.0/8".into()], 24).is_ok() && pools(&[], 0).is_ok());
     for (bad, size) in [("10.0.0.0/16", 8), ("ten", 24), ("10.0.0.0/8", 31)] {
         assert!(pools(&[bad.into()], size).is_err(), "{bad} {size}");
@@ -234,7 +235,7 @@ fn a_network_in_use_stays() {
     let used = view.apply(3, Transaction::new().create(user.clone())).unwrap();
     assert_eq!(
         remove(&used, &id).unwrap_err().to_string(),
-        format!("rpc error: code = FailedPrecondition desc = network {id} is in use by service web")
+        format!("network {id} is in use by service web")
     );
     user.meta.version.index = 3;
     let free = used.apply(4, Transaction::new().remove(user)).unwrap();
@@ -244,7 +245,7 @@ fn a_network_in_use_stays() {
             .network(&id)
             .is_none()
     );
-    assert!(matches!(remove(&free, &"none".into()), Err(Refusal::NotFound(_))));
+    assert!(matches!(remove(&free, &"none".into()), Err(Error::NotFound(_))));
 }
 
 #[test]
@@ -256,7 +257,7 @@ fn the_mesh_s_network_goes_and_comes_by_hand() {
     };
     let publishing = service("web", &[], &[(8080, PublishMode::Ingress)]);
     let used = apply(&founded(), Transaction::new().create(publishing.clone()));
-    let said = |refused: Refusal| refused.to_string();
+    let said = |refused: Error| refused.to_string();
     assert!(
         said(remove(&used, &"ing".into()).unwrap_err())
             .ends_with("ingress network cannot be removed because service web depends on it")
@@ -304,16 +305,13 @@ fn a_configuration_takes_no_addresses_and_stays_while_networks_are_made_from_it(
     let id = |name| id(&view, name);
     assert_eq!(
         remove(&view, &id("lan")).unwrap_err(),
-        Refusal::Forbidden("configuration network \"lan\" is in use".into())
+        Error::Forbidden("configuration network \"lan\" is in use".into())
     );
     let mut config = NetworkAttachmentConfig {
         target: Some("lan".into()),
         ..NetworkAttachmentConfig::default()
     };
-    assert!(matches!(
-        attachment(&view, &mut config),
-        Err(Refusal::Forbidden(_))
-    ));
+    assert!(matches!(attachment(&view, &mut config), Err(Error::Forbidden(_))));
     let without = view
         .apply(view.index() + 1, &remove(&view, &id("net")).unwrap())
         .unwrap();

@@ -9,18 +9,17 @@ fn a_port_is_one_services() {
     let view = View::default().apply(1, &all).unwrap();
     let check = |port, mode| ports(&view, None, &service("new", &[], &[(port, mode)]).spec, false);
     let text = |port, mode| check(port, mode).unwrap_err().to_string();
-    let desc = "rpc error: code = InvalidArgument desc = ";
     assert_eq!(
         text(8080, PublishMode::Ingress),
-        format!("{desc}port '8080' is already in use by service 'name-mesh' (mesh) as an ingress port")
+        "port '8080' is already in use by service 'name-mesh' (mesh) as an ingress port"
     );
     assert_eq!(
         text(8080, PublishMode::Host),
-        format!("{desc}port '8080' is already in use by service 'name-mesh' (mesh) as an ingress port")
+        "port '8080' is already in use by service 'name-mesh' (mesh) as an ingress port"
     );
     assert_eq!(
         text(9090, PublishMode::Ingress),
-        format!("{desc}port '9090' is already in use by service 'name-host' (host) as a host-published port")
+        "port '9090' is already in use by service 'name-host' (host) as a host-published port"
     );
     assert!(check(9090, PublishMode::Host).is_ok() && check(7070, PublishMode::Ingress).is_ok());
     let own = service("mesh", &[], &[(8080, PublishMode::Ingress)]).spec;

@@ -1,6 +1,7 @@
 //! Copies of volumes: outdated ones, missing ones, and those that go to other boards.
 
 use super::*;
+use model::errdefs::Reason;
 
 fn ready_cluster() -> (View, Reports) {
     let (view, mut reports) = cluster();
@@ -34,7 +35,10 @@ fn only_the_writer_outdates_the_other_copy() {
     let asked = |view: &View, node: &str, epoch| outdate_peer(view, &node.into(), &"v".into(), epoch, now);
     for (node, epoch) in [("n2", 3), ("n1", 2), ("n1", 4)] {
         assert!(
-            matches!(asked(&view, node, epoch), Err(Refusal::Precondition(_))),
+            matches!(
+                asked(&view, node, epoch),
+                Err(Error::Because(Reason::FailedPrecondition, _))
+            ),
             "{node} {epoch}"
         );
     }
@@ -45,7 +49,7 @@ fn only_the_writer_outdates_the_other_copy() {
     assert_eq!(generation, 6);
     // Again: what was reported in between must not count.
     assert_eq!(asked(&view, "n1", 3).unwrap().1, 7);
-    let only = others_in_step(&view, &"n1".into()).unwrap_err().text();
+    let only = others_in_step(&view, &"n1".into()).unwrap_err().to_string();
     assert!(only.starts_with("node n1 has the only copy of volume "), "{only}");
     others_in_step(&view, &"n2".into()).unwrap();
 }
@@ -78,7 +82,7 @@ fn an_outdated_copy_is_accepted_only_while_nobody_else_has_everything() {
     let accept = |view: &View, state, board: &str| {
         let reports = with_state(&Reports::default(), "n1", state);
         let accepted = accept_outdated(view, &reports, &"v".into(), board, Timestamp::UNIX_EPOCH);
-        accepted.map_err(Refusal::text)
+        accepted.map_err(|error| error.to_string())
     };
     let known = with(Some(lost));
     for (state, board, expected) in [
@@ -124,7 +128,7 @@ fn an_outdated_copy_is_accepted_only_while_nobody_else_has_everything() {
     };
     let reports = with_state(&reported("n2", remade), "n1", NodeState::Down);
     let refused = accept_outdated(&known, &reports, &"v".into(), "n2", lost).unwrap_err();
-    assert!(refused.text().contains("has lost its files"));
+    assert!(refused.to_string().contains("has lost its files"));
     let view = known
         .apply(10, &accept(&known, NodeState::Down, "Board-2").unwrap())
         .unwrap();
@@ -160,7 +164,7 @@ fn a_restored_volume_takes_the_place_of_a_lost_one_and_of_no_other() {
     let replaced = |view: &View, state| {
         let reports = with_state(&reports, "n2", state);
         let replaced = replace_lost(view, &reports, &lost, &new, Timestamp::UNIX_EPOCH);
-        let view = view.apply(view.index() + 1, &replaced.map_err(Refusal::text)?);
+        let view = view.apply(view.index() + 1, &replaced.map_err(|error| error.to_string())?);
         Ok::<_, String>(view.unwrap())
     };
     let refused = replaced(&view, NodeState::Unknown).unwrap_err();
@@ -170,11 +174,14 @@ fn a_restored_volume_takes_the_place_of_a_lost_one_and_of_no_other() {
         replace_lost(&view, &ready, &lost, &new, Timestamp::UNIX_EPOCH).unwrap_err()
     };
     // Its board has not said yet what it has.
-    assert!(matches!(refused(&reports), Refusal::Conflict(_)));
+    assert!(matches!(refused(&reports), Error::Conflict(_)));
     let mut told = reports.clone();
     let copies = &mut told.volumes.entry("n2".into()).or_default().copies;
     copies.insert(lost.clone(), model::VolumeReport::default());
-    assert!(matches!(refused(&told), Refusal::Precondition(_)));
+    assert!(matches!(
+        refused(&told),
+        Error::Because(Reason::FailedPrecondition, _)
+    ));
     let mut open = (**view.volume(&new).unwrap()).clone();
     open.writer = Some("n1".into());
     let open = view.apply(10, Transaction::new().update(open)).unwrap();
@@ -244,7 +251,7 @@ fn a_volume_is_renamed_while_it_is_closed_and_nobody_mounts_it() {
     let (view, _) = made(&view, &reports, spec("web", "")).unwrap();
     let renamed = |view: &View, name: &str| {
         let renamed = update(view, &reports, &id, spec(name, ""), Timestamp::UNIX_EPOCH);
-        renamed.map_err(Refusal::text)
+        renamed.map_err(|error| error.to_string())
     };
     assert_eq!(renamed(&view, "web").unwrap_err(), "volume web already exists");
     let odd = ReplicatedVolumeSpec {
@@ -281,7 +288,7 @@ fn a_volume_is_moved_only_where_it_can_be_with_all_that_uses_it() {
     let moved = |view: &View, board: &str| {
         let mut rng = rand::rngs::StdRng::seed_from_u64(1);
         let change = move_to(view, &reports, &id, board, Timestamp::UNIX_EPOCH, &mut rng);
-        let view = view.apply(view.index() + 1, &change.map_err(Refusal::text)?);
+        let view = view.apply(view.index() + 1, &change.map_err(|error| error.to_string())?);
         Ok::<_, String>(view.unwrap().volume(&id).unwrap().move_to.clone())
     };
     assert_eq!(moved(&view, "Board-2"), Ok(Some("n2".into())));

@@ -7,12 +7,10 @@ use crate::draft::Draft;
 use crate::draft::time::in_words;
 use crate::orchestrator::handover;
 use crate::slots::SlotKey;
+use model::errdefs;
 use model::{
     FailureAction, NodeState, Service, TaskId, TaskState, UpdateState, UpdateStatus, Version, failure_ratio,
 };
-
-/// The beginning of the message of an update that turned back by itself (Swarm's words).
-const ROLLED_BACK: &str = "update rolled back";
 
 /// True if an update goes on; one begins here if there is something to do.
 pub(super) fn is_going(draft: &mut Draft<'_>, service: &Service, steps: &[Step]) -> bool {
@@ -35,6 +33,7 @@ pub(super) fn is_going(draft: &mut Draft<'_>, service: &Service, steps: &[Step])
                     started_at: Some(draft.now),
                     completed_at: None,
                     message: String::new(),
+                    reason: None,
                 };
                 set_status(draft, service, status, format!("{what} in progress"));
             }
@@ -98,7 +97,7 @@ fn fail(
     match settings.action {
         FailureAction::Continue => return false,
         FailureAction::Rollback if !back && has_other_tasks_before(service) => {
-            roll_back(draft, service, format!("{ROLLED_BACK} {words}"));
+            roll_back(draft, service, format!("update rolled back {words}"));
         }
         FailureAction::Pause | FailureAction::Rollback => {
             let (state, what) = if back {
@@ -164,9 +163,11 @@ fn complete(draft: &mut Draft<'_>, service: &Service, status: UpdateStatus) {
     } else {
         (UpdateState::Completed, "update")
     };
-    // Why it was rolled back is worth knowing afterwards too.
-    let why = Some(status.message.as_str()).filter(|message| back && message.starts_with(ROLLED_BACK));
-    let why = why.map(|why| format!(": {why}")).unwrap_or_default();
+    // The cause of an automatic rollback stays visible afterwards.
+    let why = status
+        .reason
+        .map(|_| format!(": {}", status.message))
+        .unwrap_or_default();
     let status = UpdateStatus {
         state,
         completed_at: Some(draft.now),
@@ -206,6 +207,7 @@ fn roll_back(draft: &mut Draft<'_>, service: &Service, message: String) {
             started_at: Some(now),
             completed_at: None,
             message: message.clone(),
+            reason: Some(errdefs::Reason::TaskFailed),
         });
     });
     draft.add_reason(Reason::Update {
@@ -218,6 +220,7 @@ fn set_status(draft: &mut Draft<'_>, service: &Service, status: UpdateStatus, me
     draft.edit_service(&service.id, |service| {
         service.update_status = Some(UpdateStatus {
             message: message.clone(),
+            reason: None,
             ..status
         });
     });

@@ -34,7 +34,7 @@ pub(super) async fn prune(State(state): State<ApiState>, query: Query) -> Result
         match state.backend.remove_network(&network.id).await {
             Ok(()) => deleted.push(network.spec.name),
             // Somebody came or went meanwhile: as with Docker, that is no error.
-            Err(Error::Invalid(_) | Error::NotFound(_)) => {}
+            Err(error) if matches!(error.kind(), Error::Invalid(_) | Error::NotFound(_)) => {}
             Err(error) => return Err(error.into()),
         }
     }
