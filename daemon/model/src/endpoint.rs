@@ -1,6 +1,6 @@
 //! Endpoints of services: ports, and virtual addresses.
 
-use crate::NetworkId;
+use crate::{NetworkId, PortSpan};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::net::Ipv4Addr;
@@ -117,12 +117,10 @@ impl std::fmt::Display for PortProtocol {
     }
 }
 
-/// Reads a port of a container, `80/udp` or `80`.
+/// Parses a single port of a container, `80/udp` or `80`.
 pub fn container_port(text: &str) -> Option<(PortProtocol, u16)> {
-    let (number, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
-    let is_number = number.bytes().all(|digit| digit.is_ascii_digit());
-    let number = number.parse().ok().filter(|_| is_number)?;
-    Some((PortProtocol::parse(protocol)?, number))
+    let span = PortSpan::parse(text).filter(|span| span.first == span.last)?;
+    Some((span.protocol, span.first))
 }
 
 /// The mode of a published port.

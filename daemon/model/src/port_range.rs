@@ -37,6 +37,19 @@ impl PortSpan {
         }
     }
 
+    /// Parses Docker's notation: `80`, `53/udp` or `8000-8010/tcp`.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (numbers, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
+        let (first, last) = numbers.split_once('-').unwrap_or((numbers, numbers));
+        let number = |text: &str| text.parse::<u16>().ok().filter(|_| !text.starts_with('+'));
+        let (protocol, first, last) = (PortProtocol::parse(protocol)?, number(first)?, number(last)?);
+        (first <= last).then_some(Self {
+            protocol,
+            first,
+            last,
+        })
+    }
+
     /// The ports' numbers.
     pub fn numbers(self) -> RangeInclusive<u16> {
         self.first..=self.last

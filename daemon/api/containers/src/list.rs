@@ -3,6 +3,7 @@
 use crate::images::familiar;
 use crate::local::choose;
 use crate::{ClusterContainer, Error, inspect};
+use model::PortSpan;
 use model::{LocalContainer, LocalState, Timestamp};
 use spec::{Filters, Names};
 
@@ -177,7 +178,7 @@ impl ListOptions {
             wanted == image || familiar(wanted) == familiar(tagged) || ancestors.contains(&container.image_id)
         };
         let port = |wanted: &str, published: bool| {
-            let Some((protocol, range)) = ports(wanted) else {
+            let Some(span) = PortSpan::parse(wanted) else {
                 return false;
             };
             container.ports.iter().any(|port| {
@@ -186,7 +187,8 @@ impl ListOptions {
                 } else {
                     Some(port.target)
                 };
-                port.protocol == protocol && number.is_some_and(|number| range.contains(&number))
+                port.protocol == span.protocol.as_str()
+                    && number.is_some_and(|number| span.numbers().contains(&number))
             })
         };
         filters.any("id", |id| container.id.starts_with(id))
@@ -205,13 +207,6 @@ impl ListOptions {
             && filters.any("expose", |wanted| port(wanted, false))
             && filters.labels("label", &inspect::labels(container))
     }
-}
-
-/// `80`, `80/udp`, `8000-8010/tcp`
-fn ports(text: &str) -> Option<(&str, std::ops::RangeInclusive<u16>)> {
-    let (range, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
-    let (first, last) = range.split_once('-').unwrap_or((range, range));
-    Some((protocol, first.parse().ok()?..=last.parse().ok()?))
 }
 
 #[cfg(test)]

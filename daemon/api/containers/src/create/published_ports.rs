@@ -1,7 +1,7 @@
 //! `PortBindings`: the boards' ports that lead to a container's.
 
 use crate::Error;
-use model::{PortBinding, PortConfig, PortProtocol, container_port};
+use model::{PortBinding, PortConfig, PortProtocol, PortSpan, container_port};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::RangeInclusive;
@@ -99,29 +99,25 @@ fn host_address(text: &str) -> Result<Option<IpAddr>, Error> {
 /// # Errors
 /// 400 for anything else.
 pub(super) fn numbers(text: &str) -> Result<Option<RangeInclusive<u16>>, Error> {
-    let invalid = || Error::Invalid(format!("invalid port specification: \"{text}\""));
-    let (first, last) = text.split_once('-').unwrap_or((text, text));
     if matches!(text, "" | "0") {
         return Ok(None);
     }
-    let number = |text: &str| text.parse::<u16>().map_err(|_| invalid());
-    let (first, last) = (number(first)?, number(last)?);
-    match first > 0 && first <= last {
-        true => Ok(Some(first..=last)),
-        false => Err(invalid()),
+    match PortSpan::parse(text).filter(|span| span.first > 0 && !text.contains('/')) {
+        Some(span) => Ok(Some(span.numbers())),
+        None => Err(Error::Invalid(format!("invalid port specification: \"{text}\""))),
     }
 }
 
 /// The ports of `80/tcp` or `8000-8010/udp`, as images and older clients expose them; none for anything else.
 pub(super) fn exposed(text: &str) -> impl Iterator<Item = PortConfig> {
-    let (range, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
-    let protocol = PortProtocol::parse(protocol);
-    let targets = numbers(range).ok().flatten().filter(|_| protocol.is_some());
-    targets.into_iter().flatten().map(move |target_port| PortConfig {
-        protocol,
-        target_port,
-        ..PortConfig::default()
-    })
+    let span = PortSpan::parse(text).filter(|span| span.first > 0);
+    span.into_iter()
+        .flat_map(PortSpan::ports)
+        .map(|(protocol, target_port)| PortConfig {
+            protocol: Some(protocol),
+            target_port,
+            ..PortConfig::default()
+        })
 }
 
 /// Reads `80/tcp`.
