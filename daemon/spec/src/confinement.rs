@@ -3,7 +3,7 @@
 //! The leader refuses such a service if it names a reserved volume (`swarmapi/src/confinement.rs`). A task's board has the last word
 //! (`runtime/src/container/reserved_volumes.rs`): names may be templates, and volumes may be created later.
 
-use crate::{LabelOptions, has_local_options};
+use crate::{LabelOptions, NamespaceMode, has_local_options};
 use model::{BUILDKIT, Labels, TaskSpec};
 
 /// The label of such a service; only the leader sets and removes it. It is a label, and not one of `bramble.`, because managers and boards
@@ -33,7 +33,7 @@ pub fn capability_name(written: &str) -> String {
 /// True if a container is as good as root on its board. An ordinary folder or device doesn't count: a container that copies a volume to a
 /// folder must not take the volume from its service.
 pub fn is_privileged(spec: &TaskSpec, labels: &Labels) -> bool {
-    let options = LabelOptions::checked(labels);
+    let options = LabelOptions::checked(labels).host;
     let container = spec.container_spec.iter();
     let mut capabilities = container
         .clone()
@@ -45,7 +45,7 @@ pub fn is_privileged(spec: &TaskSpec, labels: &Labels) -> bool {
         source.ends_with("/docker.sock") || matches!(source.trim_end_matches('/'), "" | "/run" | "/var/run")
     };
     options.privileged
-        || options.pid_of_host
+        || options.pid == NamespaceMode::Host
         || capabilities.any(|name| ROOT_CAPABILITIES.contains(&capability_name(name).as_str()))
         || sources.any(has_engine)
 }

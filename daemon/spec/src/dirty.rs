@@ -42,7 +42,7 @@ pub fn is_dirty(service: &Service, task: &Task, node: Option<&Node>) -> bool {
 }
 
 fn same_container(old: &Labels, new: &Labels) -> bool {
-    old == new || LabelOptions::checked(old).same_container(&LabelOptions::checked(new))
+    old == new || LabelOptions::checked(old).host == LabelOptions::checked(new).host
 }
 
 fn ports(spec: &ServiceSpec) -> Vec<PortConfig> {

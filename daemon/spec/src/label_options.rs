@@ -10,7 +10,7 @@ mod page;
 pub use device::{Device, is_on_every_board};
 pub use page::ServicePage;
 
-use crate::{Schedule, bytes};
+use crate::{HostOptions, NamespaceMode, Schedule, bytes};
 use jiff::SignedDuration;
 use model::{Labels, NodeDescription, ServiceSpec};
 
@@ -26,16 +26,8 @@ const MAX_DEPENDENCIES: usize = 64;
 /// A service's options, parsed from its labels.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LabelOptions {
-    /// `bramble.devices`: devices of the board.
-    pub devices: Vec<Device>,
-    /// `bramble.privileged`: all capabilities, all devices, no confinement.
-    pub privileged: bool,
-    /// `bramble.shm_size`: room in `/dev/shm`, in bytes.
-    pub shm_size: Option<u64>,
-    /// `bramble.pid=host`: sees all processes of the board.
-    pub pid_of_host: bool,
-    /// `bramble.ipc=host`: shares the board's memory segments and queues.
-    pub ipc_of_host: bool,
+    /// The options that containers see.
+    pub host: HostOptions,
     /// `bramble.depends_on`: names of services that have to run before a task is placed. In a stack a name is first
     /// looked for among the stack's own ([`ServiceSpec::called`]).
     pub depends_on: Vec<String>,
@@ -144,9 +136,9 @@ impl LabelOptions {
     }
 
     fn read(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let of_host = || match value {
-            "host" => Ok(true),
-            "" | "private" => Ok(false),
+        let namespace = || match value {
+            "host" => Ok(NamespaceMode::Host),
+            "" | "private" => Ok(NamespaceMode::Default),
             other => Err(format!("{other} is neither host nor private")),
         };
         let truth = || {
@@ -155,14 +147,14 @@ impl LabelOptions {
                 .map_err(|_| format!("{value} is neither true nor false"))
         };
         match name {
-            "devices" => self.devices = device::devices(value)?,
-            "privileged" => self.privileged = truth()?,
+            "devices" => self.host.devices = device::devices(value)?,
+            "privileged" => self.host.privileged = truth()?,
             "shm_size" => {
                 let size = bytes(value).filter(|size| *size > 0);
-                self.shm_size = Some(size.ok_or_else(|| format!("{value} is no size such as 64m"))?);
+                self.host.shm_size = Some(size.ok_or_else(|| format!("{value} is no size such as 64m"))?);
             }
-            "pid" => self.pid_of_host = of_host()?,
-            "ipc" => self.ipc_of_host = of_host()?,
+            "pid" => self.host.pid = namespace()?,
+            "ipc" => self.host.ipc = namespace()?,
             "depends_on" => self.depends_on = needs(value)?,
             "strategy" => self.strategy = strategy(value)?,
             "rebalance" => self.rebalance = truth()?,
@@ -180,18 +172,9 @@ impl LabelOptions {
         Self::of(labels).unwrap_or_default()
     }
 
-    /// True if a container made for one is as good for the other: what differs is for the planner only.
-    pub fn same_container(&self, other: &Self) -> bool {
-        self.devices == other.devices
-            && self.privileged == other.privileged
-            && self.shm_size == other.shm_size
-            && self.pid_of_host == other.pid_of_host
-            && self.ipc_of_host == other.ipc_of_host
-    }
-
     /// True if a board has all that is asked for.
     pub fn met_by(&self, board: &NodeDescription) -> bool {
-        self.devices.iter().all(|wanted| {
+        self.host.devices.iter().all(|wanted| {
             let there = board.devices.iter().flatten();
             let folder = format!("{}/", wanted.path);
             is_on_every_board(&wanted.path)

@@ -5,6 +5,7 @@
 //! | `constraint` | `node.labels.ssd==true` | [`Constraint`] |
 //! | `schedule` | `0 3 * * *` | [`Schedule`] |
 //! | `label_options` | the label `bramble.devices=/dev/ttyUSB0` | [`LabelOptions`] |
+//! | `host_options` | that label, or `docker run --ipc shareable` | [`HostOptions`] |
 //! | `data_mounts` | a mount of `db-{{.Task.Slot}}` | [`DataMount`] |
 //! | `size` | `64m` | [bytes] |
 //! | `replicated_volume` | `size=4g copies=2` | [`model::ReplicatedVolumeSpec`] |
@@ -25,6 +26,7 @@ mod constraint;
 mod data_mounts;
 mod dirty;
 mod filters;
+mod host_options;
 mod image_change;
 mod label_options;
 mod placement;
@@ -40,6 +42,7 @@ pub use constraint::{Constraint, ConstraintError};
 pub use data_mounts::{DataMount, data_mounts, folder};
 pub use dirty::{is_dirty, touches_tasks};
 pub use filters::{Filters, Names};
+pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
 pub use label_options::{Device, LabelOptionError, LabelOptions, ServicePage, Strategy, is_on_every_board};
 pub use placement::{constraints, fits};

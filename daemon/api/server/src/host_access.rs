@@ -2,6 +2,7 @@
 //! keys and be an administrator. So the role `deploy` may not.
 
 use model::{ContainerSpec, Mount, Node, PortProtocol, ServiceSpec};
+use spec::NamespaceMode;
 use spec::{LabelOptions, capability_name};
 
 /// Capabilities that may be added: those that containers have anyway (Docker's), and two that stay within them.
@@ -43,12 +44,12 @@ pub(crate) fn own_port(spec: &ServiceSpec, nodes: &[Node]) -> Option<String> {
 
 /// The first thing in a spec that reaches the board, in words; none if all stays within containers.
 pub(crate) fn needed_by(spec: &ServiceSpec) -> Option<String> {
-    let label_options = LabelOptions::checked(&spec.labels);
+    let options = LabelOptions::checked(&spec.labels).host;
     let labels = [
-        (label_options.privileged, "the label bramble.privileged"),
-        (!label_options.devices.is_empty(), "the label bramble.devices"),
-        (label_options.pid_of_host, "the label bramble.pid=host"),
-        (label_options.ipc_of_host, "the label bramble.ipc=host"),
+        (options.privileged, "the label bramble.privileged"),
+        (!options.devices.is_empty(), "the label bramble.devices"),
+        (options.pid == NamespaceMode::Host, "the label bramble.pid=host"),
+        (options.ipc == NamespaceMode::Host, "the label bramble.ipc=host"),
     ];
     let label = labels.into_iter().find(|(asked, _)| *asked);
     let container = spec.task_template.container_spec.as_ref();

@@ -8,7 +8,7 @@ fn read(label: &str, value: &str) -> Result<LabelOptions, LabelOptionError> {
 #[test]
 fn devices_are_written_as_for_docker_run() {
     let text = "/dev/ttyUSB0, /dev/gpiomem:r,/dev/snd:/dev/sound,/dev/a:/dev/b:rw";
-    let devices = read("bramble.devices", text).unwrap().devices;
+    let devices = read("bramble.devices", text).unwrap().host.devices;
     let shown: Vec<_> = devices
         .iter()
         .map(|device| format!("{} {} {}", device.path, device.target, device.access))
@@ -43,7 +43,10 @@ fn a_device_is_named_by_the_port_that_it_is_plugged_into() {
         (":/dev/ttyUSB0:r", "/dev/ttyUSB0", "r"),
         (&format!(":{port}:rwm"), port, "rwm"),
     ] {
-        let devices = read("bramble.devices", &format!("{port}{rest}")).unwrap().devices;
+        let devices = read("bramble.devices", &format!("{port}{rest}"))
+            .unwrap()
+            .host
+            .devices;
         let expected = Device {
             path: port.to_owned(),
             target: target.to_owned(),
@@ -55,8 +58,11 @@ fn a_device_is_named_by_the_port_that_it_is_plugged_into() {
 
 #[test]
 fn a_misspelled_label_is_an_error() {
-    assert_eq!(read("bramble.shm_size", "64m").unwrap().shm_size, Some(64 << 20));
-    assert!(read("bramble.pid", "host").unwrap().pid_of_host);
+    assert_eq!(
+        read("bramble.shm_size", "64m").unwrap().host.shm_size,
+        Some(64 << 20)
+    );
+    assert_eq!(read("bramble.pid", "host").unwrap().host.pid, NamespaceMode::Host);
     assert_eq!(read("traefik.enable", "yes"), Ok(LabelOptions::default()));
     for (label, value) in [
         ("bramble.device", "/dev/x"),
@@ -82,8 +88,8 @@ fn options_for_the_planner_are_read() {
     );
     let limit = read("bramble.start_limit", "1m30s").unwrap();
     assert_eq!(limit.start_limit, Some(SignedDuration::from_secs(90)));
-    assert!(limit.same_container(&LabelOptions::default()));
-    assert!(!read("bramble.pid", "host").unwrap().same_container(&limit));
+    assert_eq!(limit.host, LabelOptions::default().host);
+    assert_ne!(read("bramble.pid", "host").unwrap().host, limit.host);
 }
 
 #[test]

@@ -11,9 +11,9 @@ use model::{
     ResourceRequirements, RestartName, SeLinuxContext, SeccompOptions, Standalone, StandaloneChange,
 };
 
-/// Options of a container that concern its board.
+/// A `HostConfig`, split into the parts of the service that stores the container.
 #[derive(Debug, Default)]
-pub(super) struct HostOptions {
+pub(super) struct ParsedHostConfig {
     pub network: NetworkOptions,
     pub mounts: Vec<Mount>,
     pub resources: Option<ResourceRequirements>,
@@ -28,7 +28,7 @@ pub(super) struct HostOptions {
 /// The change that `docker update` asks for: limits, and the restart policy if that is `named`.
 ///
 /// # Errors
-/// As for [`HostOptions::read`].
+/// As for [`ParsedHostConfig::read`].
 pub(crate) fn update(config: &HostConfig, named: bool) -> Result<StandaloneChange, Error> {
     check::usage(config)?;
     let mut resources = resources(config)?;
@@ -74,7 +74,7 @@ fn limits(config: &HostConfig) -> HostConfig {
     }
 }
 
-impl HostOptions {
+impl ParsedHostConfig {
     /// Reads all fields.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 //! rejected.
 
 use super::check;
-use super::host_config::HostOptions;
+use super::host_config::ParsedHostConfig;
 use super::mounts::cleaned;
 use super::networks::networks;
 use super::published_ports::PublishedPorts;
@@ -46,7 +46,7 @@ impl NewContainer {
     pub fn read(mut asked: CreateRequest, name: &str) -> Result<Self, Error> {
         check::request(&asked)?;
         let request = request(&asked);
-        let mut host = HostOptions::read(&asked.host_config)?;
+        let mut host = ParsedHostConfig::read(&asked.host_config)?;
         let constraints = constraints(asked.env.as_mut())?;
         if asked.network_disabled {
             "none".clone_into(&mut host.network.mode);

@@ -5,7 +5,7 @@ use model::{
     ContainerSpec, CreateRequest, DeviceMapping, HostConfig, Labels, LocalContainer, LogConfig, Standalone,
     Words, container_labels,
 };
-use spec::LabelOptions;
+use spec::{HostOptions, NamespaceMode};
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -91,7 +91,7 @@ fn from_spec(container: &LocalContainer, spec: &ContainerSpec) -> CreateRequest 
 
 fn host_config(container: &LocalContainer, spec: &ContainerSpec) -> HostConfig {
     let task = &container.task;
-    let label_options = LabelOptions::checked(&task.origin.service_labels);
+    let options = HostOptions::of(task);
     let resources = task.spec.resources.clone().unwrap_or_default();
     let (limits, reservations) = (
         resources.limits.unwrap_or_default(),
@@ -106,7 +106,7 @@ fn host_config(container: &LocalContainer, spec: &ContainerSpec) -> HostConfig {
     };
     let dns = spec.dns_config.clone().unwrap_or_default();
     let log = task.spec.log_driver.clone().unwrap_or_default();
-    let devices = label_options.devices.iter().map(|device| DeviceMapping {
+    let devices = options.devices.iter().map(|device| DeviceMapping {
         path_on_host: device.path.clone(),
         path_in_container: device.target.clone(),
         cgroup_permissions: device.access.clone(),
@@ -126,12 +126,12 @@ fn host_config(container: &LocalContainer, spec: &ContainerSpec) -> HostConfig {
         dns_search: Some(dns.search.unwrap_or_default()),
         extra_hosts: network::extra_hosts(spec, task.is_standalone()),
         group_add: spec.groups.clone(),
-        ipc_mode: of_host(label_options.ipc_of_host),
+        ipc_mode: of_host(options.ipc == NamespaceMode::Host),
         oom_score_adj: spec.oom_score_adj.unwrap_or(0),
-        pid_mode: of_host(label_options.pid_of_host),
-        privileged: label_options.privileged,
+        pid_mode: of_host(options.pid == NamespaceMode::Host),
+        privileged: options.privileged,
         readonly_rootfs: spec.read_only.unwrap_or(false),
-        shm_size: label_options
+        shm_size: options
             .shm_size
             .and_then(|size| i64::try_from(size).ok())
             .unwrap_or(0),

@@ -7,19 +7,18 @@ use crate::secrets;
 use containerd_client::types::v1::Status as State;
 use exec::Error;
 use fsutil::threads::run_blocking;
-use model::CONTAINER_MODE;
 use nix::mount::{MsFlags, mount};
+use spec::{HostOptions, NamespaceMode};
 use std::path::{Path, PathBuf};
 
 impl Container {
-    /// Namespaces that it shares by its `HostConfig`: the kind, and the other container's id.
+    /// The namespaces that it joins: the kind, and the other container's id.
     fn shared_namespaces(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        let modes = self
-            .task
-            .host_config()
-            .map(|host| [("PID", &host.pid_mode), ("IPC", &host.ipc_mode)]);
-        let modes = modes.into_iter().flatten();
-        modes.filter_map(|(kind, mode)| Some((kind, mode.strip_prefix(CONTAINER_MODE)?)))
+        let modes = [("PID", &self.options.pid), ("IPC", &self.options.ipc)];
+        modes.into_iter().filter_map(|(kind, mode)| match mode {
+            NamespaceMode::Container(id) => Some((kind, id.as_str())),
+            _ => None,
+        })
     }
 
     /// True if it shares any: then its spec names a process, which is another one after each start of the other container.
@@ -35,18 +34,17 @@ impl Container {
     /// The processes whose namespaces it shares. Of a container that does not run there is none: it is looked for again with each start.
     pub async fn joined_namespaces(&self) -> Result<JoinedNamespaces, Error> {
         let mut joined = JoinedNamespaces::default();
-        let ipc_mode = self.task.host_config().map(|host| host.ipc_mode.as_str());
-        match ipc_mode.map(|mode| mode.strip_prefix(CONTAINER_MODE).ok_or(mode)) {
-            Some(Err("shareable")) => {
-                let size = self.label_options.shm_size.unwrap_or(SHM_SIZE);
+        match &self.options.ipc {
+            NamespaceMode::Shareable => {
+                let size = self.options.shm_size.unwrap_or(SHM_SIZE);
                 let folder = self.shm_folder();
                 let made = run_blocking(move || mount_shm(&folder, size)).await?;
                 made.map_err(|error| Error::Temporary(format!("making shared memory: {error}")))?;
                 joined.shm = Some(self.shm_folder());
             }
-            Some(Ok(id)) => {
-                joined.shm = Some(match self.ipc_mode_of(id).await?.as_deref() {
-                    Some("host") => "/dev/shm".into(),
+            NamespaceMode::Container(id) => {
+                joined.shm = Some(match self.ipc_mode_of(id).await? {
+                    NamespaceMode::Host => "/dev/shm".into(),
                     _ => self.engine.run_folder(id).join("shm"),
                 });
             }
@@ -77,17 +75,17 @@ impl Container {
                 return refuse(&format!("container {id} is not running"));
             }
             let mode = self.ipc_mode_of(id).await?;
-            if kind == "IPC" && !matches!(mode.as_deref(), Some("shareable" | "host")) {
+            if kind == "IPC" && !matches!(mode, NamespaceMode::Shareable | NamespaceMode::Host) {
                 return refuse("non-shareable IPC (hint: use IpcMode:shareable for the donor container)");
             }
         }
         Ok(())
     }
 
-    async fn ipc_mode_of(&self, id: &str) -> Result<Option<String>, Error> {
+    async fn ipc_mode_of(&self, id: &str) -> Result<NamespaceMode, Error> {
         let folder = self.engine.folder(id);
         let other = run_blocking(move || container_files::load_task(&folder)).await?;
-        Ok(other.and_then(|task| Some(task.host_config()?.ipc_mode.clone())))
+        Ok(other.map(|task| HostOptions::of(&task).ipc).unwrap_or_default())
     }
 
     async fn process_of(&self, id: &str) -> Result<Option<u32>, Error> {

@@ -22,7 +22,7 @@ use crate::oci;
 use exec::Error;
 use fsutil::subpath::Subpath;
 use model::{LocalContainer, Task, Timestamp, container_id};
-use spec::LabelOptions;
+use spec::HostOptions;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub(crate) struct Container {
     engine: Arc<Engine>,
     task: Task,
     id: String,
-    label_options: LabelOptions,
+    options: HostOptions,
     /// The time at which the task ended by itself, noted before its removal.
     ended_at: OnceLock<Timestamp>,
 }
@@ -49,12 +49,12 @@ pub(crate) struct Container {
 impl Container {
     pub fn new(engine: Arc<Engine>, task: Task) -> Self {
         let id = container_id(&task.id);
-        let label_options = LabelOptions::checked(&task.origin.service_labels);
+        let options = HostOptions::of(&task);
         Self {
             engine,
             task,
             id,
-            label_options,
+            options,
             ended_at: OnceLock::new(),
         }
     }

@@ -2,7 +2,7 @@
 
 use exec::Error;
 use nix::sys::stat::{major, minor};
-use spec::{Device, LabelOptions};
+use spec::{Device, HostOptions};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
@@ -63,12 +63,12 @@ fn look(folder: &Path, depth: usize, found: &mut Vec<String>) {
 ///
 /// # Errors
 /// [`Error::Fatal`] for one that is not there.
-pub fn devices_of(label_options: &LabelOptions) -> Result<Vec<Node>, Error> {
+pub fn devices_of(options: &HostOptions) -> Result<Vec<Node>, Error> {
     let mut nodes = Vec::new();
-    for device in &label_options.devices {
+    for device in &options.devices {
         add(device, DEPTH, &mut nodes)?;
     }
-    if label_options.privileged {
+    if options.privileged {
         for path in list_devices() {
             let device = Device {
                 target: path.clone(),
@@ -145,27 +145,27 @@ pub(crate) fn numbers(path: &str) -> Option<(i64, i64)> {
 mod tests {
     use super::*;
 
-    fn label_options(path: &str) -> LabelOptions {
-        LabelOptions {
+    fn options(path: &str) -> HostOptions {
+        HostOptions {
             devices: vec![Device {
                 path: path.to_owned(),
                 target: "/dev/x".to_owned(),
                 access: "r".to_owned(),
             }],
-            ..LabelOptions::default()
+            ..HostOptions::default()
         }
     }
 
     #[test]
     fn a_device_is_found_with_its_numbers_and_anything_else_is_refused() {
-        let found = devices_of(&label_options("/dev/null")).unwrap();
+        let found = devices_of(&options("/dev/null")).unwrap();
         assert_eq!((found[0].kind, found[0].major, found[0].minor), ('c', 1, 3));
         assert_eq!(
             (found[0].target.as_str(), found[0].access.as_str()),
             ("/dev/x", "r")
         );
-        assert!(devices_of(&label_options("/dev/nosuch")).is_err());
-        assert!(devices_of(&label_options("/etc/passwd")).is_err());
+        assert!(devices_of(&options("/dev/nosuch")).is_err());
+        assert!(devices_of(&options("/etc/passwd")).is_err());
         assert!(!list_devices().contains(&"/dev/null".to_owned()));
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn resources(task: &Task, parts: &Parts<'_>) -> Result<LinuxResources
         device
     }));
     devices.extend(device_rules(task.host_config()));
-    if parts.label_options.privileged {
+    if parts.options.privileged {
         devices = vec![allowed(None, "rwm".to_owned())];
     }
     let mut resources = usage(task, parts.sysinfo)?;

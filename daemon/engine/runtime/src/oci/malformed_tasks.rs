@@ -42,7 +42,7 @@ proptest! {
             board: &board,
             files: Path::new("/run/files"),
             secrets: &[],
-            label_options: &spec::LabelOptions::checked(&task.origin.service_labels),
+            options: &HostOptions::of(&task),
             devices: &[],
             init: None,
             uses: &own,

@@ -36,7 +36,7 @@ use exec::{Error, Sandbox};
 use images::ImageConfig;
 use model::{ContainerSpec, MASKED_PATHS, READONLY_PATHS, Task};
 use oci_spec::runtime::{Linux, LinuxDevice, Root, Spec};
-use spec::LabelOptions;
+use spec::HostOptions;
 use spec::template::TemplateBoard;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -58,8 +58,8 @@ pub struct Parts<'a> {
     pub board: &'a TemplateBoard,
     /// The folder of this container's `hosts`, `hostname` and `resolv.conf`.
     pub files: &'a Path,
-    /// Options that the service's `bramble.` labels set.
-    pub label_options: &'a LabelOptions,
+    /// Its access to the board.
+    pub options: &'a HostOptions,
     /// Devices of the board.
     pub devices: &'a [Node],
     /// Secrets and configs.
@@ -119,7 +119,7 @@ pub fn build(parts: &Parts<'_>) -> Result<Spec, Error> {
 fn linux(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Linux, Error> {
     let (task, host) = (parts.task, parts.task.host_config());
     let (mut masked, mut read_only, mut seccomp) = (None, None, None);
-    if !parts.label_options.privileged {
+    if !parts.options.privileged {
         let paths = |own: Option<&Vec<String>>, default: &[&str]| {
             Some(own.map_or_else(
                 || default.iter().map(|path| (*path).to_owned()).collect(),

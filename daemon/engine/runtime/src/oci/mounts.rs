@@ -3,6 +3,7 @@
 use super::Parts;
 use super::process::{INIT, init};
 use super::volume_mounts::{data, subpath, volume_name};
+use ::spec::NamespaceMode;
 use exec::Error;
 use model::errdefs::Reason;
 use model::{BindOptions, ContainerSpec, HostConfig, Mount, TmpfsOptions};
@@ -86,10 +87,9 @@ pub(super) fn mounts(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Vec
 }
 
 fn kernels(parts: &Parts<'_>) -> Vec<spec::Mount> {
-    let label_options = parts.label_options;
-    let shm_size = format!("size={}", label_options.shm_size.unwrap_or(SHM_SIZE));
+    let shm_size = format!("size={}", parts.options.shm_size.unwrap_or(SHM_SIZE));
     // A privileged container may change the kernel's settings.
-    let system = if label_options.privileged { "rw" } else { "ro" };
+    let system = if parts.options.privileged { "rw" } else { "ro" };
     let asked = parts.task.host_config().and_then(HostConfig::writable_cgroups);
     let groups = match asked {
         Some(true) => "rw",
@@ -119,7 +119,7 @@ fn kernels(parts: &Parts<'_>) -> Vec<spec::Mount> {
         mount("/sys", "sysfs", &["nosuid", "noexec", "nodev", system]),
         mount("/sys/fs/cgroup", "cgroup", &[groups, "nosuid", "noexec", "nodev"]),
     ];
-    if label_options.ipc_of_host {
+    if parts.options.ipc == NamespaceMode::Host {
         all.extend(["/dev/mqueue", "/dev/shm"].map(|path| bind(path.into(), path, &["rbind", "rprivate"])));
         return all;
     }
@@ -127,11 +127,7 @@ fn kernels(parts: &Parts<'_>) -> Vec<spec::Mount> {
     if let Some(shared) = &parts.namespaces.shm {
         let options = ["rbind", "rprivate", "nosuid", "noexec", "nodev"];
         all.push(bind(shared.clone(), "/dev/shm", &options));
-    } else if parts
-        .task
-        .host_config()
-        .is_none_or(|host| host.ipc_mode != "none")
-    {
+    } else if parts.options.ipc != NamespaceMode::Disabled {
         let options = ["nosuid", "noexec", "nodev", "mode=1777", &shm_size];
         all.push(mount("/dev/shm", "tmpfs", &options));
     }

@@ -2,6 +2,7 @@
 
 use super::Parts;
 use oci_spec::runtime::{LinuxNamespace, LinuxNamespaceType as Kind};
+use spec::NamespaceMode;
 use std::path::PathBuf;
 
 /// The processes whose namespaces a container shares.
@@ -40,8 +41,7 @@ pub struct Other {
 
 /// True if the board's host name is the container's own.
 pub(super) fn uts_of_host(parts: &Parts<'_>) -> bool {
-    let host = parts.task.host_config();
-    host.is_some_and(|host| host.uts_mode == "host")
+    parts.options.uts == NamespaceMode::Host
 }
 
 /// All namespaces that are not the board's.
@@ -50,23 +50,22 @@ pub(super) fn namespaces(parts: &Parts<'_>) -> Vec<LinuxNamespace> {
     let joined = |pid: u32, name: &str| Some(format!("/proc/{pid}/ns/{name}").into());
     match parts.namespaces.pid {
         Some(pid) => all.push(namespace(Kind::Pid, joined(pid, "pid"))),
-        None if !parts.label_options.pid_of_host => all.push(namespace(Kind::Pid, None)),
+        None if parts.options.pid != NamespaceMode::Host => all.push(namespace(Kind::Pid, None)),
         None => {}
     }
     match parts.namespaces.ipc {
         Some(pid) => all.push(namespace(Kind::Ipc, joined(pid, "ipc"))),
-        None if !parts.label_options.ipc_of_host => all.push(namespace(Kind::Ipc, None)),
+        None if parts.options.ipc != NamespaceMode::Host => all.push(namespace(Kind::Ipc, None)),
         None => {}
     }
     if !uts_of_host(parts) {
         all.push(namespace(Kind::Uts, None));
     }
-    let own_groups = match parts.task.host_config().map(|host| host.cgroupns_mode.as_str()) {
-        Some("host") => false,
-        Some("private") => true,
-        // As Docker has it: of its control groups a container sees its own (version 1: what is mounted is its own anyway).
-        Some(_) => parts.sysinfo.cgroup_v2,
-        None => parts.sysinfo.cgroup_v2 && !parts.label_options.privileged,
+    let own_groups = match parts.options.cgroupns {
+        NamespaceMode::Host => false,
+        NamespaceMode::Private => true,
+        // Docker's default is private with cgroup v2. With v1 the container's own groups are mounted anyway.
+        _ => parts.sysinfo.cgroup_v2 && (parts.task.host_config().is_some() || !parts.options.privileged),
     };
     if own_groups {
         all.push(namespace(Kind::Cgroup, None));

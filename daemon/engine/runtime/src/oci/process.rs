@@ -179,7 +179,7 @@ pub fn every_capability(sysinfo: SysInfo) -> Vec<String> {
 /// [`Error::Fatal`] for a name that is none.
 pub(super) fn capabilities(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Vec<String>, Error> {
     let every = || every_capability(parts.sysinfo);
-    if parts.label_options.privileged {
+    if parts.options.privileged {
         return Ok(every());
     }
     let full = |names: &Option<Vec<String>>| {

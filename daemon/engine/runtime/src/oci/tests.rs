@@ -78,7 +78,7 @@ fn spec_of(container: ContainerSpec, resources: Option<ResourceRequirements>) ->
         board: &board,
         files: Path::new("/run/files"),
         secrets: &[],
-        label_options: &spec::LabelOptions::checked(&task.origin.service_labels),
+        options: &HostOptions::of(&task),
         devices: &[serial_device()],
         init: None,
         namespaces: JoinedNamespaces::default(),

@@ -1,8 +1,8 @@
 use super::*;
 use serde_json::{Value, json};
 
-fn read(fields: Value) -> Result<HostOptions, Error> {
-    HostOptions::read(&serde_json::from_value(fields).unwrap())
+fn read(fields: Value) -> Result<ParsedHostConfig, Error> {
+    ParsedHostConfig::read(&serde_json::from_value(fields).unwrap())
 }
 
 /// As docker 28 sends it for `docker run busybox`.

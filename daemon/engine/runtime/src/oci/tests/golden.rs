@@ -6,7 +6,7 @@ use super::*;
 /// A spec of a task, without what depends on the processor's architecture.
 fn written(task: Value, board: SysInfo) -> Value {
     let task: Task = serde_json::from_value(task).unwrap();
-    let label_options = spec::LabelOptions::checked(&task.origin.service_labels);
+    let options = HostOptions::of(&task);
     let container = task.spec.container_spec.clone().unwrap();
     let uses = uses(&places().id, &image(), &container).unwrap();
     let user = User {
@@ -32,7 +32,7 @@ fn written(task: Value, board: SysInfo) -> Value {
         board: &TemplateBoard::default(),
         files: Path::new("/run/files"),
         secrets: &[secret],
-        label_options: &label_options,
+        options: &options,
         devices: &[serial_device()],
         init: Some(Path::new("/usr/bin/tini-static")),
         uses: &uses,

@@ -19,7 +19,7 @@ fn hosts_of(network: Option<&Sandbox>, joined: &Joined, own: &[&str]) -> String 
         board: &TemplateBoard::default(),
         files: Path::new("/run/files"),
         secrets: &[],
-        label_options: &spec::LabelOptions::default(),
+        options: &HostOptions::default(),
         devices: &[],
         init: None,
         uses: &[],

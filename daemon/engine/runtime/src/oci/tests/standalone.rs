@@ -3,7 +3,7 @@
 use super::*;
 
 /// A standalone container whose `HostConfig` says this.
-fn standalone(host_config: Value, label_options: &spec::LabelOptions) -> Value {
+fn standalone(host_config: Value) -> Value {
     let mut task = Task::default();
     task.spec.container_spec = Some(ContainerSpec::default());
     task.origin.standalone = Some(model::Standalone {
@@ -28,7 +28,7 @@ fn standalone(host_config: Value, label_options: &spec::LabelOptions) -> Value {
         board: &TemplateBoard::default(),
         files: Path::new("/run/files"),
         secrets: &[],
-        label_options,
+        options: &HostOptions::of(&task),
         devices: &[],
         init: None,
         uses: &[],
@@ -52,7 +52,7 @@ fn options_of_standalone_containers_are_in_their_spec() {
         "CgroupParent": "/docker/buildx", "DeviceCgroupRules": ["c 13:* rwm"], "MaskedPaths": [], "Annotations": { "a": "b" },
         "CgroupnsMode": "host", "IpcMode": "none", "MemorySwappiness": 5,
     });
-    let spec = standalone(asked, &spec::LabelOptions::default());
+    let spec = standalone(asked);
     let linux = &spec["linux"];
     assert_eq!(linux["cgroupsPath"], "/bramble/docker/buildx/0123456789abcdef");
     let cpu = json!({ "shares": 2, "cpus": "0-1", "period": 50_000, "quota": 25_000 });
