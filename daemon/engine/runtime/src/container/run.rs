@@ -2,6 +2,7 @@
 
 use super::Container;
 use crate::container_files;
+use crate::errors::start_failure;
 use crate::exit_status::ExitStatus;
 use crate::holds;
 use crate::logs::fifo;
@@ -102,11 +103,15 @@ impl Container {
                 tracing::debug!(%error, "cleaning up after a failed start failed");
             }
             let text = format!("starting container failed: {}", short(status.message()));
-            return Err(match status_error("starting container failed")(status) {
-                // containerd is being restarted, or the board is busy.
-                temporary @ Error::Temporary(_) => temporary,
-                _ => Error::Fatal(text),
-            });
+            let reason = start_failure(status.message());
+            return Err(
+                match (status_error("starting container failed")(status), reason) {
+                    // containerd is being restarted, or the board is busy.
+                    (temporary @ Error::Temporary(_), _) => temporary,
+                    (_, Some(reason)) => Error::Because(reason, text),
+                    (_, None) => Error::Fatal(text),
+                },
+            );
         }
         container_files::save_start(&self.run_folder());
         self.publish("start", &[]);

@@ -1,7 +1,7 @@
 //! A running command in a container, and the pipes between it and its client.
 
 use super::{Local, exec_process};
-use crate::errors::not_running;
+use crate::errors::{not_running, start_failure};
 use crate::exec_store::Exec;
 use bytes::Bytes;
 use containerd::{Client, ignore_not_found};
@@ -133,7 +133,7 @@ async fn start_process(
         Ok(answer) => exec.set_pid(answer.into_inner().pid),
         Err(status) => {
             delete(client, exec).await;
-            return Err(errdefs::Error::Invalid(status.message().to_owned()));
+            return Err(errdefs::Error::invalid(status.message()).because(start_failure(status.message())));
         }
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use super::Local;
 use super::exec_session;
+use crate::errors::shell_exit_code;
 use crate::exec_store::Exec;
 use crate::probe::{self, Answer};
 use async_trait::async_trait;
@@ -94,12 +95,7 @@ impl Execs for Local {
         // It is started also if its client goes away meanwhile: see `probe::run`.
         let starting = tokio::spawn(async move {
             let started = exec_session::start(&local, exec.clone(), size).await;
-            started.inspect_err(|error| {
-                let not_found = ["not found", "no such file"]
-                    .iter()
-                    .any(|text| error.to_string().contains(text));
-                exec.end(if not_found { 127 } else { 126 });
-            })
+            started.inspect_err(|error| exec.end(shell_exit_code(error.reason()).unwrap_or(126)))
         });
         let started = starting.await;
         started.unwrap_or_else(|error| Err(errdefs::Error::Internal(error.to_string())))

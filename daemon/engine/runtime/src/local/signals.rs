@@ -80,8 +80,9 @@ impl Local {
             joined.map_err(|error| errdefs::Error::Conflict(error.to_string()))?;
         }
         process.start_by_user().await.map_err(|error| match error {
+            // Docker responds with 500 if, for example, a port is taken.
             Error::Temporary(text) => errdefs::Error::Internal(text),
-            error => errdefs::Error::Invalid(error.to_string()),
+            error => errdefs::Error::Invalid(error.to_string()).because(error.reason()),
         })
     }
 

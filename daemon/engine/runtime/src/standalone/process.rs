@@ -3,6 +3,7 @@
 use super::restart_policy::{RestartState, STEADY};
 use crate::container::Container;
 use crate::engine::Engine;
+use crate::errors::shell_exit_code;
 use crate::exit_status::ExitStatus;
 use crate::holds;
 use crate::locks::ContainerLock;
@@ -144,7 +145,7 @@ impl Process {
             Err(error) => {
                 let ended = ExitStatus {
                     error: error.to_string(),
-                    ..without_process(exit_code_of(error))
+                    ..without_process(shell_exit_code(error.reason()).unwrap_or(128))
                 };
                 self.save_exit_status(ended).await?;
                 self.save_state(state.failed()).await?;
@@ -261,18 +262,5 @@ fn without_process(exit_code: i64) -> ExitStatus {
         started: None,
         finished: Some(Timestamp::now()),
         error: String::new(),
-    }
-}
-
-/// The exit code that a shell gives for a program that can't be started.
-fn exit_code_of(error: &Error) -> i64 {
-    let text = error.to_string();
-    let says = |parts: &[&str]| parts.iter().any(|part| text.contains(part));
-    if says(&["not found", "no such file"]) {
-        127
-    } else if says(&["permission denied", "is a directory"]) {
-        126
-    } else {
-        128
     }
 }
