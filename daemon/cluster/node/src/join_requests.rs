@@ -7,7 +7,7 @@ use manager::{LocalNode, Promises};
 use pki::JoinKey;
 use std::sync::Arc;
 
-/// The answer of a member to whoever asks for its promise to found a cluster.
+/// The value of `PromiseReply.promised` from a member of a cluster. It is a constant of the protocol, not a message for users.
 pub(crate) const MEMBER: &str = "a cluster that is there already";
 
 /// Answers for a node.

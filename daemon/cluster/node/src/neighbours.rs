@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Between two looks at what is announced.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The beginning of the trouble that a board announces whose clock may be wrong. Earlier releases announce no kind, and read only this text.
+/// The beginning of the announcement that this board's clock may be wrong. Leaders of 1af505fb read these words instead of the kind.
 const WRONG_CLOCK: &str = "this board's clock may be wrong";
 /// Conditions that are announced: they explain why a board is not in its cluster, or were found when it started. Anybody on the LAN can read them.
 const ANNOUNCED: [ConditionKind; 7] = [
@@ -115,13 +115,9 @@ fn clock_trouble(node: &Node) -> Option<Condition> {
 /// Nodes whose boards announce that their clocks may be wrong. They can't tell the leader, whose certificate has expired by those clocks.
 /// Anybody could announce it, so it is only shown.
 pub fn wrong_clocks(peers: &[Peer]) -> BTreeSet<NodeId> {
-    let is_wrong = |announcement: &&Announcement| match announcement.condition.as_str() {
-        "" => announcement.trouble.starts_with(WRONG_CLOCK),
-        kind => kind == ConditionKind::Clock.as_str(),
-    };
     let announced = peers.iter().map(|peer| &peer.announcement);
     announced
-        .filter(is_wrong)
+        .filter(|one| one.condition == ConditionKind::Clock.as_str())
         .map(|one| one.node.as_str().into())
         .collect()
 }
@@ -132,7 +128,7 @@ mod tests {
     use tokio::time::Instant;
 
     #[test]
-    fn wrong_clocks_are_recognised_by_their_kind_or_an_earlier_releases_text() {
+    fn wrong_clocks_are_recognised_by_their_kind() {
         let peer = |node: &str, condition: &str, trouble: &str| Peer {
             announcement: Announcement {
                 node: node.to_owned(),
@@ -144,11 +140,16 @@ mod tests {
             since: Instant::now(),
         };
         let peers = [
-            peer("n1", "", "this board's clock may be wrong: it says 2031-02-03"),
             peer("n2", "", "line 3: boards = 0"),
             peer("n3", "clock", "any words"),
             peer("n4", "settings", WRONG_CLOCK),
         ];
-        assert_eq!(wrong_clocks(&peers), ["n1", "n3"].map(NodeId::from).into());
+        assert_eq!(wrong_clocks(&peers), [NodeId::from("n3")].into());
+    }
+
+    #[test]
+    fn texts_that_1af505fb_reads_are_unchanged() {
+        assert_eq!(WRONG_CLOCK, "this board's clock may be wrong");
+        assert_eq!(crate::join_requests::MEMBER, "a cluster that is there already");
     }
 }

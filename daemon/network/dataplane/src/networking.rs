@@ -7,7 +7,7 @@ use exec::{NetworkFailure, Networking, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
 use model::{Subnet, TaskId, WireguardKey};
 
-use crate::{Error, Network, ports};
+use crate::{Error, Network};
 
 #[async_trait]
 impl Networking for Network {
@@ -70,12 +70,9 @@ impl From<Error> for exec::Error {
     fn from(error: Error) -> Self {
         let text = error.to_string();
         match error {
-            Error::Task(netstate::Error::PortTaken { by, .. }) if by == ports::OTHER_PROGRAM => {
-                exec::Error::Fatal(text)
-            }
-            Error::Config(_) | Error::Task(netstate::Error::Invalid { .. }) | Error::Closed => {
-                exec::Error::Fatal(text)
-            }
+            Error::Config(_)
+            | Error::Task(netstate::Error::Invalid { .. } | netstate::Error::PortBound(_))
+            | Error::Closed => exec::Error::Fatal(text),
             Error::Task(_)
             | Error::NoWireguard(_)
             | Error::Kernel(_)

@@ -21,13 +21,10 @@ use nix::{
     },
 };
 
-/// The owner of a taken port that no task has.
-pub const OTHER_PROGRAM: &str = "another program";
-
 /// Succeeds if no program on the board is bound to the port. SCTP is not looked at: the kernel may lack it.
 ///
 /// # Errors
-/// [`Error::PortTaken`] by [`OTHER_PROGRAM`].
+/// [`Error::PortBound`]
 pub fn unused_by_programs(port: &HostPort) -> Result<(), Error> {
     let listed = if port.following > 0 {
         listed()
@@ -77,10 +74,7 @@ pub fn unused_at(address: Ipv4Addr, protocol: PortProtocol, published: u16) -> R
         PortProtocol::Sctp => return Ok(()),
     };
     match hold(kind, address, published) {
-        Err(Errno::EADDRINUSE) => Err(Error::PortTaken {
-            port: published,
-            by: OTHER_PROGRAM.to_owned(),
-        }),
+        Err(Errno::EADDRINUSE) => Err(Error::PortBound(published)),
         // Any other refusal says nothing about the port.
         _ => Ok(()),
     }

@@ -247,13 +247,7 @@ fn a_taken_port_is_refused_with_its_owner() {
         );
         serve(None, 2377, "daemon").await;
         let refused = network.attach(&options("b", &[(2377, 80)])).await;
-        assert_eq!(
-            refused,
-            Err(Error::Task(netstate::Error::PortTaken {
-                port: 2377,
-                by: "another program".into()
-            }))
-        );
+        assert_eq!(refused, Err(Error::Task(netstate::Error::PortBound(2377))));
         assert_eq!(network.attached().len(), 1);
         network.detach(&"a".into()).await.unwrap();
         network.attach(&options("b", &[(8080, 81)])).await.unwrap();

@@ -22,9 +22,12 @@ pub enum Error {
     PortTaken {
         /// The published port.
         port: u16,
-        /// The task that has it, or the words "another program".
+        /// The task that has it.
         by: String,
     },
+    /// A program on the board that is no task is bound to the host port.
+    #[error("host port {0} is already taken by another program")]
+    PortBound(u16),
     /// Every address of the subnet is given out.
     #[error("no address is left in {0}")]
     Full(BridgeSubnet),

@@ -144,10 +144,15 @@ pub(super) fn next(
     Ok(Next::Finish(Vec::new()))
 }
 
+/// The line for a phase that failed as a whole.
+fn phase_failure(phase: Phase, error: &str) -> String {
+    format!("{phase}: {error}")
+}
+
 fn add_failure(operation: &mut Operation, failure: String) {
     let failures = &mut operation.status.backup.get_or_insert_default().failures;
     // If the repository is gone, the check fails first, and every later step for the same reason.
-    let of_check = format!("{}: ", Phase::Checking);
+    let of_check = phase_failure(Phase::Checking, "");
     let cause = failures.first().and_then(|first| first.strip_prefix(&of_check));
     let is_known = cause.is_some_and(|cause| failure.ends_with(cause)) || failures.contains(&failure);
     if failures.len() < MAX_FAILURES && !is_known {
@@ -165,7 +170,7 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, step: &Step, outcome
                 format!("the volumes of {} were not saved: {error}", draft.node_name(node)),
             );
         }
-        (Err(error), None) => return add_failure(operation, format!("{}: {error}", operation.status.phase)),
+        (Err(error), None) => return add_failure(operation, phase_failure(operation.status.phase, &error)),
     };
     if operation.status.phase == Phase::Checking {
         record_damage(draft, &output);

@@ -5,6 +5,7 @@ use super::requirements::Requirements;
 use super::volumes::{MountedVolume, Unavailable};
 use crate::constraint_enforcer;
 use crate::local_volumes::Anchor;
+use model::errdefs::Reason;
 use model::{Ailment, Protocol};
 use std::collections::BTreeMap;
 
@@ -111,6 +112,13 @@ fn has_resources(node_info: &NodeInfo, requirements: &Requirements) -> bool {
     enough(node_info.nano_cpus, requirements.nano_cpus)
         && enough(node_info.memory, requirements.memory)
         && node_info.generic_resources.has(&requirements.generic_resources)
+}
+
+/// The reason, for programs, why these rejections leave a task unplaced.
+pub(crate) fn reason(rejections: &[Rejection]) -> Option<Reason> {
+    rejections
+        .contains(&Rejection::Platform)
+        .then_some(Reason::UnsupportedPlatform)
 }
 
 /// `no suitable node (insufficient resources on 2 nodes; unsupported platform on 1 node)`, most boards first.

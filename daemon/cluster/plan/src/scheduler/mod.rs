@@ -24,6 +24,7 @@ use crate::orchestrator::handover;
 use crate::slots;
 use crate::{Reason, constraint_enforcer, dependencies, local_volumes};
 use filter::{Rejection, rejection};
+use model::errdefs;
 use model::{NodeId, ServiceId, Task, TaskState, TaskStatus, Version};
 use node_info::NodeSet;
 use rank::Ranking;
@@ -40,7 +41,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     let free = |task: &&Arc<Task>| task.is_wanted() && task.status.state < TaskState::Assigned;
     for (id, why) in draft.take_unaddressed() {
         if let Some(task) = draft.task(&id).cloned() {
-            refuse(draft, &task, why);
+            refuse(draft, &task, why, None);
         }
     }
     let free: Vec<Arc<Task>> = draft
@@ -51,7 +52,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         .collect();
     for task in free {
         if let Some(why) = backs_off(draft, &task) {
-            refuse(draft, &task, why);
+            refuse(draft, &task, why, None);
             continue;
         }
         let key = (
@@ -71,7 +72,9 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         if let Some(why) =
             service.and_then(|service| dependencies::waits_for(draft, &service.spec, &label_options))
         {
-            tasks.iter().for_each(|task| refuse(draft, task, why.clone()));
+            tasks
+                .iter()
+                .for_each(|task| refuse(draft, task, why.clone(), None));
             continue;
         }
         tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
@@ -116,7 +119,7 @@ fn place_by_data(
     label_options: &LabelOptions,
 ) {
     match local_volumes::wait(draft, &task, &local_volumes::Binding::of(draft, &task)) {
-        Some(wait) => refuse(draft, &task, wait.to_string()),
+        Some(wait) => refuse(draft, &task, wait.to_string(), None),
         None => place_anywhere(draft, node_set, &[task], label_options),
     }
 }
@@ -136,7 +139,7 @@ fn place_anywhere(
         .map(|node_info| filter::permanent_rejection(node_info, &requirements))
         .collect();
     let mut ranking = Ranking::over(node_set, first, label_options);
-    let mut refused: Option<String> = None;
+    let mut refused = None;
     for task in tasks {
         let predecessor = handover::predecessor(draft, task).cloned();
         // What one of them did not find, the next won't: boards only get fuller. But each predecessor frees its own place.
@@ -173,9 +176,13 @@ fn place_anywhere(
                 volumes::open(draft, &mut requirements.volumes, &node_set.list[at].node.id);
                 continue;
             }
-            refused = Some(filter::explain(&rejections, &requirements));
+            refused = Some((
+                filter::explain(&rejections, &requirements),
+                filter::reason(&rejections),
+            ));
         }
-        refuse(draft, task, refused.clone().unwrap_or_default());
+        let (err, reason) = refused.clone().unwrap_or_default();
+        refuse(draft, task, err, reason);
     }
 }
 
@@ -207,7 +214,12 @@ fn place_at_home(draft: &mut Draft<'_>, node_set: &mut NodeSet, task: &Task) {
             &requirements,
             "scheduler confirmed task can run on preassigned node",
         ),
-        Some(rejection) => refuse(draft, task, filter::explain(&[rejection], &requirements)),
+        Some(rejection) => refuse(
+            draft,
+            task,
+            filter::explain(&[rejection], &requirements),
+            filter::reason(&[rejection]),
+        ),
     }
 }
 
@@ -255,13 +267,13 @@ fn assign(
     });
 }
 
-fn refuse(draft: &mut Draft<'_>, task: &Task, err: String) {
-    if task.status.err.as_deref() == Some(err.as_str()) {
+fn refuse(draft: &mut Draft<'_>, task: &Task, err: String, reason: Option<errdefs::Reason>) {
+    if task.status.err.as_deref() == Some(err.as_str()) && task.status.reason == reason {
         return;
     }
     let now = draft.now;
     draft.edit_task(&task.id, |task| {
-        task.status.err = Some(err.clone());
+        (task.status.err, task.status.reason) = (Some(err.clone()), reason);
         task.status.timestamp = now;
     });
     let task = slots::name(draft, task);
