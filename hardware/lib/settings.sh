@@ -149,7 +149,7 @@ entry() { [ -z "$2" ] || printf '%s = %s\n' "$1" "$(quoted "$2")"; }
 # card_text NUMBER: all of bramble.toml.
 card_text() {
     local one
-    printf '# Written by hardware/flash%s. hardware/settings.md explains all keys.\n\n' \
+    printf '# Written by hardware/flash%s. daemon/docs/reference/boards.md explains all keys.\n\n' \
         "${set_cluster:+ for card $1 of the cluster $set_cluster}"
     entry cluster "$set_cluster"
     entry join-key "$set_join_key"

@@ -1,5 +1,5 @@
 //! Options that Swarm has no field for: a service's labels that begin with `bramble.`, which pass the docker
-//! command and stack files unchanged. `daemon/LABELS.md` lists them.
+//! command and stack files unchanged. `daemon/docs/reference/docker.md#labels` lists them.
 //!
 //! Containers see `devices`, `privileged`, `shm_size`, `pid` and `ipc`: changing one of these replaces tasks. The others are for the
 //! planner: they take effect at once and disturb no task.

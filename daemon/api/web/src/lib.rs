@@ -6,7 +6,7 @@
 //! Every board serves it. It asks the Engine API in this process, with the role of the user who has signed in. `boards` and `rows` are pure:
 //! they turn the API's answers into what the page shows. This crate must not know more than any other client of the Engine API.
 //!
-//! `README.md` beside this crate describes passwords and sessions.
+//! `daemon/docs/guide/access.md#passwords` describes passwords and sessions.
 
 mod access;
 mod actions;

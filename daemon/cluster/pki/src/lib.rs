@@ -4,7 +4,7 @@
 //! It proves who is on the other side of a connection, and leaves it to callers what that node may do. Everything is synchronous. This crate
 //! must not know sockets, Raft or services.
 //!
-//! `KEYS.md` beside this crate lists all keys with their use, place and rotation.
+//! `daemon/docs/design/state.md#keys` lists all keys with their use, place and rotation.
 
 pub mod access;
 pub mod board;

@@ -5,7 +5,7 @@
 //!                         ├─→ strangers: no certificate, or that of a removed node
 //!                         └─→ refused: every call gets RESOURCE_EXHAUSTED
 //! ```
-//! Each of the three has an HTTP/2 server of its own, as streams and windows are settings of a server. `daemon/OPERATING.md` lists the limits.
+//! Each of the three has an HTTP/2 server of its own, as streams and windows are settings of a server. `daemon/docs/reference/boards.md` lists the limits.
 
 use crate::Caller;
 use admission::{Limited, Overflow, Pool, Source};

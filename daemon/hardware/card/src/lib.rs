@@ -2,7 +2,7 @@
 //!
 //! Pure: it turns text into values, which `bramble setup` and `bramble daemon` apply. This crate must not know files or networks.
 //!
-//! `hardware/settings.md` explains the keys, all of which may be absent. `bramble setup` reads those for ssh, time zone and network, before
+//! `daemon/docs/reference/boards.md` explains the keys, all of which may be absent. `bramble setup` reads those for ssh, time zone and network, before
 //! there is one; `bramble daemon` reads the others, and both read `hostname`.
 //!
 //! # Mistakes

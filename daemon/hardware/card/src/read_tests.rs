@@ -37,7 +37,7 @@ fn a_full_card_is_read_and_written_again() {
 
 #[test]
 fn the_manual_explains_each_key() {
-    let manual = include_str!("../../../../hardware/settings.md");
+    let manual = include_str!("../../../docs/reference/boards.md");
     for key in &KEYS {
         assert!(manual.contains(&format!("`{} = ", key.name)), "{}", key.name);
     }

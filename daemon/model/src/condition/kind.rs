@@ -1,4 +1,4 @@
-//! The kinds of conditions. `daemon/CONDITIONS.md` explains them to users.
+//! The kinds of conditions. `daemon/docs/reference/monitoring.md#kinds` explains them to users.
 
 use super::Severity;
 use crate::Ailment;

@@ -1,4 +1,4 @@
-//! The limits of each kind of HTTP listener, and the admission of its connections. `daemon/OPERATING.md` lists the same numbers.
+//! The limits of each kind of HTTP listener, and the admission of its connections. `daemon/docs/reference/boards.md` lists the same numbers.
 
 use crate::http::refusal::{self, Format};
 use admission::{Limited, Limits, Overflow, Pool, Refusal, Source, Ticket};

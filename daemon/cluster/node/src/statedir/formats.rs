@@ -6,7 +6,7 @@
 //!
 //! A release that brings a new format also reads the one before it. It writes the new one only once it is confirmed, and notes that
 //! by [`note`]: a board whose new system is not healthy starts the old one again, which must still read its state.
-//! `daemon/README.md` lists each new format with the commit that brought it.
+//! `daemon/docs/design/state.md#formats` lists each new format with the commit that brought it.
 //!
 //! A damaged file is set aside and counts as missing. The store of a newer release is still refused then, as it has its format in itself.
 

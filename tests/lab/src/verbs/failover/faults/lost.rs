@@ -1,4 +1,4 @@
-//! The loss of both boards of the volume, with their disks: it comes back from a backup, as daemon/storage/backup/README.md says.
+//! The loss of both boards of the volume, with their disks: it comes back from a backup, as daemon/docs/guide/backups.md says.
 
 use anyhow::{Result, ensure};
 use lab::ask::{bramble, docker};
