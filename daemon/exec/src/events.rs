@@ -126,7 +126,7 @@ impl EventLog {
             let event = event.ok().and_then(|event| event.upgrade());
             event
                 .map(Arc::unwrap_or_clone)
-                .ok_or_else(|| "too slow: events are missing".to_owned())
+                .ok_or_else(|| "the client reads too slowly: events were dropped".to_owned())
         });
         (past.collect(), Box::pin(live))
     }

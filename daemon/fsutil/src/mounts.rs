@@ -111,7 +111,7 @@ struct Location {
 impl Location {
     /// Locates a folder in its parent's file system, whatever is mounted on the folder itself.
     fn of(folder: &Path) -> Result<Self> {
-        let unknown = || Error::other(format!("no mount has {}", folder.display()));
+        let unknown = || Error::other(format!("no mount contains {}", folder.display()));
         let (parent, name) = folder.parent().zip(folder.file_name()).ok_or_else(unknown)?;
         let parent = parent.canonicalize()?;
         let open = std::fs::File::open(&parent)?;

@@ -89,7 +89,7 @@ impl Root {
             .flags(OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC)
             .resolve(ResolveFlag::RESOLVE_BENEATH | ResolveFlag::RESOLVE_NO_SYMLINKS);
         match openat2(&self.0, &Path::new(".").join(path), how) {
-            Err(nix::errno::Errno::ELOOP) => Err(invalid("its path has a symbolic link".to_owned())),
+            Err(nix::errno::Errno::ELOOP) => Err(invalid("the path contains a symbolic link".to_owned())),
             opened => Ok(Folder(opened?)),
         }
     }

@@ -109,7 +109,7 @@ fn overlay(lower: &[String], upper: Option<(&str, &str)>, at: &str) -> Result<()
     }
     if options.len() > MAX_OPTIONS {
         return Err(Error::other(format!(
-            "an image of {} layers is more than this board's kernel can mount",
+            "an image of {} layers exceeds what this board's kernel can mount",
             lower.len()
         )));
     }

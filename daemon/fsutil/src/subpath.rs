@@ -35,7 +35,7 @@ impl Drop for Mounted {
     fn drop(&mut self) {
         for place in &self.0 {
             if let Err(error) = clear(place) {
-                tracing::warn!(place = %place.display(), %error, "unmounting a part of a volume failed");
+                tracing::warn!(place = %place.display(), %error, "unmounting a volume subpath failed");
             }
         }
     }
@@ -65,7 +65,10 @@ impl Subpath {
                 Err(error) => return Err(fail(&error.desc().to_lowercase())),
             }
         }
-        Err(Error::Temporary(format!("{} changes all the time", self.path)))
+        Err(Error::Temporary(format!(
+            "subpath {} keeps changing while it is being resolved",
+            self.path
+        )))
     }
 
     fn mount(&self) -> Result<(), Error> {
@@ -90,7 +93,7 @@ impl Subpath {
                 None::<&str>,
             )?)
         };
-        mounted().map_err(|error| Error::Temporary(format!("mounting {} of a volume: {error}", self.path)))
+        mounted().map_err(|error| Error::Temporary(format!("mounting volume subpath {}: {error}", self.path)))
     }
 }
 

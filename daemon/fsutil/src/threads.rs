@@ -60,7 +60,7 @@ impl ThreadPool {
                 permit,
             }),
             _ => Err(Error::Temporary(format!(
-                "{} {} are under way on this board, which is the most: try again when one has ended",
+                "this board has reached its limit of {} concurrent {}: try again when one has finished",
                 self.all, self.name
             ))),
         }
@@ -80,7 +80,7 @@ impl ThreadPool {
                     return Err(io::Error::new(
                         io::ErrorKind::TimedOut,
                         format!(
-                            "nothing was moved for {} s, and no thread is free for others: {} {} are the most on this board",
+                            "the transfer stalled for {} s while this board is at its limit of {} concurrent {}",
                             STALL_TIMEOUT.as_secs(),
                             self.all,
                             self.name
@@ -127,7 +127,9 @@ impl Permit {
         });
         match begun {
             Ok(_) => Ok(result),
-            Err(error) => Err(Error::Temporary(format!("{name}: no thread for it: {error}"))),
+            Err(error) => Err(Error::Temporary(format!(
+                "{name}: spawning a thread failed: {error}"
+            ))),
         }
     }
 
@@ -138,7 +140,7 @@ impl Permit {
     pub async fn run<T: Send + 'static>(self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, Error> {
         let name = self.name;
         let result = self.spawn(work)?.await;
-        result.map_err(|_| Error::Temporary(format!("{name}: the work broke off")))
+        result.map_err(|_| Error::Temporary(format!("{name}: the thread ended without a result")))
     }
 }
 
@@ -157,7 +159,7 @@ mod tests {
         }
         let refused = threads.acquire(Duration::ZERO).await.unwrap_err();
         assert!(
-            refused.to_string().starts_with("2 transfers are under way"),
+            refused.to_string().contains("limit of 2 concurrent transfers"),
             "{refused}"
         );
         // Other work on files does not wait for them.

@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DiskFault {
     /// No space is left.
-    #[error("the data partition is full: remove what is not needed, for example with docker system prune")]
+    #[error("the data partition is full: free some space, for example with docker system prune")]
     Full,
     /// The kernel lets nobody write: ext4 does so after an error.
     #[error("the data partition is read-only: restart the board, and replace the card if that does not help")]
@@ -22,7 +22,7 @@ impl DiskFault {
     pub fn condition(&self) -> Condition {
         match self {
             Self::Full => Condition::new(ConditionKind::Full, "the data partition is full")
-                .advise("remove what is not needed, for example with docker system prune"),
+                .advise("free some space, for example with docker system prune"),
             Self::ReadOnly => Condition::new(ConditionKind::ReadOnly, "the data partition is read-only")
                 .advise("restart the board, and replace its card if that does not help"),
             Self::Failing(why) => Condition::new(

@@ -42,7 +42,7 @@ impl std::fmt::Display for FileKey {
 
 /// A key of a kind that this version does not know.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a file of an unknown kind: {0}")]
+#[error("unknown file kind: {0}")]
 pub struct UnknownKind(String);
 
 impl std::str::FromStr for FileKey {

@@ -17,7 +17,7 @@ pub struct Subnet(Ipv4Net);
 
 /// A text that is no subnet.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid subnet {0}: an IPv4 network such as 10.0.1.0/24 is needed")]
+#[error("invalid subnet {0}: expected an IPv4 network such as 10.0.1.0/24")]
 pub struct SubnetError(String);
 
 impl Subnet {

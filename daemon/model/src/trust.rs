@@ -94,7 +94,7 @@ impl Node {
     /// The reason why a worker that is not trusted takes no part in backups and restores.
     pub fn backup_refusal(&self) -> String {
         format!(
-            "{} is a worker that the cluster does not trust, so it does not get the key of backups; {}",
+            "{} is a worker that the cluster does not trust, so it does not get the backup key; {}",
             self.description.hostname,
             self.trust_advice()
         )

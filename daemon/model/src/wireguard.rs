@@ -12,7 +12,7 @@ pub struct WireguardKey(pub [u8; 32]);
 
 /// The text is no key: 32 bytes in base 64.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is no WireGuard key: 32 bytes in base 64")]
+#[error("invalid WireGuard key {0:?}: expected 32 bytes in base64")]
 pub struct NoWireguardKey(pub String);
 
 impl fmt::Display for WireguardKey {

@@ -82,8 +82,8 @@ impl ReservedVolume {
             Self::Privileged(user) => format!("is used by {user}, which has root access to its board"),
         };
         format!(
-            "access denied: volume {name} {reason}. A service with it needs the role admin: use another volume, or have an \
-             administrator create or change the service"
+            "access denied: volume {name} {reason}. A service that mounts it needs the role admin: use another volume, or have \
+             an administrator create or change the service"
         )
     }
 }

@@ -37,12 +37,12 @@ pub enum ConstraintError {
     Operator(String),
     /// A key that no board has.
     #[error(
-        "constraint key '{0}' is not known: use node.id, node.hostname, node.ip, node.role, node.platform.os, \
-         node.platform.arch, node.labels.NAME or engine.labels.NAME"
+        "unknown constraint key '{0}': use node.id, node.hostname, node.ip, node.role, node.platform.os, node.platform.arch, \
+         node.labels.NAME or engine.labels.NAME"
     )]
     Key(String),
     /// A value that can't be.
-    #[error("value '{0}' is invalid: it may hold letters, digits and -_.:/*()?+[]\\^$|")]
+    #[error("value '{0}' is invalid: only letters, digits and -_.:/*()?+[]\\^$| are allowed")]
     Value(String),
 }
 

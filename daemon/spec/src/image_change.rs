@@ -83,7 +83,7 @@ impl ImageChange {
         };
         if !KNOWN.contains(&verb.as_str()) || !proper {
             return Err(Error::Invalid(format!(
-                "{text} can't be a change: {} with an argument can",
+                "invalid change {text}: expected one of {} with an argument",
                 KNOWN.join(", ")
             )));
         }

@@ -110,7 +110,10 @@ impl LabelOptions {
             );
         }
         if options.start_limit.is_some() && spec.is_job() {
-            return refuse("start_limit", "a job has no updates");
+            return refuse(
+                "start_limit",
+                "not supported for jobs, which have no rolling updates",
+            );
         }
         if options.rebalance && spec.mode.replicated.is_none() {
             return refuse("rebalance", "only replicas can move");
@@ -126,7 +129,7 @@ impl LabelOptions {
             let name = if returns { "volume_affinity" } else { "strategy" };
             return refuse(
                 name,
-                "a global service is on each board: there is nothing to choose",
+                "not supported for global services, which run on every board",
             );
         }
         if options.depends_on.iter().any(|name| spec.called(name)) {
@@ -151,7 +154,8 @@ impl LabelOptions {
             "privileged" => self.host.privileged = truth()?,
             "shm_size" => {
                 let size = bytes(value).filter(|size| *size > 0);
-                self.host.shm_size = Some(size.ok_or_else(|| format!("{value} is no size such as 64m"))?);
+                self.host.shm_size =
+                    Some(size.ok_or_else(|| format!("invalid size {value}: expected a size such as 64m"))?);
             }
             "pid" => self.host.pid = namespace()?,
             "ipc" => self.host.ipc = namespace()?,
@@ -162,7 +166,7 @@ impl LabelOptions {
             "start_limit" => self.start_limit = Some(limit(value)?),
             "schedule" => self.schedule = Some(value.to_owned()),
             "page" => self.page = Some(value.parse()?),
-            _ => return Err(format!("not known: there are {KNOWN}")),
+            _ => return Err(format!("unknown label; the valid labels are {KNOWN}")),
         }
         Ok(())
     }
@@ -209,7 +213,7 @@ fn limit(text: &str) -> Result<SignedDuration, String> {
     let limit = text.parse::<SignedDuration>().ok();
     limit
         .filter(|limit| (SignedDuration::from_secs(1)..=SignedDuration::from_hours(24)).contains(limit))
-        .ok_or_else(|| format!("{text} is no time such as 90s or 10m, from a second to a day"))
+        .ok_or_else(|| format!("invalid duration {text}: expected one second to one day, such as 90s or 10m"))
 }
 
 #[cfg(test)]

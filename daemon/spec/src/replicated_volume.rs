@@ -38,21 +38,22 @@ pub fn replicated_volume(
         .find(|key| ![SIZE, COPIES, SPREAD].contains(&key.as_str()))
     {
         return Err(format!(
-            "invalid option: {other:?}: replicated volumes have size, copies and spread"
+            "invalid option: {other:?}: replicated volumes support only size, copies and spread"
         ));
     }
     let option = |key: &str| options.get(key).map(String::as_str);
     let text = option(SIZE).unwrap_or(USUAL_SIZE);
-    let size = bytes(text).ok_or_else(|| format!("invalid option: size={text}: write it like 4g or 512m"))?;
+    let size = bytes(text)
+        .ok_or_else(|| format!("invalid option: size={text}: expected a size such as 4g or 512m"))?;
     if size < SMALLEST {
         return Err(format!(
-            "invalid option: size={text}: the smallest is 64m. Without a unit it is in bytes: write it like 4g"
+            "invalid option: size={text}: the minimum is 64m. A number without a unit means bytes: add a unit, as in 4g"
         ));
     }
     let copies = match option(COPIES) {
         None | Some("2") => 2,
         Some("1") => 1,
-        Some(other) => return Err(format!("invalid option: copies={other}: a volume has 1 or 2")),
+        Some(other) => return Err(format!("invalid option: copies={other}: must be 1 or 2")),
     };
     let spread = option(SPREAD)
         .filter(|label| !label.is_empty())
@@ -82,7 +83,7 @@ pub fn changed_volume(
     let new = replicated_volume(&old.name, labels, all)?;
     if new.size < old.size {
         return Err(format!(
-            "volume {} has {} MiB and can't get smaller: create a new one and copy its files there",
+            "volume {} has {} MiB and can't shrink: create a smaller volume and copy the files into it",
             old.name,
             old.size >> 20
         ));
@@ -125,10 +126,10 @@ mod tests {
     #[test]
     fn mistakes_are_named() {
         for (text, says) in [
-            ("size=big", "size=big: write it like 4g"),
-            ("size=1m", "the smallest is 64m"),
-            ("size=4", "Without a unit it is in bytes"),
-            ("copies=3", "a volume has 1 or 2"),
+            ("size=big", "size=big: expected a size such as 4g"),
+            ("size=1m", "the minimum is 64m"),
+            ("size=4", "without a unit means bytes"),
+            ("copies=3", "must be 1 or 2"),
             ("device=/dev/sda", "invalid option: \"device\""),
         ] {
             let error = read(text).unwrap_err();
@@ -146,7 +147,7 @@ mod tests {
         assert_eq!((grown.size, grown.copies), (2 << 30, 1));
         assert_eq!(changed_volume(&old, None, &Labels::new()).unwrap(), old);
         let error = changed_volume(&old, None, &options("size=512m")).unwrap_err();
-        assert!(error.contains("has 1024 MiB and can't get smaller"), "{error}");
+        assert!(error.contains("has 1024 MiB and can't shrink"), "{error}");
     }
 
     #[test]

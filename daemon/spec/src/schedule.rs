@@ -30,13 +30,13 @@ pub struct Schedule {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScheduleError {
     /// It is not cron's syntax.
-    #[error("'{0}' is no schedule such as '0 3 * * *' or '@hourly': {1}")]
+    #[error("'{0}' is no schedule that cron accepts, such as '0 3 * * *' or '@hourly': {1}")]
     Syntax(String, String),
     /// A zone that is not in the database of time zones.
-    #[error("'{0}' is no time zone such as Europe/Berlin")]
+    #[error("unknown time zone '{0}': expected a name such as Europe/Berlin")]
     Zone(String),
     /// A day that does not exist.
-    #[error("'{0}' never comes")]
+    #[error("schedule '{0}' never matches a date")]
     Never(String),
 }
 
@@ -50,7 +50,7 @@ impl Schedule {
         let syntax =
             |problem: String| ScheduleError::Syntax(text.chars().take(MAX_LENGTH).collect(), problem);
         if text.len() > MAX_LENGTH {
-            return Err(syntax(format!("it is longer than {MAX_LENGTH} characters")));
+            return Err(syntax(format!("longer than {MAX_LENGTH} characters")));
         }
         let named = text.strip_prefix("CRON_TZ=").or_else(|| text.strip_prefix("TZ="));
         let (zone, fields) = match named {

@@ -18,7 +18,7 @@ impl Lines {
     /// Sends a line, once the reader has room for it.
     pub async fn send(&self, value: &Value) -> Result<(), String> {
         let sent = self.0.send(Ok(line(value))).await;
-        sent.map_err(|_| "whoever asked is gone".to_owned())
+        sent.map_err(|_| "the client disconnected".to_owned())
     }
 
     /// Waits until nobody reads any more.

@@ -42,7 +42,7 @@ impl Updates for Backend {
                 let _ = out.try_send(Ok(step));
             };
             if let Err(error) = received.install(member, tell).await {
-                tracing::warn!(%error, "an update was not installed");
+                tracing::warn!(%error, "installing an update failed");
                 let _ = out.send(Err(error.to_string())).await;
             }
         });

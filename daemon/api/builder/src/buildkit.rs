@@ -99,7 +99,7 @@ impl BuildKit {
                 Ok(connection)
             }
             Err(error) => {
-                tracing::warn!(%error, "BuildKit can't be used");
+                tracing::warn!(%error, "BuildKit is unavailable");
                 self.last().failure = Some((Instant::now(), error.clone()));
                 Err(error)
             }
@@ -202,7 +202,7 @@ async fn open(engine: &Engine, container: &str) -> Result<Connection, Error> {
     let connection = Connection::open(dial(engine, container).await?).await?;
     let mut client = ControlClient::new(connection.channel.clone());
     let answer = timeout(ANSWER_TIMEOUT, client.list_workers(ListWorkersRequest::default())).await;
-    let answer = answer.map_err(|_| Error::Unavailable("it is silent".to_owned()))?;
+    let answer = answer.map_err(|_| Error::Unavailable("the request timed out".to_owned()))?;
     answer.map_err(|status| Error::Unavailable(status.message().to_owned()))?;
     Ok(connection)
 }

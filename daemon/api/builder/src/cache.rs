@@ -77,7 +77,7 @@ fn read(query: &Query, now: &ZonedDateTime) -> Result<PruneRequest, Error> {
     let bytes = |keys: &[&str]| {
         let text = keys.iter().find_map(|key| query.text(key));
         let number = text.map_or(Ok(0), str::parse::<i64>);
-        number.map_err(|_| Error::Invalid(format!("{}: a number of bytes is needed", keys[0])))
+        number.map_err(|_| Error::Invalid(format!("{}: expected a number of bytes", keys[0])))
     };
     let mut wanted = Vec::new();
     // The beginning of an id is enough.

@@ -155,7 +155,7 @@ impl Build {
             }
         };
         grpc::serve(calls, answer).await;
-        Error::Unavailable("BuildKit has ended the session of this build".to_owned())
+        Error::Unavailable("BuildKit closed the build session".to_owned())
     }
 
     /// Builds, and tells of each step; the image's id, if there is an image.

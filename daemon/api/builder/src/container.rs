@@ -104,7 +104,7 @@ pub async fn remove_substitutes(engine: &Engine, name: &str) {
     let substitutes: Vec<String> = later.filter(|one| caches.contains(one)).collect();
     for substitute in substitutes {
         if let Err(error) = remove(engine, &substitute).await {
-            tracing::info!(%error, container = substitute, "a BuildKit that took over can't be removed yet");
+            tracing::info!(%error, container = substitute, "removing a substitute BuildKit container failed");
         }
     }
 }
@@ -146,7 +146,7 @@ pub async fn start(
         match started {
             Ok(()) => return Ok(name),
             Err(error @ Error::Unavailable(_)) => {
-                tracing::info!(%error, container = name, "BuildKit can't be started there");
+                tracing::info!(%error, container = name, "starting this BuildKit container failed");
                 failure.get_or_insert(error);
             }
             Err(error) => return Err(error),
@@ -154,7 +154,7 @@ pub async fn start(
     }
     Err(failure.unwrap_or_else(|| {
         Error::Unavailable(format!(
-            "BuildKit can't be started: workers that are not trusted have containers or volumes of all its names. Remove one pair: \
+            "BuildKit can't be started: all its names are taken by containers or volumes on untrusted workers. Remove one pair: \
              docker rm -f {NAME}; docker volume rm {NAME}"
         ))
     }))
@@ -187,7 +187,7 @@ async fn start_one(
     }
     configure(engine, &path, registries).await;
     if let Err(error) = limit(engine, &path).await {
-        tracing::info!(%error, "BuildKit's memory is not limited");
+        tracing::info!(%error, "limiting BuildKit's memory failed");
     }
     engine
         .ask(Method::POST, &format!("{path}/start"), None)
@@ -208,7 +208,7 @@ async fn configure(engine: &Engine, container: &str, registries: &Config) {
             .await
     };
     if let Err(error) = sent.await {
-        tracing::info!(%error, "BuildKit has no settings of this cluster");
+        tracing::info!(%error, "sending the cluster's settings to BuildKit failed");
     }
 }
 
@@ -281,8 +281,8 @@ async fn create(
         // Another board was faster.
         Ok(_) | Err(Error::Conflict(_)) => Ok(()),
         Err(Error::NotFound(error)) => Err(Error::NotFound(format!(
-            "BuildKit builds images, and its own image is missing: {error}. No board has {image}, and it can't be pulled. \
-             On a computer with internet: docker pull {image}, then docker save {image} | docker --context CLUSTER load"
+            "builds need BuildKit, and its image is missing: {error}. No board has {image}, and it can't be pulled. On a \
+             computer with internet access: docker pull {image}, then docker save {image} | docker --context CLUSTER load"
         ))),
         Err(error) => Err(error),
     }

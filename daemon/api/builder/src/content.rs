@@ -131,7 +131,8 @@ impl SessionContent {
                     .streaming(tower::service_fn(answer), request)
                     .await
             }
-            _ => Status::unimplemented(format!("the cluster's images take no {method}")).into_http(),
+            _ => Status::unimplemented(format!("the cluster's image store does not support {method}"))
+                .into_http(),
         }
     }
 

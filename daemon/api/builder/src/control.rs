@@ -66,7 +66,7 @@ impl Control {
         }
         if path == INFO && self.builder.buildkit.connected().is_none() {
             // Clients ask for the engine's version instead.
-            return Status::unimplemented("BuildKit does not run").into_http();
+            return Status::unimplemented("BuildKit is not running").into_http();
         }
         if path == PRUNE && !self.builder.buildkit.has_cache().await {
             // Nobody has built yet: there is no cache.
@@ -166,7 +166,7 @@ impl Control {
             match pull.await {
                 Ok(_) => pulled.push(name),
                 // BuildKit tries it as well, and tells the client what fails.
-                Err(error) => tracing::info!(%error, image = %name, "a base image can't be pulled"),
+                Err(error) => tracing::info!(%error, image = %name, "pulling a base image failed"),
             }
         }
         if pulled.is_empty() {

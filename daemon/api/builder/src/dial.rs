@@ -38,7 +38,7 @@ pub async fn dial(engine: &Engine, container: &str) -> Result<DuplexStream, Erro
     );
     let begun =
         tokio::time::timeout(START_TIMEOUT, engine.start_exec(&path, &options, Box::pin(input))).await;
-    let begun = begun.map_err(|_| Error::Unavailable("buildctl dial-stdio does not begin".to_owned()))?;
+    let begun = begun.map_err(|_| Error::Unavailable("starting buildctl dial-stdio timed out".to_owned()))?;
     let output = begun.map_err(|error| Error::Unavailable(format!("buildctl dial-stdio: {error}")))?;
     tokio::spawn(async move {
         let output = StreamReader::new(output.map_err(io::Error::other));

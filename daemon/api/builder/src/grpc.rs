@@ -71,7 +71,7 @@ impl Connection {
         let mut io = Some(TokioIo::new(Watched { io, _guard: guard }));
         let connector = tower::service_fn(move |_: Uri| {
             let io = io.take();
-            async move { io.ok_or_else(|| io::Error::other("the connection has ended")) }
+            async move { io.ok_or_else(|| io::Error::other("the connection is closed")) }
         });
         let endpoint = Endpoint::from_static("http://buildkit")
             .initial_stream_window_size(WINDOWS.0)

@@ -22,9 +22,9 @@ pub async fn follow(builder: Arc<Inner>, shutdown: CancellationToken) {
         }
         let containers = builder.backend.runtime().containers().await.unwrap_or_default();
         for id in look(&mut idle, &containers) {
-            tracing::info!(container = id, "nobody builds: BuildKit is stopped");
+            tracing::info!(container = id, "stopping an idle BuildKit");
             if let Err(error) = builder.buildkit.stop(&id).await {
-                tracing::info!(%error, "BuildKit can't be stopped");
+                tracing::info!(%error, "stopping BuildKit failed");
             }
         }
     }

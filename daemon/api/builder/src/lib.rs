@@ -75,7 +75,7 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Said while nothing more is known of its start.
-const STARTING: &str = "BuildKit is being started";
+const STARTING: &str = "BuildKit is starting";
 
 /// The protocol that clients want to speak on their connections.
 const PROTOCOL: &str = "h2c";
@@ -220,8 +220,9 @@ impl Inner {
             None => solve::built(answer.get_ref())?,
         };
         let id = content.keep(&digest, &kept.names).await;
-        let id =
-            id.map_err(|error| Status::internal(format!("the image was built, but can't be kept: {error}")))?;
+        let id = id.map_err(|error| {
+            Status::internal(format!("the image was built, but storing it failed: {error}"))
+        })?;
         if kept.is_pushed {
             let mut pushed = self.pushed.lock().unwrap_or_else(PoisonError::into_inner);
             pushed.retain(|(at, _, _)| at.elapsed() < PUSH_TIMEOUT);
@@ -282,7 +283,7 @@ async fn session(State(builder): State<Arc<Inner>>, mut request: Request) -> Res
             Err(error) => Err(Error::Unavailable(error.to_string())),
         };
         if let Err(error) = served {
-            tracing::info!(%error, "the session of a build failed");
+            tracing::info!(%error, "a build session failed");
         }
     });
     Ok(hijack::switching(PROTOCOL))
@@ -290,7 +291,11 @@ async fn session(State(builder): State<Arc<Inner>>, mut request: Request) -> Res
 
 /// The client's connection, which it wants for gRPC.
 fn connection(request: &mut Request) -> Result<OnUpgrade, Error> {
-    let missing = || Error::Invalid(format!("this takes a connection that is upgraded to {PROTOCOL}"));
+    let missing = || {
+        Error::Invalid(format!(
+            "this endpoint requires a connection upgrade to {PROTOCOL}"
+        ))
+    };
     hijack::own_for(request, PROTOCOL).ok_or_else(missing)
 }
 

@@ -10,7 +10,7 @@ use tonic::Status;
 use tonic::body::Body;
 
 /// The reason why a build breaks off.
-const LOST: &str = "the connection to BuildKit broke: its board may be off, or had no memory left for the build. Build again";
+const LOST: &str = "the connection to BuildKit was lost: its board may be off, or ran out of memory during the build. Build again";
 
 /// The error of a call to BuildKit. If the connection broke, it says what to do.
 pub fn explained(status: Status) -> Status {

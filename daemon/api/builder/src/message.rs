@@ -92,7 +92,7 @@ fn take(left: &mut Bytes, length: u64) -> Result<Bytes, Status> {
 }
 
 fn broken() -> Status {
-    Status::invalid_argument("a message of the build can't be read")
+    Status::invalid_argument("malformed build message")
 }
 
 #[cfg(test)]

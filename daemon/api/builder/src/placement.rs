@@ -27,7 +27,8 @@ impl Excluded {
         let mut containers = Vec::new();
         if !members.iter().all(Node::is_trusted) {
             for name in container::names() {
-                let unknown = || Error::Unavailable("the leader does not say where BuildKit is".to_owned());
+                let unknown =
+                    || Error::Unavailable("can't locate BuildKit: the leader does not answer".to_owned());
                 let found = backend.matching_containers(&name).await.ok_or_else(unknown)?;
                 containers.extend(found.iter().map(|one| (one.task.name(), one.node.id.clone())));
             }

@@ -69,7 +69,8 @@ pub fn read(query: Option<&str>) -> Result<BuildRequest, Error> {
     let remote = query.text("remote");
     if remote == Some("upload-request") {
         return Err(Error::Unimplemented(
-            "files from standard input need a newer docker command, or DOCKER_BUILDKIT=0".to_owned(),
+            "a build context on standard input requires a newer docker command, or DOCKER_BUILDKIT=0"
+                .to_owned(),
         ));
     }
     let mut attributes = attributes(&query)?;

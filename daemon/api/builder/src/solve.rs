@@ -98,7 +98,7 @@ pub fn redirect(request: &Bytes) -> Result<(Bytes, Option<Kept>), Status> {
     let is_off = |exporter: &Exporter| exporter.attrs.get("tar").is_some_and(|tar| tar == "false");
     if exporters.iter().any(is_off) {
         return Err(Status::invalid_argument(
-            "an image can't be kept here and written to a folder at once: leave out tar=false, or build twice",
+            "an image can't be both stored and exported to a folder: omit tar=false, or build twice",
         ));
     }
     let is_pushed = exporters.iter().any(pushes);
@@ -106,7 +106,7 @@ pub fn redirect(request: &Bytes) -> Result<(Bytes, Option<Kept>), Status> {
     let mut platforms = options.filter(|option| option.key == "platform");
     if !is_pushed && platforms.any(|platforms| platforms.value.contains(',')) {
         return Err(Status::invalid_argument(
-            "boards keep an image for one platform by each name: build for one after the other, or push them all (--push)",
+            "boards store only one platform per image name: build one platform at a time, or push all platforms (--push)",
         ));
     }
     let names = names(&exporters);
@@ -229,7 +229,7 @@ fn to_session(mut attrs: BTreeMap<String, String>, is_pushed: bool) -> Exporter 
 pub fn built(answer: &Bytes) -> Result<String, Status> {
     let told = read::<SolveResponse>(answer)?.exporter_response;
     let digest = told.get(DIGEST).cloned();
-    digest.ok_or_else(|| Status::internal("BuildKit does not tell the digest of what it has built"))
+    digest.ok_or_else(|| Status::internal("BuildKit did not return the digest of the built image"))
 }
 
 /// The answer for the client, with the image's names and its id. Clients print one of the two digests, and `docker run` is to know either.

@@ -58,7 +58,7 @@ impl Upload {
                 let service = tower::service_fn(answer);
                 tonic::server::Grpc::new(codec).streaming(service, request).await
             }
-            other => Status::unimplemented(format!("this client has no {other}")).into_http(),
+            other => Status::unimplemented(format!("this client does not implement {other}")).into_http(),
         }
     }
 
@@ -86,11 +86,11 @@ impl Upload {
         &self,
     ) -> Result<tonic::Response<stream::BoxStream<'static, Result<BytesMessage, Status>>>, Status> {
         let files = self.files.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let files = files.ok_or_else(|| Status::not_found("the files of this build were read already"))?;
+        let files = files.ok_or_else(|| Status::not_found("the build context has already been read"))?;
         let pieces = files.map(|piece| match piece {
             Ok(data) => Ok(BytesMessage { data: data.into() }),
             Err(error) => Err(Status::aborted(format!(
-                "the client ended the connection: {error}"
+                "the client closed the connection: {error}"
             ))),
         });
         Ok(tonic::Response::new(pieces.boxed()))

@@ -26,7 +26,7 @@ impl Containers {
         });
         Err(match named {
             Some(task) => Error::Forbidden(format!(
-                "container {} belongs to a task of service {name}, which is put into networks as a whole: docker service \
+                "container {} belongs to a task of service {name}: change the service's networks instead, with docker service \
                  update --network-add or --network-rm … {name}",
                 task.name(),
                 name = task.origin.service_name

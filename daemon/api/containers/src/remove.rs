@@ -83,7 +83,7 @@ impl Containers {
         let gone = async { Ok(tokio::time::timeout(TIMEOUT, board.wait_removed(&container.id)).await) };
         let ((), gone) = futures::future::try_join(removed, gone).await?;
         if gone.is_err() {
-            tracing::info!(container = %container.id, "removing a container takes its board long: it goes on there");
+            tracing::info!(container = %container.id, "timed out waiting for a container's removal, which continues on its board");
         }
         Ok(())
     }
@@ -109,7 +109,7 @@ impl Containers {
                 }
                 Err(error) if pruned.ids.is_empty() => return Err(error),
                 Err(error) => {
-                    tracing::warn!(%error, "pruning containers failed: the rest stays");
+                    tracing::warn!(%error, "pruning containers failed: skipping the remaining containers");
                     break;
                 }
             }
@@ -141,7 +141,9 @@ impl Containers {
         let waits: Vec<_> = waits.collect();
         let gone = stream::iter(waits).buffer_unordered(CONCURRENT).count();
         if tokio::time::timeout(TIMEOUT, gone).await.is_err() {
-            tracing::info!("removing containers takes their boards long: it goes on there");
+            tracing::info!(
+                "timed out waiting for the removal of containers, which continues on their boards"
+            );
         }
         Ok(PrunedContainers {
             ids: stopped.iter().map(|container| container.id.clone()).collect(),

@@ -40,7 +40,7 @@ impl Containers {
             };
             if Instant::now() >= until {
                 return Err(Error::NotFound(format!(
-                    "network {network} not found: docker network disconnect {network} {name} takes the container out of it"
+                    "network {network} not found: detach the container with docker network disconnect {network} {name}"
                 )));
             }
             // The leader may have done that a moment ago.

@@ -72,8 +72,10 @@ impl Containers {
         };
         match tokio::time::timeout(TIMEOUT, taken).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(container = id, %error, "a change is not in effect yet"),
-            Err(_) => tracing::warn!(container = id, "a change is not in effect yet"),
+            Ok(Err(error)) => {
+                tracing::warn!(container = id, %error, "a container update has not taken effect yet")
+            }
+            Err(_) => tracing::warn!(container = id, "a container update has not taken effect yet"),
         }
     }
 }

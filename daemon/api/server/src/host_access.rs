@@ -78,7 +78,7 @@ fn of_container(container: &ContainerSpec) -> Option<String> {
     let armor = privileges.app_armor.and_then(|armor| armor.mode);
     let selinux = privileges.selinux_context.is_some();
     let other = |mode: Option<String>| mode.is_some_and(|mode| !mode.is_empty() && mode != "default");
-    (other(seccomp) || other(armor) || selinux).then(|| "another security profile".to_owned())
+    (other(seccomp) || other(armor) || selinux).then(|| "a non-default security profile".to_owned())
 }
 
 fn of_mount(mount: &Mount) -> Option<String> {

@@ -87,8 +87,8 @@ impl Client {
             return Ok(());
         }
         Err(Error::Forbidden(format!(
-            "access denied: {BACKUPS} is the key of backups, which have all keys of the cluster. It needs the role admin, and you \
-             have the role {}",
+            "access denied: {BACKUPS} is the backup key, and backups contain all keys of the cluster. It needs the role admin, \
+             and you have the role {}",
             self.role
         )))
     }
@@ -126,8 +126,8 @@ impl Client {
         let path = uri.path();
         if self.role < AccessRole::Admin && has_ps_arguments(uri) {
             return Err(Error::Forbidden(format!(
-                "access denied: other arguments of docker top than -ef can show the environment of processes. They need the role admin, \
-                 and you have the role {}",
+                "access denied: docker top with arguments other than -ef can reveal the environment of processes. That needs the \
+                 role admin, and you have the role {}",
                 self.role
             )));
         }
@@ -136,8 +136,8 @@ impl Client {
             return Ok(());
         }
         Err(Error::Forbidden(format!(
-            "access denied: {method} {path} needs the role {least}, and you have the role {}: an administrator can make \
-             a certificate for it (bramble context create --role {least})",
+            "access denied: {method} {path} needs the role {least}, and you have the role {}: ask an administrator for a \
+             certificate (bramble context create --role {least})",
             self.role
         )))
     }

@@ -58,10 +58,10 @@ pub async fn run(
         let ended = match uplink.connect(hint.take()).await {
             Ok(channel) => tokio::select! {
                 ended = session(&worker, &me, channel, session_state) => ended,
-                () = uplink.led_anew() => Status::unavailable("another manager leads now"),
+                () = uplink.led_anew() => Status::unavailable("the leader has changed"),
                 // The session would go on from the old address, as that of Wi-Fi beside a new cable. But other boards take packets of the
                 // cluster's networks only from the address that the leader sees it at.
-                Ok(()) = address.changed() => Status::unavailable("this board calls from another address now"),
+                Ok(()) = address.changed() => Status::unavailable("this board's address has changed"),
             },
             Err(error) => Status::unavailable(error),
         };

@@ -25,7 +25,7 @@ impl InterruptedTasks {
         let note = |task: &Task| File::create(self.file(&task.id)).map(drop);
         let noted = std::fs::create_dir_all(&self.0).and_then(|()| tasks.iter().try_for_each(note));
         if let Err(error) = noted {
-            tracing::warn!(%error, "noting which tasks a power cut has interrupted failed");
+            tracing::warn!(%error, "recording the tasks interrupted by a power cut failed");
         }
     }
 

@@ -42,7 +42,7 @@ impl LogPublisher {
         let busy = self.running.len() >= MAX_REQUESTS;
         let reader = tokio::spawn(async move {
             let error = match busy {
-                true => "too many readers of logs on this node".to_owned(),
+                true => "too many log readers on this node".to_owned(),
                 false => publish(&*executor, call, &out).await.err().unwrap_or_default(),
             };
             let _ = out
@@ -107,5 +107,5 @@ async fn send(out: &mpsc::Sender<FromNode>, subscription: u64, lines: Vec<Line>)
     let lines = message(from_node::Message::Lines(Lines { subscription, lines }));
     out.send(lines)
         .await
-        .map_err(|_| "the session is over".to_owned())
+        .map_err(|_| "the session has ended".to_owned())
 }

@@ -181,7 +181,7 @@ fn lacking(applied: &Applied, task: &Task) -> Option<String> {
     let reason = failure(&missing.network.id).map(|failure| &failure.reason);
     let error = reason.or(applied.error.as_ref()).map(|text| format!(": {text}"));
     Some(format!(
-        "network {} is not on this board yet{}",
+        "network {} is not set up on this board yet{}",
         missing.network.spec.name,
         error.unwrap_or_default()
     ))

@@ -75,7 +75,7 @@ pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
     if !networks.mark_unreachable(&leader.node) {
         return;
     }
-    tracing::warn!(node = %leader.node, address = %leader.address.ip(), "the leader's board does not answer: no new connections go there");
+    tracing::warn!(node = %leader.node, address = %leader.address.ip(), "the leader's board is unreachable: no longer routing new connections to it");
     loop {
         tokio::select! {
             () = networks.is_without(&leader.node) => break,
@@ -89,7 +89,7 @@ pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
         }
     }
     networks.mark_reachable(&leader.node);
-    tracing::info!(node = %leader.node, "new connections may go to the board again");
+    tracing::info!(node = %leader.node, "routing new connections to the board again");
 }
 
 #[cfg(test)]

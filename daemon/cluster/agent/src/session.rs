@@ -40,7 +40,9 @@ pub(crate) async fn session(
 ) -> Status {
     let description = match me.describe(&worker.state.engine).await {
         Ok(description) => description,
-        Err(error) => return Status::unavailable(format!("this board can't describe itself: {error}")),
+        Err(error) => {
+            return Status::unavailable(format!("collecting this board's description failed: {error}"));
+        }
     };
     let (out, outgoing) = mpsc::channel(64);
     let first = FromNode {
@@ -136,7 +138,7 @@ async fn check_leader(announced: u32, channel: &Channel) -> Result<(), Status> {
 /// Explains to a person that this node can't read what the leader has sent.
 fn unreadable(what: &str, error: &serde_json::Error) -> String {
     format!(
-        "this board can't read {what}, perhaps because its release is older than the managers': update it (bramble \
+        "this board can't read {what}, possibly because its release is older than the managers' release: update it (bramble \
          update). {error}"
     )
 }
@@ -240,7 +242,7 @@ impl Session<'_> {
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
                 // The mesh wants to know soon who is gone, however patient the leader is.
                 self.heartbeat_period.send_replace(period.min(rpc::HEARTBEAT));
-                tracing::info!("session with the leader");
+                tracing::info!("session with the leader established");
                 self.session_state
                     .send_modify(|state| (state.connected, state.trouble) = (true, None));
             }
@@ -290,7 +292,9 @@ impl Session<'_> {
     fn add_file(&mut self, file: proto::File) {
         let key: FileKey = match file.key.parse() {
             Ok(key) => key,
-            Err(error) => return tracing::warn!(%error, "left out: the leader is newer than this node"),
+            Err(error) => {
+                return tracing::warn!(%error, "ignored a secret or config: the leader runs a newer release than this node");
+            }
         };
         let given = file.known.then(|| File {
             data: Hidden::new(file.data),
@@ -303,7 +307,7 @@ impl Session<'_> {
 
     async fn assign(&mut self, assign: proto::Assign) -> Result<(), Status> {
         if !assign.whole && assign.number != self.have + 1 {
-            return Err(Status::data_loss("assignments were lost on the way"));
+            return Err(Status::data_loss("an assignment update was missed"));
         }
         let now = (self.worker.state.now)();
         let sent = assign.tasks.iter();
@@ -336,14 +340,14 @@ impl Session<'_> {
                 .network_map
                 .as_ref()
                 .filter(|before| before.number == message.before);
-            let before = before.ok_or_else(|| Status::data_loss("networks were lost on the way"))?;
+            let before = before.ok_or_else(|| Status::data_loss("a network update was missed"))?;
             let change = serde_json::from_slice::<NetworkMapChange>(&message.change);
             change.map(|change| change.apply(before))
         };
         self.network_map = match read {
             Ok(network_map) => Some(Arc::new(network_map)),
             Err(error) => {
-                let reason = unreadable("the managers' newest networks", &error);
+                let reason = unreadable("the latest network map", &error);
                 self.worker.state.networks.reject(reason);
                 None
             }

@@ -127,7 +127,7 @@ impl Storage {
         let mut database = self.database.lock().unwrap_or_else(PoisonError::into_inner);
         let open = database
             .as_ref()
-            .ok_or_else(|| failing("closed after an error"))?;
+            .ok_or_else(|| failing("the database was closed after an error"))?;
         let done = work(open);
         if done.is_err() {
             *database = None;
@@ -149,7 +149,7 @@ impl Storage {
                     Ok(task) => tasks.push(task),
                     Err(error) => {
                         all = false;
-                        tracing::warn!(task = id.value(), %error, "a task on disk can't be read: left out");
+                        tracing::warn!(task = id.value(), %error, "skipped an unreadable task on disk");
                     }
                 }
             }
@@ -183,7 +183,7 @@ impl Storage {
             let kept = table.get(NETWORK_MAP).map_err(database)?;
             Ok(kept.and_then(|kept| {
                 serde_json::from_str(kept.value())
-                    .inspect_err(|error| tracing::warn!(%error, "networks on disk can't be read: left out"))
+                    .inspect_err(|error| tracing::warn!(%error, "skipped the unreadable network map on disk"))
                     .ok()
             }))
         })
@@ -227,7 +227,7 @@ const CACHE: usize = 1 << 20;
 fn open_or_replace(path: &Path) -> Result<Database, StorageError> {
     match open(path) {
         Err(StorageError::Damaged(what)) => {
-            tracing::warn!(%what, "assignments on disk are damaged: set aside");
+            tracing::warn!(%what, "assignments on disk are damaged: moving the file aside");
             std::fs::rename(path, path.with_extension("redb.broken"))
                 .map_err(|error| StorageError::Disk((&error).into()))?;
             open(path)

@@ -226,10 +226,10 @@ impl Worker {
                 // containerd may hang, and the board is to go off all the same.
                 Err(_) => tokio::time::timeout(KILL_TIMEOUT, controller.terminate())
                     .await
-                    .unwrap_or_else(|_| Err(Error::Temporary("killing it takes too long".to_owned()))),
+                    .unwrap_or_else(|_| Err(Error::Temporary("killing the task timed out".to_owned()))),
             };
             if let Err(error) = ended {
-                tracing::warn!(task = %task.id, %error, "ending a task failed");
+                tracing::warn!(task = %task.id, %error, "stopping a task failed");
             }
         });
         futures::future::join_all(ends).await;
@@ -248,19 +248,19 @@ impl Worker {
         self.receive_networks(none.clone()).await;
         self.close().await;
         if !in_time {
-            tracing::warn!("some tasks did not end in time: they are killed");
+            tracing::warn!("some tasks did not stop in time: killing them");
             if tokio::time::timeout(KILL_TIMEOUT, leftovers::remove_leftovers(&self.state, |_| false))
                 .await
                 .is_err()
             {
                 tracing::warn!(
-                    "some tasks are not gone: they are removed when this board is in a cluster again"
+                    "some tasks could not be removed: retrying when this board next joins a cluster"
                 );
             }
         }
         self.network_map_file.remove().await;
         if let Err(error) = self.state.engine.networking.apply(none).await {
-            tracing::warn!(%error, "removing the rest of the cluster's networks failed");
+            tracing::warn!(%error, "removing the cluster's remaining networks failed");
         }
     }
 

@@ -187,7 +187,10 @@ async fn note_fault(
     let done = match tokio::time::timeout(MAX_PAUSE, &mut work).await {
         Ok(done) => done,
         Err(_) => {
-            let text = format!("a write takes longer than {} seconds", MAX_PAUSE.as_secs());
+            let text = format!(
+                "a write has been blocked for more than {} seconds",
+                MAX_PAUSE.as_secs()
+            );
             note(DiskFault::Failing(text));
             work.await
         }

@@ -27,7 +27,7 @@ pub(crate) fn found(cluster: &ClusterId, now: Timestamp) -> Result<AccessKeys, p
 fn keys(view: &View) -> Result<(Cluster, AccessKeys), Error> {
     let cluster = view.cluster().ok_or_else(|| Error::not_found("the cluster"))?;
     let access = cluster.keys.as_ref().and_then(|keys| keys.access.clone());
-    let access = access.ok_or_else(|| Error::not_found("the authority of client certificates"))?;
+    let access = access.ok_or_else(|| Error::not_found("the CA for client certificates"))?;
     Ok(((**cluster).clone(), access))
 }
 
@@ -60,12 +60,12 @@ pub fn grant(
     let plain = |c: char| c.is_alphanumeric() || "-_.@ ".contains(c);
     if name.is_empty() || name.chars().count() > MAX_NAME || !name.chars().all(plain) {
         return Err(Error::invalid(
-            "a name has 1 to 64 letters, digits, spaces, '-', '_', '.' and '@'",
+            "invalid name: use 1 to 64 letters, digits, spaces, '-', '_', '.' or '@'",
         ));
     }
     if !(1..=MAX_DAYS).contains(&days) {
         return Err(Error::invalid(format!(
-            "a certificate lasts between 1 and {MAX_DAYS} days"
+            "a certificate's validity must be between 1 and {MAX_DAYS} days"
         )));
     }
     let (cluster, mut access) = keys(view)?;
@@ -73,7 +73,7 @@ pub fn grant(
     access.grants.retain(|_, grant| grant.expires_at > now);
     if access.grants.len() >= MAX_GRANTS {
         return Err(Error::precondition(format!(
-            "{MAX_GRANTS} certificates are out already: wait until some have expired"
+            "the limit of {MAX_GRANTS} issued certificates is reached: wait until some have expired"
         )));
     }
     let ca = ca(&cluster, &access).map_err(Error::internal)?;
@@ -108,7 +108,7 @@ pub fn revoke(view: &View, id: &str, now: Timestamp) -> Result<Transaction, Erro
         .ok_or_else(|| Error::not_found(format!("certificate {id}")))?;
     if meant.next().is_some() {
         return Err(Error::invalid(format!(
-            "certificate {id} is ambiguous: more than one begins so"
+            "certificate {id} is ambiguous: several IDs have this prefix"
         )));
     }
     grant.revoked = true;

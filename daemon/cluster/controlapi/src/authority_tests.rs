@@ -151,12 +151,12 @@ fn a_certificate_that_is_no_root_is_rejected_with_an_explanation() {
         (
             Some(other.cert_pem()),
             key(leaf.key_pem().reveal()),
-            "not the certificate's",
+            "does not match the certificate",
         ),
         (
             Some(leaf.cert_pem()),
             key(leaf.key_pem().reveal()),
-            "not one of an authority",
+            "not a CA certificate",
         ),
         (Some(other.cert_pem()), key("nonsense"), "PKCS #8"),
         (Some("nonsense"), key(leaf.key_pem().reveal()), "one certificate"),

@@ -50,7 +50,7 @@ pub fn literal(spec: &ContainerSpec) -> Result<(), Error> {
     spec.privileges.as_ref().map_or(Ok(()), privileges)?;
     if !matches!(spec.isolation.as_deref(), None | Some("" | "default")) {
         return Err(Error::Unimplemented(
-            "isolation is only of Windows: use default".to_owned(),
+            "isolation modes are only supported on Windows: use default".to_owned(),
         ));
     }
     if spec
@@ -102,7 +102,7 @@ fn names(spec: &ContainerSpec) -> Result<(), Error> {
     for setting in spec.sysctls.iter().flatten().map(|(setting, _)| setting) {
         if !model::is_namespaced(setting, false) {
             return Err(invalid_container(format!(
-                "sysctl '{setting}' is not allowed: it is the whole board's, not a container's own"
+                "sysctl '{setting}' is not allowed: it is not namespaced, and would affect the whole board"
             )));
         }
     }
@@ -113,7 +113,7 @@ fn names(spec: &ContainerSpec) -> Result<(), Error> {
         let is_address = address == "host-gateway" || address.parse::<std::net::IpAddr>().is_ok();
         if !is_address || words.next().is_none() {
             return Err(invalid_container(format!(
-                "invalid host \"{line}\": an IP address and names are needed"
+                "invalid host \"{line}\": expected an IP address followed by names"
             )));
         }
     }
@@ -137,13 +137,13 @@ fn ulimit(limit: &Ulimit) -> Result<(), Error> {
 fn privileges(privileges: &Privileges) -> Result<(), Error> {
     if privileges.credential_spec.is_some() {
         return Err(Error::Unimplemented(
-            "credential specs are only of Windows".to_owned(),
+            "credential specs are only supported on Windows".to_owned(),
         ));
     }
     let selinux = privileges.selinux_context.as_ref();
     if selinux.is_some_and(|selinux| selinux.disable != Some(true)) {
         return Err(Error::Unimplemented(
-            "an SELinux context can't be given: boards have no SELinux".to_owned(),
+            "SELinux contexts are not supported: boards have no SELinux".to_owned(),
         ));
     }
     if let Some(seccomp) = &privileges.seccomp {
@@ -153,10 +153,10 @@ fn privileges(privileges: &Privileges) -> Result<(), Error> {
             "custom" if !profile.is_empty() => {}
             "custom" => return Err(invalid_container("a custom seccomp mode needs a profile")),
             "" | "default" | "unconfined" => {
-                return Err(invalid_container("a seccomp profile is only for the mode custom"));
+                return Err(invalid_container("a seccomp profile requires the mode custom"));
             }
             other => {
-                return Err(invalid_container(format!("seccomp mode {other} is not known")));
+                return Err(invalid_container(format!("unknown seccomp mode {other}")));
             }
         }
     }
@@ -167,7 +167,7 @@ fn privileges(privileges: &Privileges) -> Result<(), Error> {
     match mode.unwrap_or_default() {
         // Boards have no AppArmor profile of their own: both mean the same.
         "" | "default" | "disabled" => Ok(()),
-        other => Err(invalid_container(format!("AppArmor mode {other} is not known"))),
+        other => Err(invalid_container(format!("unknown AppArmor mode {other}"))),
     }
 }
 

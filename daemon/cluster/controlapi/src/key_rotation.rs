@@ -37,7 +37,7 @@ pub fn rotate(view: &View, which: Keys, now: Timestamp) -> Result<Transaction, E
         replace_join_key(&mut keys, now).map_err(Error::internal)?;
     } else if which == Keys::JoinKey {
         return Err(Error::precondition(
-            "this cluster was founded by hand and has no join key: docker swarm join-token --rotate replaces its tokens",
+            "this cluster was founded manually and has no join key: replace its tokens with docker swarm join-token --rotate",
         ));
     }
     if which == Keys::All {
@@ -66,8 +66,8 @@ fn ensure_managers_keep_it(view: &View) -> Result<(), Error> {
     match view.manager_before(Format::ReplacedKeys) {
         None => Ok(()),
         Some(node) => Err(Error::precondition(format!(
-            "the join key can't be replaced: manager {} runs an older release, or has a new one on trial, and would go on using the \
-             old key. Update it (bramble update) or demote it (docker node demote {}) first",
+            "the join key can't be replaced: manager {} runs an older release, or has a new one on trial, and would keep using \
+             the old key. Update it (bramble update) or demote it (docker node demote {}) first",
             node.description.hostname, node.id
         ))),
     }

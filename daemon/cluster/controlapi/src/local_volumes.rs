@@ -27,7 +27,7 @@ pub fn use_copy(
             volume.make_primary((&node.id, board), now);
         } else {
             return Err(Error::Conflict(format!(
-                "{board} has no volume {name}: to take the files there, use bramble volume move {name} {board}"
+                "{board} has no volume {name}: to move the files there, use bramble volume move {name} {board}"
             )));
         }
         Ok(())

@@ -29,7 +29,7 @@ pub(crate) fn mount(mount: &Mount) -> Result<(), Error> {
     ] {
         if given && other != kind {
             return Err(invalid_container(format!(
-                "{other} options are not for a mount of type {kind}"
+                "{other} options are not allowed on a mount of type {kind}"
             )));
         }
     }
@@ -47,11 +47,11 @@ pub(crate) fn mount(mount: &Mount) -> Result<(), Error> {
         )),
         "tmpfs" => mount.tmpfs_options.as_ref().map_or(Ok(()), tmpfs),
         "cluster" => Err(Error::Unimplemented(
-            "cluster volumes (CSI) are not supported: use type=volume with volume-driver=replicated for files on two boards"
+            "cluster volumes (CSI) are not supported: use type=volume with volume-driver=replicated to keep the files on two boards"
                 .to_owned(),
         )),
         kind => Err(Error::Unimplemented(format!(
-            "mounts of type '{kind}' can't be used here: use bind, volume or tmpfs"
+            "mount type '{kind}' is not supported: use bind, volume or tmpfs"
         ))),
     }
 }
@@ -71,12 +71,12 @@ fn bind(mount: &Mount, options: &BindOptions) -> Result<(), Error> {
     );
     if not && force {
         return Err(invalid_container(
-            "ReadOnlyNonRecursive and ReadOnlyForceRecursive exclude each other",
+            "ReadOnlyNonRecursive and ReadOnlyForceRecursive are mutually exclusive",
         ));
     }
     if (not || force) && !on(mount.read_only) {
         return Err(invalid_container(
-            "ReadOnlyNonRecursive and ReadOnlyForceRecursive are for read-only mounts",
+            "ReadOnlyNonRecursive and ReadOnlyForceRecursive require a read-only mount",
         ));
     }
     if force && on(options.non_recursive) {
@@ -112,7 +112,7 @@ fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Error> {
     if driver.name.as_deref() == Some(REPLICATED) {
         if source.is_empty() || templated {
             return Err(invalid_container(
-                "a replicated volume needs a name of its own, the same for all tasks",
+                "a replicated volume needs a fixed name, the same for all tasks",
             ));
         }
         let spec = spec::replicated_volume(source, Labels::new(), driver.options.unwrap_or_default());
@@ -128,7 +128,7 @@ fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Error> {
 
 fn tmpfs(options: &TmpfsOptions) -> Result<(), Error> {
     if options.size_bytes.is_some_and(|size| size < 0) {
-        return Err(invalid_container("invalid tmpfs size: it can't be negative"));
+        return Err(invalid_container("invalid tmpfs size: must not be negative"));
     }
     if options.mode.is_some_and(|mode| mode > 0o7777) {
         return Err(invalid_container("invalid tmpfs mode"));

@@ -103,8 +103,8 @@ pub fn successor<'a>(view: &'a View, node: &Node) -> Option<&'a Node> {
 pub fn successor_advice(view: &View, node: &Node) -> Option<String> {
     // Boards can share a name, and nothing that is stored tells a second board from a new card.
     Some(format!(
-        "node {} has the name {} too. If it is this board with a new card, or its replacement, docker node rm {} removes this \
-         old entry. If it is another board, this one is just off",
+        "node {} has the name {} too. If that node is this board with a new card, or its replacement, remove this old entry with \
+         docker node rm {}. Otherwise this board is just switched off",
         successor(view, node)?.id,
         node.description.hostname,
         node.id

@@ -30,13 +30,13 @@ pub fn create(
     }
     if !is_id(id.as_str()) {
         return Err(Error::invalid(
-            "the id of an operation has 25 lowercase letters and digits",
+            "an operation ID must have 25 lowercase letters and digits",
         ));
     }
     check_volumes(spec)?;
     if all.values().filter(|one| !one.status.state.has_ended()).count() >= MAX_RUNNING {
         return Err(Error::Conflict(format!(
-            "{MAX_RUNNING} operations are under way: wait for some to end (bramble operation ls)"
+            "{MAX_RUNNING} operations are already running: wait for some to finish (bramble operation ls)"
         )));
     }
     let title = plan::check_operation(view, reports, spec, now, rng).map_err(Error::Conflict)?;
@@ -55,12 +55,12 @@ fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
     let names = spec.volumes();
     let is_move = matches!(spec, OperationSpec::Move(_) | OperationSpec::MoveReplicated(_));
     if names.len() > MAX_VOLUMES || is_move && names.is_empty() {
-        return Err(Error::invalid(format!("name 1 to {MAX_VOLUMES} volumes")));
+        return Err(Error::invalid(format!("specify 1 to {MAX_VOLUMES} volumes")));
     }
     for (at, name) in names.iter().enumerate() {
         model::check_volume_name(name).map_err(Error::Invalid)?;
         if names[..at].contains(name) {
-            return Err(Error::invalid(format!("volume {name} is named twice")));
+            return Err(Error::invalid(format!("volume {name} is specified twice")));
         }
     }
     Ok(())
@@ -88,7 +88,7 @@ pub fn cancel(
         OperationState::Finishing | OperationState::Done => {
             let title = &old.title;
             return Err(Error::Conflict(format!(
-                "\"{title}\" has taken effect, and can't be cancelled any more"
+                "\"{title}\" has taken effect and can no longer be cancelled"
             )));
         }
         _ => {}

@@ -17,8 +17,8 @@ fn earlier_node(view: &View) -> Option<&Node> {
 pub(crate) fn obstacle(view: &View) -> Option<String> {
     let name = &earlier_node(view)?.description.hostname;
     Some(format!(
-        "board {name} runs an older release, or has a new one on trial, so ranges of ports are stored port by port. Update it (bramble \
-         update), or publish fewer ports"
+        "board {name} runs an older release, or has a new one on trial, so port ranges are stored port by port. Update it \
+         (bramble update), or publish fewer ports"
     ))
 }
 
@@ -180,7 +180,10 @@ mod tests {
                 vec![range(100, 100, 100), range(150, 80, 0)],
                 "duplicate published ports",
             ),
-            (unfold_ports(&[range(0, 1, 40_000)]), "name the published ports"),
+            (
+                unfold_ports(&[range(0, 1, 40_000)]),
+                "specify the published ports",
+            ),
             (vec![range(0, 1, 20_000); 50], "at most"),
         ] {
             let refused = create(&cluster(true), spec("phone", &ports))

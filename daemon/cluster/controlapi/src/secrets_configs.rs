@@ -195,12 +195,12 @@ fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Error> {
     let templating = fields.templating.and_then(|driver| driver.name.as_deref());
     if let Some(other) = templating.filter(|name| !matches!(*name, "" | "golang")) {
         return Err(Error::invalid(format!(
-            "template driver {other} is not known: use golang"
+            "unknown template driver {other}: use golang"
         )));
     }
     let data = BASE64_STANDARD
         .decode(fields.data.unwrap_or_default())
-        .map_err(|error| Error::invalid(format!("{} data is not base 64: {error}", D::KIND)))?;
+        .map_err(|error| Error::invalid(format!("{} data is not valid base64: {error}", D::KIND)))?;
     if data.is_empty() || data.len() > D::MAX_DATA {
         return Err(Error::invalid(format!(
             "{} data must be larger than 0 and less than {} bytes",

@@ -77,8 +77,8 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
         .is_some_and(|external| !external.is_empty())
     {
         return Err(Error::Unimplemented(
-            "certificates are signed by the managers themselves, not by a certificate authority elsewhere (--external-ca): \
-             to sign with a root of your own, give it with its key to docker swarm ca --rotate --ca-cert FILE --ca-key FILE"
+            "external certificate authorities (--external-ca) are not supported, as the managers sign certificates themselves: \
+             to use your own root, run docker swarm ca --rotate --ca-cert FILE --ca-key FILE"
                 .to_owned(),
         ));
     }
@@ -88,7 +88,7 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
     }
     if u64::try_from(expiry).is_ok_and(|nanos| Duration::from_nanos(nanos) > pki::ca::ROOT_VALIDITY) {
         return Err(Error::invalid(
-            "maximum certificate expiry time is 175200h0m0s, which is the root's own",
+            "maximum certificate expiry time is 175200h0m0s, the validity of the root certificate",
         ));
     }
     let labels = spec.labels.as_ref();

@@ -25,8 +25,9 @@ pub fn without_volumes(view: &View) -> Result<(), Error> {
     match names.is_empty() {
         true => Ok(()),
         false => Err(Error::precondition(format!(
-            "replicated volumes of this board can't join the swarm: {}. Copy their files into local volumes and remove them first (docker \
-             volume rm), or found the swarm on this board (docker swarm init), which keeps them, and let the others join it",
+            "replicated volumes of this board can't join the swarm: {}. Copy their files into local volumes and remove them \
+             first (docker volume rm). Or keep them: found the swarm on this board (docker swarm init), and let the other \
+             boards join it",
             names.join(", ")
         ))),
     }
@@ -148,7 +149,7 @@ fn own(view: &View, me: &NodeId) -> Result<(Cluster, Node), Error> {
     let node = view.node(me).map(|node| (**node).clone());
     cluster
         .zip(node)
-        .ok_or_else(|| Error::not_found("this board in its own store"))
+        .ok_or_else(|| Error::not_found("this board's node in its own store"))
 }
 
 /// Whoever could join before can't any more, and what locked the managers is open.

@@ -71,8 +71,7 @@ impl Sizes {
             return Ok(());
         }
         Err(Error::precondition(format!(
-            "the cluster's store has no room for another {} kB: {} of {} MB are taken, by services, configs and secrets; remove \
-             some that nobody uses",
+            "the cluster's store has no room for another {} kB: services, configs and secrets use {} of {} MB; remove unused ones",
             growth.div_ceil(1_000),
             all / 1_000_000,
             most / 1_000_000
@@ -129,8 +128,8 @@ fn check_tasks(view: &View, service: &Service) -> Result<(), Error> {
     }
     let (size, largest) = copies(view, service).into_iter().max().unwrap_or_default();
     Err(Error::precondition(format!(
-        "the managers have no memory for {} tasks of {}: all tasks of the cluster would take {} MB, and may take {} MB; ask for fewer replicas, \
-         or shorten {largest}, which each task copies ({} kB); large data belongs into configs or volumes",
+        "the managers have too little memory for {} tasks of {}: the cluster's tasks would take {} MB, and the limit is {} MB; \
+         use fewer replicas, or shorten {largest}, which each task copies ({} kB); put large data into configs or volumes",
         wanted(view, service),
         service.spec.name,
         all.div_ceil(1_000_000),
@@ -185,7 +184,7 @@ fn excess(object: &Object) -> Option<String> {
         return Some(format!("its specification has {has} kB, and may have {most} kB"));
     }
     let (takes, most) = (stored.div_ceil(1_000), SERVICE / 1_000);
-    (stored > SERVICE).then(|| format!("it takes {takes} kB in the store, and may take {most} kB"))
+    (stored > SERVICE).then(|| format!("it takes {takes} kB in the store, and the limit is {most} kB"))
 }
 
 fn alone(view: &View, object: &Object) -> Result<(), Error> {
@@ -203,7 +202,7 @@ fn alone(view: &View, object: &Object) -> Result<(), Error> {
     let advice = advice.as_deref().unwrap_or(match object {
         // A service has its list of ports three times.
         Object::Service(service) if size(&service.endpoint) > size(service) / 2 => {
-            "publish fewer single ports: only consecutive ports that lead to consecutive ports are stored as one range"
+            "publish fewer individual ports: only consecutive ports mapped to consecutive targets are stored as one range"
         }
         _ => "put large data into configs or volumes",
     });
@@ -254,7 +253,7 @@ mod tests {
         );
         let refused = refusal(&view, service(1_500, 1_500)).unwrap();
         assert!(
-            refused.contains("it takes 3001 kB in the store, and may take 2621 kB"),
+            refused.contains("it takes 3001 kB in the store, and the limit is 2621 kB"),
             "{refused}"
         );
     }
@@ -286,7 +285,7 @@ mod tests {
         }
         let view = View::default().apply(1, &all).unwrap();
         let refused = refusal(&view, config(99, 1_000)).unwrap();
-        assert!(refused.contains("67 of 67 MB are taken"), "{refused}");
+        assert!(refused.contains("use 67 of 67 MB"), "{refused}");
         assert_eq!(refusal(&view, service(1, 1)), None);
         let mut away = Transaction::new();
         away.remove((**view.config(&"1".into()).unwrap()).clone());
@@ -316,7 +315,10 @@ mod tests {
             .apply(1, Transaction::new().create(other))
             .unwrap();
         let refused = refusal(&view, many).unwrap();
-        assert!(refused.contains("no memory for 300 tasks of web"), "{refused}");
+        assert!(
+            refused.contains("too little memory for 300 tasks of web"),
+            "{refused}"
+        );
         assert!(refused.contains("shorten its environment"), "{refused}");
         assert_eq!(refusal(&view, with_replicas(service(1, 1), 50)), None);
     }
@@ -343,7 +345,7 @@ mod tests {
         for (service, replicas) in [(&small, 10_000), (&labelled, 100), (&joined, 100)] {
             assert_eq!(refusal(&view, with_replicas(service.clone(), replicas)), None);
             let refused = refusal(&view, with_replicas(service.clone(), replicas * 10)).unwrap();
-            assert!(refused.contains("no memory for"), "{refused}");
+            assert!(refused.contains("too little memory for"), "{refused}");
         }
     }
 

@@ -29,7 +29,7 @@ pub fn pools(pools: &[String], size: u32) -> Result<(), Error> {
         let pool = subnet(text)?;
         if all.iter().any(|other| other.overlaps(pool)) {
             return Err(Error::invalid(format!(
-                "default address pool {text} overlaps another one"
+                "default address pool {text} overlaps another pool"
             )));
         }
         if size != 0 && size < pool.prefix().into() {
@@ -41,7 +41,7 @@ pub fn pools(pools: &[String], size: u32) -> Result<(), Error> {
     }
     if size != 0 && !u8::try_from(size).is_ok_and(|size| PREFIXES.contains(&size)) {
         return Err(Error::invalid(format!(
-            "invalid subnet size {size}: 8 to 29 bits are possible"
+            "invalid subnet size {size}: must be 8 to 29 bits"
         )));
     }
     Ok(())
@@ -62,7 +62,7 @@ pub(super) fn check(view: &View, network: &Network) -> Result<(), Error> {
     if !network.has_ipv6() {
         return match ipv6 {
             Some(config) => Err(Error::invalid(format!(
-                "invalid subnet {}: it is of IPv6, which the network carries with --ipv6 only",
+                "invalid subnet {}: an IPv6 subnet requires --ipv6",
                 said(config)
             ))),
             None => Ok(()),
@@ -71,7 +71,7 @@ pub(super) fn check(view: &View, network: &Network) -> Result<(), Error> {
     let mtu = network.option(MTU_OPTION).and_then(|mtu| mtu.parse().ok());
     if mtu.is_some_and(|mtu: u16| mtu < LEAST_MTU) {
         return Err(Error::invalid(format!(
-            "invalid {MTU_OPTION}: IPv6 needs {LEAST_MTU} bytes"
+            "invalid {MTU_OPTION}: IPv6 requires at least {LEAST_MTU} bytes"
         )));
     }
     match ipv6.map(|config| asked_ipv6(config, subnet)).transpose()? {
@@ -89,7 +89,7 @@ pub(super) fn on_lan(view: &View, network: &Network) -> Result<(), Error> {
     let (ipv4, _) = configs(network.spec.ipam_options.as_ref())?;
     let Some(subnet) = ipv4.map(asked).transpose()?.flatten() else {
         return Err(Error::invalid(format!(
-            "network {} needs the subnet of the LAN (--subnet 192.168.1.0/24), and a part of it that the router gives to nobody \
+            "network {} needs the subnet of the LAN (--subnet 192.168.1.0/24), and a range in it that the router does not assign \
              (--ip-range 192.168.1.192/27)",
             network.spec.name
         )));
@@ -109,8 +109,8 @@ fn overlaps(subnet: impl Display) -> Error {
 
 fn used_up(family: &str) -> Error {
     Error::precondition(format!(
-        "could not find an available, non-overlapping {family} address pool among the defaults to assign to the network: \
-         give one with --subnet, or remove networks"
+        "could not find an available, non-overlapping {family} address pool among the defaults to assign to the network: specify \
+         one with --subnet, or remove networks"
     ))
 }
 
@@ -122,14 +122,15 @@ fn configs(ipam: Option<&IpamOptions>) -> Result<(Option<&IpamConfig>, Option<&I
     let name = ipam.driver.as_ref().and_then(|driver| driver.name.as_deref());
     if let Some(name) = name.filter(|name| !matches!(*name, "default" | "")) {
         return Err(Error::Unimplemented(format!(
-            "there is no IPAM driver {name} here: only the default one"
+            "IPAM driver {name} is not supported: use the default driver"
         )));
     }
     let both = (ipam.of_ipv4(), ipam.of_ipv6());
     let read = [both.0, both.1].into_iter().flatten().count();
     if ipam.configs.iter().flatten().count() > read {
         return Err(Error::Unimplemented(
-            "an overlay network has one subnet here, and one of IPv6: give a larger one".to_owned(),
+            "an overlay network supports only one IPv4 subnet and one IPv6 subnet: use one larger subnet"
+                .to_owned(),
         ));
     }
     Ok(both)
@@ -171,7 +172,7 @@ fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Error> {
         };
         if !address.as_ref().is_some_and(inner) {
             return Err(Error::invalid(format!(
-                "gateway {gateway} is no address in subnet {whole}"
+                "gateway {gateway} is not a host address in subnet {whole}"
             )));
         }
     }
@@ -179,7 +180,9 @@ fn asked(config: &IpamConfig) -> Result<Option<Subnet>, Error> {
 }
 
 fn in_no_subnet(given: &str) -> Error {
-    Error::invalid(format!("{given} is in no subnet: give it with --subnet"))
+    Error::invalid(format!(
+        "{given} is not in any subnet: specify its subnet with --subnet"
+    ))
 }
 
 /// The IPv6 subnet that is asked for, to stand beside `ipv4`.
@@ -189,7 +192,7 @@ fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Error> {
     };
     let subnet = config.subnet6().ok_or_else(|| {
         Error::invalid(format!(
-            "invalid subnet {text}: an IPv6 network such as fd00:1::/64 is needed"
+            "invalid subnet {text}: expected an IPv6 network such as fd00:1::/64"
         ))
     })?;
     let overlaps = |(first, prefix): &(Ipv6Addr, u8)| {
@@ -210,13 +213,13 @@ fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Error> {
         let address: Option<Ipv6Addr> = gateway.parse().ok();
         if !address.is_some_and(|address| subnet.contains(&address) && address != subnet.network()) {
             return Err(Error::invalid(format!(
-                "gateway {gateway} is no address in subnet {subnet}"
+                "gateway {gateway} is not a host address in subnet {subnet}"
             )));
         }
     }
     if DualStack::new(ipv4, subnet, range).is_none() {
         return Err(Error::invalid(format!(
-            "{} has fewer addresses than {ipv4}: each container needs an address of both",
+            "{} has fewer addresses than {ipv4}: each container needs an address from both",
             range.unwrap_or(subnet)
         )));
     }
@@ -224,7 +227,7 @@ fn asked_ipv6(config: &IpamConfig, ipv4: Subnet) -> Result<Ipv6Net, Error> {
 }
 
 fn not_ones_own(subnet: &str) -> Error {
-    Error::invalid(format!("invalid subnet {subnet}: not for networks of one's own"))
+    Error::invalid(format!("invalid subnet {subnet}: this address range is reserved"))
 }
 
 /// A subnet that networks can have.
@@ -232,7 +235,7 @@ pub(crate) fn subnet(text: &str) -> Result<Subnet, Error> {
     let subnet: Subnet = text.parse().map_err(invalid)?;
     if !PREFIXES.contains(&subnet.prefix()) {
         return Err(Error::invalid(format!(
-            "invalid subnet {text}: prefixes of 8 to 29 bits are possible"
+            "invalid subnet {text}: the prefix must have 8 to 29 bits"
         )));
     }
     let first = subnet.first();

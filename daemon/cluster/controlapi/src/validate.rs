@@ -36,7 +36,7 @@ pub fn service(spec: &ServiceSpec) -> Result<(), Error> {
     let mut networks = spec.networks().iter();
     if ports.any(|port| port.host_ip.is_some()) || networks.any(|config| config.endpoint.is_some()) {
         return Err(Error::invalid(
-            "only standalone containers can choose host addresses of ports and settings of their endpoints",
+            "host addresses of ports and endpoint settings are only supported for standalone containers",
         ));
     }
     name(&spec.name).map_err(|error| error.because(Reason::InvalidName))?;
@@ -112,7 +112,7 @@ fn mode(spec: &ServiceSpec) -> Result<(), Error> {
     match given.iter().filter(|given| **given).count() {
         0 => {
             return Err(Error::invalid(
-                "Unrecognized service mode: one of replicated, global or a job is needed",
+                "Unrecognized service mode: expected replicated, global or a job",
             ));
         }
         1 => {}
@@ -126,7 +126,7 @@ fn mode(spec: &ServiceSpec) -> Result<(), Error> {
     let too_many = |count: Option<u64>| count.is_some_and(|count| count > 100_000);
     let job = mode.replicated_job.unwrap_or_default();
     if too_many(spec.replicas()) || too_many(job.max_concurrent) || too_many(job.total_completions) {
-        return Err(Error::invalid("more than 100000 tasks for one service"));
+        return Err(Error::invalid("a service can have at most 100000 tasks"));
     }
     Ok(())
 }
@@ -134,7 +134,7 @@ fn mode(spec: &ServiceSpec) -> Result<(), Error> {
 fn task(spec: &TaskSpec, container: impl Fn(&ContainerSpec) -> Result<(), Error>) -> Result<(), Error> {
     if spec.plugin_spec.is_some() || spec.network_attachment_spec.is_some() {
         return Err(Error::Unimplemented(
-            "only container tasks can run here: give a ContainerSpec".into(),
+            "only container tasks are supported: provide a ContainerSpec".into(),
         ));
     }
     if spec
@@ -143,12 +143,12 @@ fn task(spec: &TaskSpec, container: impl Fn(&ContainerSpec) -> Result<(), Error>
         .is_some_and(|runtime| !matches!(runtime, "" | "container"))
     {
         return Err(Error::Unimplemented(
-            "only the runtime 'container' is known here".into(),
+            "only the runtime 'container' is supported".into(),
         ));
     }
     let Some(container_spec) = &spec.container_spec else {
         return Err(Error::invalid(
-            "TaskSpec: missing runtime: a ContainerSpec is needed",
+            "TaskSpec: missing runtime: a ContainerSpec is required",
         ));
     };
     container(container_spec)?;
@@ -228,7 +228,7 @@ fn ranges(ports: &[PortConfig]) -> Result<(), Error> {
         .any(|port| first(port).checked_add(port.following).is_none())
     {
         return Err(Error::invalid(
-            "EndpointSpec: a range of ports goes beyond port 65535",
+            "EndpointSpec: a port range extends beyond port 65535",
         ));
     }
     let open: usize = ports
@@ -238,7 +238,7 @@ fn ranges(ports: &[PortConfig]) -> Result<(), Error> {
         .sum();
     if open > MAX_OPEN_PORTS {
         return Err(Error::invalid(format!(
-            "EndpointSpec: numbers can be chosen for {MAX_OPEN_PORTS} ports, not for {open}: name the published ports"
+            "EndpointSpec: at most {MAX_OPEN_PORTS} ports can be assigned dynamically, not {open}: specify the published ports"
         )));
     }
     Ok(())

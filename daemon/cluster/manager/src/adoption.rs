@@ -67,12 +67,14 @@ pub(crate) async fn serve(
         size += message.network.len() + message.service.len() + message.task.len() + message.places.len();
         if size > MAX_BYTES {
             return Err(Status::failed_precondition(format!(
-                "this board's containers and networks are described by more than {} MB: remove some first",
+                "the specifications of this board's containers and networks exceed {} MB: remove some first",
                 MAX_BYTES >> 20
             )));
         }
         let added = add(&mut brought, &message);
-        added.map_err(|error| Status::invalid_argument(format!("what the board brings: {error}")))?;
+        added.map_err(|error| {
+            Status::invalid_argument(format!("invalid containers or networks from the board: {error}"))
+        })?;
     }
     take_in(manager, node, is_trusted, &brought).await
 }
@@ -110,7 +112,7 @@ impl Manager {
             let made = task.filter(|task| task.status.state >= TaskState::Assigned);
             let task = made.ok_or_else(|| {
                 let name = &service.spec.name;
-                Error::Unavailable(format!("container {name} is being made: try again"))
+                Error::Unavailable(format!("container {name} is being created: try again"))
             })?;
             containers.push(((**service).clone(), task));
         }
@@ -158,7 +160,7 @@ impl Manager {
             Ok((nodes::removal(view, known.as_slice(), self.now()), ()))
         });
         if let Err(error) = removed.await {
-            tracing::warn!(%error, %node, "removing a node that could not join failed: docker node rm removes it");
+            tracing::warn!(%error, %node, "removing a node that failed to join failed: remove it with docker node rm");
         }
     }
 }
@@ -177,7 +179,7 @@ fn may_bring(had_session: bool, is_trusted: bool, brought: &JoiningBoard) -> Res
             "the cluster doesn't trust this worker (see bramble swarm update --trusted-workers)",
         )),
         false if had_session => Err(Error::precondition(
-            "this node is in the cluster already: only a board that joins brings what it has",
+            "this node is already in the cluster: containers and networks are only adopted when a board joins",
         )),
         _ => Ok(()),
     }

@@ -77,7 +77,7 @@ impl Callers {
 pub(crate) fn listening(listen: &str, from: SocketAddr) -> Result<SocketAddr, Status> {
     let mut address: SocketAddr = listen
         .parse()
-        .map_err(|_| Status::invalid_argument(format!("not an address to listen at: {listen}")))?;
+        .map_err(|_| Status::invalid_argument(format!("invalid listen address: {listen}")))?;
     if address.ip().is_unspecified() {
         address.set_ip(from.ip().to_canonical());
     }

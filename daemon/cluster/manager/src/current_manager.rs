@@ -24,7 +24,7 @@ impl CurrentManager {
         if standing.is_leader {
             return Ok(manager);
         }
-        let mut status = Status::unavailable("this manager does not lead");
+        let mut status = Status::unavailable("this manager is not the leader");
         let leader = standing
             .members
             .iter()

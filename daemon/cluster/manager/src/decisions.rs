@@ -13,7 +13,7 @@ const ATTEMPTS: usize = 16;
 /// The refusal of what could not be committed.
 pub(crate) fn not_committed(error: CommitError) -> Error {
     match error {
-        CommitError::Conflict(_) => Error::Unavailable("too many changes at once: try again".to_owned()),
+        CommitError::Conflict(_) => Error::Unavailable("too many concurrent changes: try again".to_owned()),
         error @ CommitError::TooLarge(_) => Error::Invalid(error.to_string()),
         error => no_quorum(&error),
     }

@@ -59,7 +59,7 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
         last: None,
     };
     while terms.begin().await {
-        tracing::info!("leading");
+        tracing::info!("became the leader");
         let view = manager.store.view();
         manager.reported.reset(Some(&manager.me), &view);
         if let Some(previous) = manager.store.last_followed() {
@@ -78,7 +78,7 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
             () = crate::root_rotation::reconcile(&manager) => {}
             () = crate::step_down::watch(&manager) => {}
         }
-        tracing::info!("leading no more");
+        tracing::info!("no longer the leader");
         manager.new_epoch();
         manager.reported.reset(None, &manager.store.view());
     }

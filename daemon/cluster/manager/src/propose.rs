@@ -108,7 +108,7 @@ impl Proposer {
         } = outcome;
         // Said once, and not with each plan.
         for what in too_large.difference(&self.too_large) {
-            tracing::error!(%what, "object too large for the store, left as it is");
+            tracing::error!(%what, "object too large for the store, left unchanged");
         }
         self.too_large = too_large;
         match failed {

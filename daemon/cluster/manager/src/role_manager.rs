@@ -60,7 +60,7 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
         if !failed.is_empty() {
             let error = errors.join("; ");
             if last_error.is_news(&error) {
-                tracing::warn!(error, steps = ?failed, "changing the managers failed, retrying");
+                tracing::warn!(error, steps = ?failed, "changing the set of managers failed, retrying");
             }
             failed.clear();
             errors.clear();

@@ -36,7 +36,7 @@ impl Raft for RaftService {
             .member_or_expired()
             .is_none_or(|certified| certified.role != Role::Manager)
         {
-            return Err(Status::permission_denied("only managers may ask this"));
+            return Err(Status::permission_denied("only managers may make this request"));
         }
         self.callers.note(&caller);
         let was_demoted = Caller::manager(&request).is_err();
@@ -47,14 +47,14 @@ impl Raft for RaftService {
         let me = manager.inner.store.me().id;
         if call.to != 0 && call.to != me {
             let mut status =
-                Status::failed_precondition(format!("this manager's number is {me} and not {}", call.to));
+                Status::failed_precondition(format!("this manager's Raft ID is {me}, not {}", call.to));
             let generation = generation(&manager.inner.store.view());
             status.metadata_mut().insert(GENERATION_HEADER, generation.into());
             return Err(status);
         }
         let (store, sender) = (manager.store(), NodeId::from(peer.node_id.as_str()));
         if was_demoted && store.refuses_former_manager(&sender, verb, &call.body) {
-            return Err(Status::permission_denied("this node is no manager any more"));
+            return Err(Status::permission_denied("this node is no longer a manager"));
         }
         let body: Bytes = manager
             .inner

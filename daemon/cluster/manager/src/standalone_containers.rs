@@ -24,7 +24,7 @@ impl Manager {
         let (reply, made) = oneshot::channel();
         let manager = self.clone();
         tokio::spawn(async move { manager.make_container(asked, reply).await });
-        let closing = || Error::Unavailable("this manager closes".to_owned());
+        let closing = || Error::Unavailable("this manager is shutting down".to_owned());
         made.await.unwrap_or_else(|_| Err(closing()))
     }
 
@@ -53,7 +53,7 @@ impl Manager {
         // Before the answer, so that its name is free again by then.
         let failed = self.discard(&id).await.err();
         if let Some(error) = &failed {
-            tracing::warn!(name, %error, "removing a container that did not get ready failed");
+            tracing::warn!(name, %error, "removing a container that never became ready failed");
         }
         if let Some((reply, refusal)) = refused {
             let _ = reply.send(Err(failed.unwrap_or(refusal)));
@@ -122,7 +122,7 @@ impl Manager {
                 if let Some(node) = node.filter(|node| seen.node(node).status.state == NodeState::Down) {
                     let name = &node.description.hostname;
                     return Err(Error::Unavailable(format!(
-                        "{name}, which was to run it, is down"
+                        "the container was assigned to {name}, which is down"
                     )));
                 }
             }
@@ -133,7 +133,7 @@ impl Manager {
                 () = &mut replaced => break,
             }
         }
-        Err(Error::Unavailable("another manager leads now".to_owned()))
+        Err(Error::Unavailable("the leader has changed".to_owned()))
     }
 
     /// Waits until another manager leads, or this one closes. One that loses its lead for a moment may be elected again.

@@ -45,18 +45,16 @@ fn decide(condition: Condition) -> Option<&'static str> {
     // There is a successor, and its node can't say that it is there.
     if condition.unreached >= UNREACHED_TIMEOUT {
         return Some(
-            "other managers answer it, but no other node reaches it, as if a firewall kept them out",
+            "the leader reaches other managers, but no other node reaches the leader; a firewall may be blocking them",
         );
     }
     if !condition.successor {
         return None;
     }
     if condition.unanswered >= COMMITS && condition.trouble >= TROUBLE_TIMEOUT {
-        return Some("no majority accepts its commits");
+        return Some("no majority accepts the leader's commits");
     }
-    condition
-        .alone
-        .then_some("the node on its own board does not reach it")
+    condition.alone.then_some("the leader's own agent can't reach it")
 }
 
 /// Watches over this manager while it leads.
@@ -72,7 +70,7 @@ pub(crate) async fn watch(manager: &ManagerContext) {
         tracing::warn!(why, "transferring leadership to another manager");
         manager.gave_up.send_replace(Some(Instant::now()));
         if let Err(error) = manager.store.transfer_leadership().await {
-            tracing::warn!(%error, "transferring leadership failed, leading on");
+            tracing::warn!(%error, "transferring leadership failed, remaining the leader");
         }
     }
 }

@@ -91,7 +91,7 @@ impl Watcher {
         loop {
             if changes.is_none() {
                 changes = Changes::follow()
-                    .inspect_err(|error| tracing::warn!(%error, "the kernel does not report changed addresses: they are looked for every 10 seconds"))
+                    .inspect_err(|error| tracing::warn!(%error, "subscribing to address changes failed: polling every 10 seconds instead"))
                     .ok();
             }
             self.look(&mut others);
@@ -135,7 +135,7 @@ impl Watcher {
         // First: a new address begins a new session, in which the leader is told this.
         set(&self.listen, listen);
         if set(&self.address, address) {
-            tracing::info!(%address, "other boards reach this one at a new address");
+            tracing::info!(%address, "this board's advertised address changed");
         }
         set(&self.reached, reached);
         set(&self.held, Arc::new(held(&links)));

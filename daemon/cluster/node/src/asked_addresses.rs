@@ -36,15 +36,14 @@ impl NodeAddresses {
             && (elsewhere(asked) || !reached_at(asked.port()))
         {
             return Err(Error::Unimplemented(format!(
-                "--advertise-addr {asked}: managers will know this board by {}, where it listens and calls them from: leave the \
-                 option out",
+                "--advertise-addr {asked}: managers will know this board by {}, the address that it listens on and connects \
+                 from: omit the option",
                 SocketAddr::new(known(asked), port)
             )));
         }
         match read("data path", data_path, port)? {
             Some(asked) if elsewhere(asked) => Err(Error::Unimplemented(format!(
-                "--data-path-addr {}: overlay networks go by the address that managers know a board by, here {}: leave the \
-                 option out",
+                "--data-path-addr {}: overlay networks use the address that managers know a board by, here {}: omit the option",
                 asked.ip(),
                 known(asked)
             ))),
@@ -69,7 +68,7 @@ pub fn check_data_path_port(asked: u32) -> Result<(), Error> {
         return Ok(());
     }
     Err(Error::Unimplemented(format!(
-        "--data-path-port {asked}: overlay networks use UDP port {usual} here, and no other: leave the option out"
+        "--data-path-port {asked}: overlay networks use UDP port {usual}, which can't be changed: omit the option"
     )))
 }
 

@@ -61,7 +61,7 @@ async fn give_up_lead(node: &Node) -> Duration {
     match manager.store().transfer_leadership().await {
         Ok(()) => CHECK_INTERVAL,
         Err(error) => {
-            tracing::warn!(%error, "this board's clock is wrong, and no other manager was elected");
+            tracing::warn!(%error, "this board's clock is wrong, and transferring leadership failed");
             TRANSFER_PAUSE
         }
     }
@@ -84,8 +84,9 @@ fn explain_wrong_clock(ahead: i64) -> Option<Condition> {
     let days = ahead.unsigned_abs() / DAY;
     let side = if ahead > 0 { "ahead of" } else { "behind" };
     (days >= WRONG).then(|| {
-        let message = format!("its clock is {days} days {side} the other boards'");
-        Condition::new(ConditionKind::Clock, message).advise("set it, or let it reach a time server")
+        let message = format!("its clock is {days} days {side} the other boards' clocks");
+        Condition::new(ConditionKind::Clock, message)
+            .advise("set the clock, or give the board access to a time server")
     })
 }
 

@@ -21,7 +21,7 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
         .manager
         .borrow()
         .clone()
-        .context("this board is no manager")?;
+        .context("this board is not a manager")?;
     let identity = node.identity.borrow().clone();
     let me = NodeId::from(identity.node_id());
     let view = manager.store().view();
@@ -103,5 +103,5 @@ fn edit_copy(folder: &Path, edit: impl FnOnce(&View, &NodeId) -> Transaction) ->
             edit(view, &node.id),
         ))
     });
-    edited.map(drop).context("the cluster's backup")
+    edited.map(drop).context("writing the cluster's backup")
 }

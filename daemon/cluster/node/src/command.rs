@@ -97,7 +97,9 @@ pub(crate) fn not_in() -> Error {
 
 /// The refusal of a board outside of clusters that is to go on alone.
 pub(crate) fn no_cluster_to_force() -> Error {
-    Error::Unavailable("This node is not part of a swarm: there is nothing to go on with.".to_owned())
+    Error::Unavailable(
+        "This node is not part of a swarm: there is no state to force a new cluster from.".to_owned(),
+    )
 }
 
 /// The refusal of a board that is to be unlocked and is not locked.

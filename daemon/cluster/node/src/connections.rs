@@ -65,7 +65,7 @@ impl Connections {
     pub(crate) fn callers(&self) -> Callers {
         let pools = [self.store.clone(), self.requests.clone()];
         Callers::new(move |node| {
-            tracing::info!(%node, "a node calls from a new address");
+            tracing::info!(%node, "a node connected from a new address");
             for pool in pools.clone() {
                 let node = node.clone();
                 tokio::spawn(async move { pool.cut(node.as_str()).await });

@@ -57,8 +57,10 @@ pub async fn has_original(node: &Node) -> bool {
 
 fn log(copy: bool) {
     match copy {
-        true => tracing::warn!("this card is a copy of another machine's, which is on and stays the node"),
-        false => tracing::warn!("another machine that is on has a copy of this card"),
+        true => tracing::warn!(
+            "this card is a clone: the running machine with the original keeps the node identity"
+        ),
+        false => tracing::warn!("another running machine has a clone of this card"),
     }
 }
 
@@ -79,7 +81,7 @@ pub fn record_start(node: &Node, membership: &Membership) -> CardHistory {
     if let Err(error) = noted {
         tracing::warn!(
             error = format!("{error:#}"),
-            "writing this start to node.json failed"
+            "recording this start in node.json failed"
         );
         return CardHistory::default();
     }
@@ -233,7 +235,7 @@ pub async fn wait_for_leader_contact(node: &Node) {
     let word = session_state.wait_for(|session_state| session_state.role.is_some());
     let _ = tokio::time::timeout(LEADER_WAIT, word).await;
     if let Err(error) = std::fs::write(&asked, "") {
-        tracing::warn!(%error, path = %asked.display(), "noting that this board has waited for a leader failed");
+        tracing::warn!(%error, path = %asked.display(), "recording that this board has waited for a leader failed");
     }
 }
 

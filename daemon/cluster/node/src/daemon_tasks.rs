@@ -42,7 +42,7 @@ impl Tasks {
         loop {
             match self.next().await {
                 Some(name) if !self.shutdown.is_cancelled() => {
-                    tracing::error!(task = name, "a task of the daemon has ended before the daemon");
+                    tracing::error!(task = name, "a background task exited unexpectedly");
                     return name;
                 }
                 Some(_) => {}
@@ -64,7 +64,7 @@ impl Tasks {
         };
         let name = self.names.remove(&id).unwrap_or("unnamed");
         if let Err(error) = ended {
-            tracing::error!(%error, task = name, "a task of the daemon failed");
+            tracing::error!(%error, task = name, "a background task failed");
         }
         Some(name)
     }

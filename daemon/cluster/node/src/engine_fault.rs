@@ -25,7 +25,8 @@ pub async fn follow(executor: &dyn Executor, conditions: &BoardConditions) -> In
 fn fault(answer: &Result<(), Error>, failed_before: bool) -> Option<Condition> {
     let error = answer.as_ref().err().filter(|_| failed_before);
     error.map(|error| {
-        Condition::new(ConditionKind::Containerd, error.to_string()).advise("restart the board if this lasts")
+        Condition::new(ConditionKind::Containerd, error.to_string())
+            .advise("restart the board if this persists")
     })
 }
 

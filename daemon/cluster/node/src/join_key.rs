@@ -130,7 +130,7 @@ impl JoinKeys {
         blocking(move || save(&saved, &state)).await.map_err(|error| {
             failed(
                 "saving the join key failed",
-                "make room on the card, or replace it",
+                "free space on the card, or replace it",
                 error,
             )
         })?;
@@ -143,8 +143,8 @@ impl JoinKeys {
             .await
             .map_err(|error| {
                 failed(
-                    "the join key stays on the card",
-                    "keep the card where nobody else can read it",
+                    "removing the join key from the card failed",
+                    "protect the card from unauthorized access",
                     error,
                 )
             })
@@ -174,7 +174,8 @@ fn take_off_card(card: &Path, key: &Hidden<String>) -> anyhow::Result<()> {
     card_file::recover(card)?;
     let now = jiff::Timestamp::now().strftime("%Y-%m-%d");
     let note = format!(
-        "taken off on {now} when the board was in the cluster, and kept on its data partition; bramble swarm join-key shows and replaces it"
+        "taken off on {now} after the board joined the cluster, and stored on its data partition; bramble swarm join-key shows \
+         and replaces it"
     );
     if card_file::take_off(card, CardSecret::JoinKey, key.reveal(), &note)? {
         tracing::info!(card = %card.display(), "moved the join key from the card to the state folder");

@@ -69,7 +69,7 @@ pub struct Rejected {
 
 /// A board whose card has another join key.
 #[derive(Debug, thiserror::Error)]
-#[error("{0} does not hold the join key")]
+#[error("{0} has a different join key")]
 pub struct OtherKey(SocketAddr);
 
 /// Asks the managers at `addresses` in turn; follows one that says who leads.
@@ -91,7 +91,7 @@ async fn ask_in_turn<T, F>(addresses: &[SocketAddr], ask: impl Fn(SocketAddr) ->
 where
     F: Future<Output = Result<T, JoinFailure>>,
 {
-    let (mut last, mut rejected) = (anyhow!("no manager's address is known"), None);
+    let (mut last, mut rejected) = (anyhow!("no manager address is known"), None);
     for address in addresses {
         let mut at = *address;
         for _ in 0..3 {
@@ -148,7 +148,7 @@ async fn ask(
     if let Some(mismatch) = Protocol::CURRENT.mismatch(cluster) {
         return Err(JoinFailure::Incompatible(mismatch.text()));
     }
-    let (key, csr) = pki::new_key().context("making a key")?;
+    let (key, csr) = pki::new_key().context("generating a key")?;
     let mut call = JoinCall {
         csr,
         board: joiner.board.key.clone(),
@@ -180,13 +180,13 @@ async fn ask(
     let mut client = MembershipClient::new(dialed.channel);
     let answered = tokio::time::timeout(ANSWER_TIMEOUT, client.join(call))
         .await
-        .map_err(|_| anyhow!("{at} took too long"))?;
+        .map_err(|_| anyhow!("the request to {at} timed out"))?;
     let reply = answered.map_err(read_refusal)?.into_inner();
     if let JoinCredential::JoinKey { cluster, key } = credential {
         let context = manager::context(cluster, &joiner.board.key);
         if !pki::verify(key, &dialed.exporter, Side::Member, &context, &reply.proof) {
             return Err(JoinFailure::No(format!(
-                "{at} does not hold the join key: it is not trusted"
+                "{at} failed to prove that it has the join key, and is not trusted"
             )));
         }
     }
@@ -194,11 +194,11 @@ async fn ask(
         && !token.is_for(&reply.ca)
     {
         return Err(JoinFailure::No(
-            "the certificate authority is not the token's".to_owned(),
+            "the certificate authority does not match the join token".to_owned(),
         ));
     }
     let identity =
-        Identity::new(&reply.certificate, &key, &reply.ca).context("the certificate that was issued")?;
+        Identity::new(&reply.certificate, &key, &reply.ca).context("checking the issued certificate")?;
     Ok(Joined {
         identity,
         managers: reply.managers,
@@ -241,7 +241,7 @@ pub async fn ask_at_any<T, F>(addresses: &[SocketAddr], ask: impl Fn(SocketAddr)
 where
     F: Future<Output = anyhow::Result<T>>,
 {
-    let (mut last, mut other_key) = (anyhow!("its address is not known"), None);
+    let (mut last, mut other_key) = (anyhow!("the board's address is unknown"), None);
     for address in addresses {
         match ask(*address).await {
             Ok(answer) => return Ok(answer),
@@ -331,13 +331,13 @@ async fn prove_join_key(
 /// # Errors
 /// If the leader can't be reached or says no.
 pub async fn renew(uplink: &Uplink) -> anyhow::Result<Identity> {
-    let (key, csr) = pki::new_key().context("making a key")?;
+    let (key, csr) = pki::new_key().context("generating a key")?;
     let ask = |mut client: MembershipClient<Channel>| {
         let call = RenewCall { csr: csr.clone() };
         async move { client.renew(call).await }
     };
     let reply = ask_leader(uplink, ask).await?;
-    Identity::new(&reply.certificate, &key, &reply.ca).context("the certificate that was issued")
+    Identity::new(&reply.certificate, &key, &reply.ca).context("checking the issued certificate")
 }
 
 /// Has the leader, who may be here, let this manager out of the quorum.
@@ -368,7 +368,7 @@ where
             Err(JoinFailure::Later(error)) => return Err(error),
         }
     }
-    bail!("the managers do not agree on who leads")
+    bail!("the managers disagree about which one is the leader")
 }
 
 #[cfg(test)]

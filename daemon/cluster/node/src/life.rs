@@ -297,15 +297,15 @@ fn startup_conditions(config: &Config, member: bool, repairs: Vec<String>) -> Ve
     let mut mistakes = config.problems.clone();
     if let (Some(cluster), None, false) = (&config.cluster, &config.join_key, member) {
         let text = format!(
-            "cluster = \"{cluster}\" needs a join-key beside it, the same on all cards; until then the board waits for docker \
-             swarm init or join"
+            "cluster = \"{cluster}\" also needs a join-key, the same on all cards; without one the board waits for docker swarm \
+             init or join"
         );
-        tracing::warn!(problem = %text, "problem with the card");
+        tracing::warn!(problem = %text, "problem with the card's settings");
         mistakes.push(text);
     }
     let mistakes = mistakes.into_iter().map(|mistake| {
         Condition::new(ConditionKind::Settings, mistake)
-            .advise("correct the board's settings, then restart it")
+            .advise("correct the board's settings, then restart the board")
     });
     let repairs = repairs.into_iter().map(|repair| {
         Condition::new(ConditionKind::StateDamaged, repair).advise("replace the card if this happens again")

@@ -20,7 +20,7 @@ pub async fn bind(at: SocketAddr) -> Result<Arc<TcpListener>, String> {
     let listener = TcpListener::bind(at).await;
     listener
         .map(Arc::new)
-        .map_err(|error| format!("failed to listen at {at}: {error}"))
+        .map_err(|error| format!("failed to listen on {at}: {error}"))
 }
 
 /// The address of a listener, as it is kept on disk.
@@ -54,7 +54,7 @@ impl SecondListener {
                 Ok(listener) => self.replace(Some(listener)),
                 Err(error) => {
                     if last_error.is_news(&error) {
-                        tracing::warn!(%error, "listening at this board's second address failed, retrying");
+                        tracing::warn!(%error, "listening on this board's second address failed, retrying");
                     }
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }

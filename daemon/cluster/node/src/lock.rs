@@ -54,7 +54,7 @@ pub(crate) fn sealer(state: &Path, lock: Option<&Lock>) -> anyhow::Result<Sealer
 
 /// Seals the key of the store with another lock, and its copy as well.
 fn reseal(state: &Path, from: Option<&Lock>, to: Option<&Lock>) -> anyhow::Result<()> {
-    Sealer::rewrite(&seal_file(state), from, to).context("the store's key")?;
+    Sealer::rewrite(&seal_file(state), from, to).context("resealing the store's key")?;
     copies::renew(state, copies::SEAL_KEY)
 }
 
@@ -79,18 +79,18 @@ pub(crate) async fn open(state: &Path, credentials: &Credentials, key: &UnlockKe
                 "swarm could not be unlocked: invalid key provided".to_owned(),
             ));
         }
-        Ok(None) => return Err(failed(&"the file that the key opens is gone")),
+        Ok(None) => return Err(failed(&"the lock file is missing")),
         Err(error) => return Err(failed(&error)),
     };
     let identity = copies::load(state, copies::NODE_KEY, &mut Vec::new(), |dir| {
         Ok(Identity::load(dir, Some(&lock))?)
     });
     let identity = identity.map_err(|error| failed(&format!("{error:#}")))?;
-    let identity = identity.ok_or_else(|| failed(&"the node's key is gone"))?;
+    let identity = identity.ok_or_else(|| failed(&"the node's key is missing"))?;
     credentials.set_lock(Some(lock));
     let shown = credentials.show(identity).await;
     shown.map_err(|error| failed(&format!("{error:#}")))?;
-    tracing::info!("unlocked");
+    tracing::info!("manager unlocked");
     Ok(())
 }
 
@@ -127,7 +127,7 @@ pub(crate) async fn keep(
                             if last_error.is_news(&error) {
                                 tracing::warn!(
                                     error,
-                                    "sealing or opening this manager's keys failed, retrying"
+                                    "sealing or unsealing this manager's keys failed, retrying"
                                 );
                             }
                             true

@@ -41,7 +41,7 @@ pub fn gather(
     flag(
         &mut all,
         "bramble_session_connected",
-        "Whether there is a session with the leader",
+        "Whether this node has a session with the leader",
         connected,
     );
     let manager = node.manager.borrow().clone();
@@ -91,7 +91,7 @@ fn of_process(all: &mut Registry) {
         let seconds = spent.num_microseconds() as f64 / 1e6;
         all.register(
             "process_cpu_seconds",
-            "Processor time of the daemon",
+            "CPU time used by the daemon, in seconds",
             ConstCounter::new(seconds),
         );
     }
@@ -100,10 +100,19 @@ fn of_process(all: &mut Registry) {
     let resident = resident.and_then(|text| text.trim().strip_suffix("kB")?.trim().parse::<i64>().ok());
     if let Some(kib) = resident {
         let bytes = ConstGauge::new(kib.saturating_mul(1024));
-        all.register("process_resident_memory_bytes", "Memory of the daemon", bytes);
+        all.register(
+            "process_resident_memory_bytes",
+            "Resident memory of the daemon, in bytes",
+            bytes,
+        );
     }
     if let Ok(open) = std::fs::read_dir("/proc/self/fd") {
-        count(all, "process_open_fds", "Open files of the daemon", open.count());
+        count(
+            all,
+            "process_open_fds",
+            "Open file descriptors of the daemon",
+            open.count(),
+        );
     }
 }
 
@@ -128,7 +137,7 @@ fn of_conditions(all: &mut Registry, conditions: &[Condition]) {
     count(
         all,
         "bramble_warnings",
-        "Conditions that are warnings or critical; 0 while all is well",
+        "Number of warning and critical conditions; 0 when the cluster is healthy",
         warnings,
     );
 }

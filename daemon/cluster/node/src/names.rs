@@ -45,13 +45,13 @@ fn split(remote: &str) -> Result<Remote<'_>, String> {
         Some((host, port)) => (
             host,
             port.parse()
-                .map_err(|_| format!("{remote}: {port:?} is no port"))?,
+                .map_err(|_| format!("{remote}: invalid port {port:?}"))?,
         ),
         None => (remote, PORT),
     };
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     if host.is_empty() || !host.chars().all(allowed) {
-        return Err(format!("{remote:?} is no address and no name"));
+        return Err(format!("{remote:?} is not a valid address or host name"));
     }
     Ok(Remote::Name(host, port))
 }

@@ -23,9 +23,10 @@ pub(crate) fn condition(node: &Node) -> Option<Condition> {
             .filter(|_| card_names_other_cluster(node))?;
         return mismatch(
             format!(
-                "the card says cluster = \"{card}\", but this board has containers or networks of its own, which can't go with it"
+                "the card says cluster = \"{card}\", but this board has its own containers or networks, which can't move to that \
+                 cluster"
             ),
-            format!("once they are removed (docker rm, docker network rm) it goes to {card}"),
+            format!("remove them (docker rm, docker network rm), and the board joins {card}"),
         );
     }
     if *node.state.borrow() != LocalNodeState::Active {
@@ -87,13 +88,15 @@ fn explain<'a>(
             format!(
                 "the card says cluster = \"{card}\", but this board is in the cluster {cluster} and stays there"
             ),
-            format!("docker swarm leave --force makes it go to {card}"),
+            format!("run docker swarm leave --force to make the board join {card}"),
         );
     }
     if has_other_key {
         return mismatch(
-            format!("the card has another join-key than this board's cluster {cluster}, which keeps its own"),
-            "boards without that one join it by the command that docker swarm join-token worker prints",
+            format!(
+                "the card's join-key differs from that of this board's cluster {cluster}, which keeps its key"
+            ),
+            "boards without the cluster's key can join with the command that docker swarm join-token worker prints",
         );
     }
     let known = |node: &str| saved.managers.iter().any(|(manager, _)| manager == node);
@@ -102,10 +105,10 @@ fn explain<'a>(
     })??;
     mismatch(
         format!(
-            "none of the managers of this board's cluster answers, and {} is in another cluster that is named {cluster} too",
+            "no manager of this board's cluster answers, and {} is in another cluster that is also named {cluster}",
             stranger.hostname
         ),
-        "if this board's own is gone for good, docker swarm leave --force, then docker swarm join brings it there",
+        "if this board's cluster is gone for good, run docker swarm leave --force, then docker swarm join to join the other cluster",
     )
 }
 

@@ -49,7 +49,7 @@ async fn wait(pause: Duration, identity: &Identity, last_look: Timestamp, clock:
 fn check_valid(renewed: &Identity, now: Timestamp) -> anyhow::Result<()> {
     anyhow::ensure!(
         !renewed.expired(now),
-        "the leader signs certificates that end on {}, and this board's clock says {}: one of the two clocks is wrong",
+        "the leader signs certificates that expire on {}, and this board's clock says {}: one of the two clocks is wrong",
         renewed.not_after().strftime("%Y-%m-%d"),
         now.strftime("%Y-%m-%d")
     );
@@ -125,7 +125,10 @@ impl Renewal {
                 Err(error) => {
                     let error = format!("{error:#}");
                     if last_error.is_news(&error) {
-                        tracing::warn!(error, "following the new certificate authority failed, retrying");
+                        tracing::warn!(
+                            error,
+                            "switching to the new certificate authority failed, retrying"
+                        );
                     }
                     Some(backoff.advance())
                 }

@@ -134,8 +134,8 @@ fn state_of_member(node: &Node, found: &mut Vec<Condition>) -> BoardState {
     match node.store().map(|store| store.status().borrow().clone()) {
         None if node.membership.borrow().is_manager() => BoardState::Trouble,
         Some(quorum) if quorum.leader.is_none() => {
-            let no_leader = Condition::new(ConditionKind::NoLeader, "no manager leads");
-            found.push(no_leader.advise("more than half of the managers must be there"));
+            let no_leader = Condition::new(ConditionKind::NoLeader, "the cluster has no leader");
+            found.push(no_leader.advise("more than half of the managers must be reachable"));
             BoardState::Trouble
         }
         _ if cut_off => BoardState::Trouble,
@@ -150,9 +150,9 @@ fn lost_address(node: &Node) -> Option<Condition> {
     let wanted = node.config.listen;
     (node.listen() != wanted).then(|| {
         let message = format!(
-            "the settings say listen = \"{wanted}\", and this board does not have that address: other boards can't call it"
+            "the settings say listen = \"{wanted}\", but this board does not have that address: other boards can't connect to it"
         );
-        Condition::new(ConditionKind::AddressLost, message).advise("give it the address, or change the setting")
+        Condition::new(ConditionKind::AddressLost, message).advise("assign the address to the board, or change the setting")
     })
 }
 

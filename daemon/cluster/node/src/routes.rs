@@ -25,9 +25,10 @@ pub async fn follow(node: Arc<Node>, network: Network, shutdown: CancellationTok
                 last_error.clear();
                 let hidden = networks.into_iter().map(|(name, subnet)| {
                     let message =
-                        format!("this board's LAN has addresses of network {name} ({subnet}), so the board can't reach the network");
+                        format!("this board's LAN overlaps network {name} ({subnet}), so the board can't reach the network");
                     Condition::new(ConditionKind::SubnetConflict, message).advise(
-                        "the cluster moves it to another subnet; one that was made with --subnet has to be made anew with another",
+                        "the cluster moves the network to another subnet; if it was created with --subnet, recreate it with a \
+                         different subnet",
                     )
                 });
                 let own = own_subnet(&node.own.reached.borrow());
@@ -54,10 +55,10 @@ fn own_subnet(reached: &[IpAddr]) -> Option<Condition> {
         |address: &&IpAddr| matches!(address, IpAddr::V4(address) if BOARD_SUBNET.contains(*address));
     reached.iter().find(in_both).map(|address| {
         let message = format!(
-            "this board's LAN has addresses of {BOARD_SUBNET} ({address}), which boards use for containers: these can't reach the LAN, \
-             and perhaps the board can't either"
+            "this board's LAN has addresses of {BOARD_SUBNET} ({address}), the subnet for containers: containers can't reach the \
+             LAN, and the board may not either"
         );
-        Condition::new(ConditionKind::SubnetConflict, message).advise("set other addresses for the LAN, in its router")
+        Condition::new(ConditionKind::SubnetConflict, message).advise("configure a different subnet for the LAN in its router")
     })
 }
 

@@ -200,7 +200,7 @@ fn strictly(path: &Path) -> anyhow::Result<Card> {
     let named = reading.card.cluster.as_ref().is_some_and(|name| !name.is_empty());
     if named && reading.card.join_key.is_none() {
         bail!(
-            "in {}: a cluster needs a join-key beside its name: without one, any board could come in",
+            "in {}: a cluster name requires a join-key: without one, any board could join",
             path.display()
         );
     }

@@ -95,7 +95,7 @@ impl Ca {
         let (_, parsed) =
             x509_parser::parse_x509_certificate(&cert).map_err(|why| Error::unusable(WHAT, why))?;
         if parsed.public_key().raw != key.subject_public_key_info() {
-            return Err(Error::unusable(WHAT, "the key is not the certificate's"));
+            return Err(Error::unusable(WHAT, "the key does not match the certificate"));
         }
         let issuer = Arc::new(Issuer::from_ca_cert_der(&cert, key).map_err(unusable)?);
         Ok(Self {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The kernel gave no random bytes.
-    #[error("the system gave no random bytes")]
+    #[error("reading random bytes from the system failed")]
     Random,
     /// A certificate, key or request is not what it should be: the sender's fault, or a damaged file.
     #[error("{what} is not usable: {why}")]
@@ -23,10 +23,10 @@ pub enum Error {
     #[error("invalid unlock key")]
     UnlockKey,
     /// A file is sealed, and the lock that opens it is not there.
-    #[error("locked: the unlock key is needed")]
+    #[error("locked: the unlock key is required")]
     Locked,
     /// Sealed data was changed, cut, sealed by another key or for another place.
-    #[error("sealed data does not open: damaged, or sealed with another key")]
+    #[error("decryption failed: the data is damaged, or sealed with another key")]
     Sealed,
     /// A file could not be read or written.
     #[error("{path}: {source}", path = path.display())]
@@ -37,7 +37,7 @@ pub enum Error {
         source: std::io::Error,
     },
     /// TLS refused the settings.
-    #[error("TLS settings: {0}")]
+    #[error("invalid TLS settings: {0}")]
     Tls(#[from] rustls::Error),
 }
 

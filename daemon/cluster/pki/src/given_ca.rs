@@ -25,14 +25,17 @@ impl Ca {
         if !key_pem.reveal().contains("-----BEGIN PRIVATE KEY-----") {
             return Err(Error::unusable(
                 WHAT,
-                "its key must be in PEM as PKCS #8, not encrypted (openssl pkcs8 -topk8 -nocrypt)",
+                "its key must be unencrypted PKCS #8 in PEM format (openssl pkcs8 -topk8 -nocrypt)",
             ));
         }
         let section = cert_pem
             .split_once(BEGIN)
             .and_then(|(_, rest)| rest.split_once(END));
         let Some((content, _)) = section.filter(|_| cert_pem.matches(BEGIN).count() == 1) else {
-            return Err(Error::unusable(WHAT, "one certificate in PEM is needed"));
+            return Err(Error::unusable(
+                WHAT,
+                "expected exactly one certificate in PEM format",
+            ));
         };
         // Its file may have the key as well, and all nodes get this text.
         let cert_pem = format!("{BEGIN}{content}{END}\n");
@@ -42,10 +45,7 @@ impl Ca {
         names::subject_of(&parsed)?;
         let now_seconds = not_before_build(now).as_second();
         if !parsed.is_ca() {
-            return Err(Error::unusable(
-                WHAT,
-                "its certificate is not one of an authority",
-            ));
+            return Err(Error::unusable(WHAT, "its certificate is not a CA certificate"));
         }
         if parsed.validity().not_after.timestamp() < now_seconds {
             return Err(Error::unusable(WHAT, "its certificate has expired"));

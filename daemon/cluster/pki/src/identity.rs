@@ -79,17 +79,20 @@ impl Identity {
         let ca = certificate("the cluster's root", ca_pem)?;
         let (cert, others) = chain
             .split_first()
-            .ok_or_else(|| Error::unusable("the node's certificate", "it is not there"))?;
+            .ok_or_else(|| Error::unusable("the node's certificate", "it is missing"))?;
         let names = Names::of(cert).ok_or_else(|| {
             Error::unusable(
                 "the node's certificate",
-                "it does not name node, role and cluster",
+                "it does not specify a node, a role and a cluster",
             )
         })?;
         let key =
             KeyPair::from_pem(key_pem.reveal()).map_err(|why| Error::unusable("the node's key", why))?;
         if key.subject_public_key_info() != names.public_key {
-            return Err(Error::unusable("the node's key", "it is not the certificate's"));
+            return Err(Error::unusable(
+                "the node's key",
+                "it does not match the certificate",
+            ));
         }
         verify_chain(cert, others, &ca, unix(names.not_after))
             .map_err(|why| Error::unusable("the node's certificate", why))?;
@@ -157,7 +160,10 @@ impl Identity {
             _ => false,
         };
         let ([_, cert, .., ca], true) = (starts.as_slice(), as_saved) else {
-            return Err(Error::unusable(WHAT, "it does not hold a key and certificates"));
+            return Err(Error::unusable(
+                WHAT,
+                "it does not contain a key and certificates",
+            ));
         };
         let (cert, ca) = (*cert, *ca);
         Self::new(
@@ -292,7 +298,7 @@ impl Identity {
         let at = unix(self.names.not_after);
         let (leaf, others) = match self.chain.split_first() {
             Some(parts) => parts,
-            None => return Err(Error::unusable("the node's certificate", "it is not there")),
+            None => return Err(Error::unusable("the node's certificate", "it is missing")),
         };
         let signer = std::iter::once(&self.ca)
             .chain(others)

@@ -103,7 +103,7 @@ impl Names {
 
 /// A root's subject, to be written into another certificate just as it is.
 pub(crate) fn subject_of(root: &X509Certificate<'_>) -> Result<DistinguishedName, Error> {
-    let odd = || Error::unusable("the root", "its subject is of a kind that can't be signed for");
+    let odd = || Error::unusable("the root", "its subject has an unsupported format");
     let mut name = DistinguishedName::new();
     for part in root.subject().iter() {
         let mut values = part.iter();

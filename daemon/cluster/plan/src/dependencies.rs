@@ -43,7 +43,10 @@ pub(crate) fn met_since(
     let specs: Vec<&ServiceSpec> = services.iter().map(|service| &service.spec).collect();
     if let Some(dependency_cycle) = dependency_cycle(&specs, spec) {
         let names = dependency_cycle.join(" for ");
-        return Err(unmet(false, format!("services wait for each other: {names}")));
+        return Err(unmet(
+            false,
+            format!("dependency cycle between services: {names}"),
+        ));
     }
     for name in &label_options.depends_on {
         let named = find(&specs, spec, name);
@@ -58,7 +61,7 @@ pub(crate) fn met_since(
         let (since, why) = match service.spec.is_job() {
             true => (
                 done_since(draft, service),
-                format!("waits for job {name}, which is not done"),
+                format!("waits for job {name}, which has not completed"),
             ),
             false => (
                 runs_since(draft, service),

@@ -38,7 +38,7 @@ impl Caller {
             .extensions()
             .get::<Self>()
             .cloned()
-            .ok_or_else(|| Status::internal("a request without a connection"))?;
+            .ok_or_else(|| Status::internal("the request has no connection information"))?;
         // This node may have left the cluster in which the connection was made: then a member of that is a stranger.
         let is_stranger =
             |certificate: &PeerCertificate| !(caller.trust.in_cluster)(&certificate.peer.cluster_id);
@@ -86,7 +86,7 @@ impl Caller {
         let clock = &caller.trust.clock;
         match caller.certificate {
             None => Err(Status::unauthenticated(
-                "this needs a certificate of the cluster: join it first",
+                "this request requires a cluster certificate: join the cluster first",
             )),
             Some(certificate) if certificate.expired(clock) => {
                 let node = &certificate.peer.node_id;
@@ -111,7 +111,7 @@ impl Caller {
         let peer = Self::member(request)?;
         match peer.role {
             Role::Manager => Ok(peer),
-            Role::Worker => Err(Status::permission_denied("only managers may ask this")),
+            Role::Worker => Err(Status::permission_denied("only managers may make this request")),
         }
     }
 }

@@ -21,7 +21,7 @@ pub type OwnAddresses = watch::Receiver<Arc<BTreeSet<IpAddr>>>;
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
     /// Nobody knows where it is.
-    #[error("its address is not known")]
+    #[error("the node's address is unknown")]
     NoAddress,
     /// It took too long.
     #[error("{0} does not answer")]
@@ -204,7 +204,7 @@ mod io {
             }
             Poll::Ready(Err(Error::new(
                 ErrorKind::ConnectionAborted,
-                "the connection's address is another by now",
+                "the peer's address has changed",
             )))
         }
     }

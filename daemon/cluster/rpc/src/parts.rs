@@ -36,10 +36,10 @@ pub struct PartialMessage(BytesMut);
 #[derive(Debug, thiserror::Error)]
 pub enum ReassemblyError {
     /// They go on and on.
-    #[error("a message of more than {MAX_SIZE} bytes")]
+    #[error("the message exceeds {MAX_SIZE} bytes")]
     TooLong,
     /// They are of something else.
-    #[error("a message in parts that can't be read: {0}")]
+    #[error("malformed multipart message: {0}")]
     Malformed(#[from] prost::DecodeError),
 }
 

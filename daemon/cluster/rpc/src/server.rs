@@ -138,9 +138,12 @@ pub async fn serve(
     let (to_refused, refused) = start(refusing, refusals());
     let gate = Gate {
         trust,
-        handshakes: Pool::new("TLS handshakes at the cluster's port", limits.handshakes),
-        strangers: Pool::new("strangers at the cluster's port", limits.strangers),
-        members: Pool::new("connections of members", limits.members),
+        handshakes: Pool::new("TLS handshakes on the cluster port", limits.handshakes),
+        strangers: Pool::new(
+            "unauthenticated connections on the cluster port",
+            limits.strangers,
+        ),
+        members: Pool::new("connections from cluster members", limits.members),
         to_members,
         to_strangers,
         to_refused,
@@ -172,7 +175,7 @@ fn stranger_server() -> Server {
 fn refusals() -> Routes {
     let refuse = || {
         let status = Status::resource_exhausted(
-            "the board has too many connections, from this address or in all: try again in a moment",
+            "the board has too many connections, from this address or in total: try again in a moment",
         );
         std::future::ready(status.into_http::<tonic::body::Body>())
     };

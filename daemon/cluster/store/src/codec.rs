@@ -27,7 +27,7 @@ pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Result<Vec<u8>,
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unreadable {
     /// A later release wrote them.
-    #[error("version {0} is not known here")]
+    #[error("unknown encoding version {0}")]
     Newer(u8),
     /// They make no sense.
     #[error("{0}")]

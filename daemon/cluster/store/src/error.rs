@@ -10,8 +10,7 @@ pub enum OpenError {
     Disk(DiskFault),
     /// A later release of Bramble wrote it. It stays as it is.
     #[error(
-        "the store on disk has format {0}, which this release of Bramble does not know: a later one wrote it. Install that \
-         one again, or a newer one"
+        "the store on disk has format {0}, which was written by a later release of Bramble. Install that release again, or a newer one"
     )]
     Newer(u8),
     /// Raft did not start.
@@ -21,10 +20,10 @@ pub enum OpenError {
     #[error("the store on disk is damaged or sealed with another key: {0}")]
     Corrupt(String),
     /// It is open already; one that was closed a moment ago may be so still.
-    #[error("the store on disk is open already")]
+    #[error("the store on disk is already open")]
     Busy,
     /// A setting that can't be.
-    #[error("the store's settings: {0}")]
+    #[error("invalid store settings: {0}")]
     Settings(String),
 }
 
@@ -35,7 +34,7 @@ pub enum CommitError {
     #[error(transparent)]
     Conflict(#[from] state::Conflict),
     /// Another manager leads.
-    #[error("this manager does not lead")]
+    #[error("this manager is not the leader")]
     NotLeader {
         /// The manager that does, if it is known.
         leader: Option<NodeId>,
@@ -55,7 +54,7 @@ pub enum CommitError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
     /// Another manager leads: ask it.
-    #[error("this manager does not lead")]
+    #[error("this manager is not the leader")]
     NotLeader {
         /// The manager that does, if it is known.
         leader: Option<NodeId>,
@@ -75,10 +74,10 @@ pub enum MembershipError {
     #[error("this would lose the quorum: {0}")]
     WouldLoseQuorum(String),
     /// Another manager leads.
-    #[error("this manager does not lead")]
+    #[error("this manager is not the leader")]
     NotLeader,
     /// No majority answered in time; tried again, it may work.
-    #[error("membership not changed: {0}")]
+    #[error("changing the Raft membership failed: {0}")]
     Failed(String),
 }
 
@@ -86,7 +85,7 @@ pub enum MembershipError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandleError {
     /// It can't be read.
-    #[error("a message that can't be read: {0}")]
+    #[error("malformed Raft message: {0}")]
     Malformed(String),
     /// A piece of a snapshot that could not be written here.
     #[error("writing a snapshot: {0}")]
@@ -103,6 +102,6 @@ pub enum TransportError {
     #[error("{0}")]
     Unreachable(String),
     /// It took too long.
-    #[error("no answer in time")]
+    #[error("the request timed out")]
     Timeout,
 }

@@ -12,7 +12,7 @@ pub(crate) enum Failure {
     #[error(transparent)]
     Disk(DiskFault),
     /// A later release wrote it.
-    #[error("format {0} is not known here")]
+    #[error("unknown store format {0}")]
     Newer(u8),
     /// The disk's content makes no sense.
     #[error("{0}")]

@@ -33,7 +33,7 @@ pub fn force_new_cluster(
 ) -> Result<Member, OpenError> {
     let disk = Disk::open(dir, seal, Arc::new(|| false))?;
     let (last, view) = newest(&disk)?;
-    let nothing = || OpenError::Corrupt("it holds no cluster".to_owned());
+    let nothing = || OpenError::Corrupt("the store contains no cluster".to_owned());
     let (last, (me, transaction)) = (last.ok_or_else(nothing)?, first(&view).ok_or_else(nothing)?);
     let voted = disk.vote()?.unwrap_or_default();
     let term = voted.leader_id.term.max(last.leader_id.term) + 1;

@@ -84,7 +84,7 @@ impl Store {
         let answering = others.iter().filter(|member| member.reachable).count();
         if answering * 2 <= others.len() {
             return Err(MembershipError::WouldLoseQuorum(format!(
-                "of the {} managers that would be left, {answering} answer",
+                "only {answering} of the {} remaining managers would be reachable",
                 others.len()
             )));
         }
@@ -129,7 +129,7 @@ impl Store {
         }
         if self.successors().is_empty() {
             return Err(MembershipError::Failed(
-                "no other manager that answers has the newest entries".to_owned(),
+                "no other reachable manager has the latest log entries".to_owned(),
             ));
         }
         let _paused = PausedHeartbeats::begin(self);
@@ -156,7 +156,9 @@ impl Store {
     ) -> Result<(), MembershipError> {
         let changing =
             tokio::time::timeout(CHANGE_TIMEOUT, self.raft.change_membership(change, retain)).await;
-        match changing.map_err(|_| MembershipError::Failed("no majority answered in time".to_owned()))? {
+        match changing
+            .map_err(|_| MembershipError::Failed("timed out waiting for a majority of managers".to_owned()))?
+        {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(MembershipError::NotLeader),
             Err(error) => Err(MembershipError::Failed(error.to_string())),

@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// The reason given for a heartbeat that is not sent, as this manager gives its lead to another.
-const HANDS_OVER: &str = "another manager is to lead";
+const HANDS_OVER: &str = "leadership is being transferred to another manager";
 
 /// Pauses between messages to a manager that can't be reached or refuses them; the last one over and over. It must hear its
 /// leader again before it stands for election itself.

@@ -85,7 +85,7 @@ impl Reserve {
             return Ok(false);
         }
         if left == RESERVE {
-            tracing::warn!("the disk is full: the store uses the space that is reserved for it");
+            tracing::warn!("the disk is full: the store is using its reserved space");
         }
         reserve.set_len(left.saturating_sub(CHUNK_SIZE).max(kept))?;
         *self.refill.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now() + REFILL_INTERVAL);

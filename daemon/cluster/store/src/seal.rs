@@ -13,7 +13,11 @@ pub trait Seal: Send + Sync + 'static {
 
 /// Seals bytes for their place.
 pub(crate) fn seal(with: &dyn Seal, aad: &[u8], plain: &[u8]) -> Result<Vec<u8>> {
-    let no_randomness = || Failure::Disk(DiskFault::Failing("the kernel gave no random bytes".to_owned()));
+    let no_randomness = || {
+        Failure::Disk(DiskFault::Failing(
+            "reading random bytes from the kernel failed".to_owned(),
+        ))
+    };
     with.seal(aad, plain).ok_or_else(no_randomness)
 }
 

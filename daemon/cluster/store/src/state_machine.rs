@@ -140,7 +140,8 @@ impl RaftStateMachine<Types> for StateMachine {
         snapshot: Box<SnapshotData>,
     ) -> Result<(), StorageError> {
         let SnapshotData::Received(draft) = *snapshot else {
-            let error = openraft::AnyError::error("only a snapshot from another manager is installed");
+            let error =
+                openraft::AnyError::error("only a snapshot received from another manager can be installed");
             return Err(StorageIOError::read_snapshot(Some(meta.signature()), error).into());
         };
         let before = self.state.view.clone();
@@ -204,7 +205,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
                 Ok(without_bytes(meta))
             }
             Err(error) => {
-                tracing::warn!(%error, "writing a snapshot of the store failed: its log grows until that works");
+                tracing::warn!(%error, "writing a snapshot of the store failed: the Raft log grows until a snapshot succeeds");
                 Ok(without_bytes(SnapshotMeta::default()))
             }
         }

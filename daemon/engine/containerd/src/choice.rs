@@ -123,19 +123,22 @@ pub(crate) async fn machines(config: &Config) -> Result<Option<Client>, String> 
             tracing::error!(
                 %socket,
                 record = %config.record.display(),
-                "the containerd that has this board's containers does not run, and they wait for it: see journalctl -u containerd. To give up \
-                 its images and containers, write {{\"containerd\":\"own\"}} to the record and restart the daemon"
+                "the containerd that holds this board's containers is not running, so they can't start: see journalctl -u \
+                 containerd. To abandon its images and containers, write {{\"containerd\":\"own\"}} to the record file and \
+                 restart the daemon"
             );
             return Ok(Some(dial_later(&config.socket)));
         }
         Decision::Refuse => {
             if client.is_some() {
-                tracing::info!("not using the containerd that runs: this board's containers are in its own");
+                tracing::info!(
+                    "not using the system's containerd: this board's containers are in the daemon's own instance"
+                );
             }
             return Ok(None);
         }
     }
-    tracing::info!(%socket, "using the containerd that runs");
+    tracing::info!(%socket, "using the system's containerd");
     Ok(client)
 }
 
@@ -148,7 +151,7 @@ async fn is_running(config: &Config, traces: Traces) -> bool {
     if !traces.are_of_machines() {
         return false;
     }
-    tracing::info!(socket = %socket.display(), "waiting for the containerd that has this board's containers");
+    tracing::info!(socket = %socket.display(), "waiting for the containerd that holds this board's containers");
     let answered = async {
         while !answers(socket).await {
             tokio::time::sleep(RETRY_INTERVAL).await;
@@ -171,7 +174,7 @@ async fn load(config: &Config) -> Option<Choice> {
     match read.unwrap_or_else(|error| Err(error.into())) {
         Ok(record) => record.map(|record| record.containerd),
         Err(error) => {
-            tracing::warn!(%error, "it is not known which containerd this board used");
+            tracing::warn!(%error, "reading which containerd this board used failed");
             None
         }
     }
@@ -186,7 +189,7 @@ pub(crate) async fn save(config: &Config, choice: Choice) {
     let write = move || atomicfile::write_json(&path, &Record { containerd: choice });
     let written = tokio::task::spawn_blocking(write).await;
     if let Err(error) = written.unwrap_or_else(|error| Err(error.into())) {
-        tracing::warn!(%error, "noting which containerd this board uses failed, retrying at the next start");
+        tracing::warn!(%error, "recording which containerd this board uses failed, retrying at the next start");
     }
 }
 

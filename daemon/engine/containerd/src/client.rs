@@ -39,7 +39,7 @@ pub const SNAPSHOTTER: &str = "overlayfs";
 const NO_SPACE: &str = "no space left on device";
 /// The same in words that say what to do.
 pub const CARD_IS_FULL: &str =
-    "no space left on device: the board's card is full (docker system df shows what takes room)";
+    "no space left on device: the board's card is full (docker system df shows the disk usage)";
 /// Largest answer that is taken: containerd sends none that is larger.
 const MAX_MESSAGE: usize = 16 << 20;
 /// The flow-control window of a connection (HTTP/2), in bytes: larger than all that ever waits for its readers. Whoever unpacks or saves images
@@ -147,7 +147,7 @@ impl Client {
         match timeout(ANSWER_TIMEOUT, self.version().version(())).await {
             Ok(Ok(_)) => Ok(()),
             _ => Err(Error::Temporary(
-                "containerd does not answer, and this board's containers wait for it: see journalctl -u containerd -u bramble"
+                "containerd does not answer, and this board's containers are waiting for it: see journalctl -u containerd -u bramble"
                     .to_owned(),
             )),
         }

@@ -44,7 +44,7 @@ pub async fn connect(config: &Config) -> Result<Client, String> {
     };
     let child = match started {
         Err(error) if was_used => {
-            tracing::error!(%error, "containerd not started, retrying");
+            tracing::error!(%error, "starting containerd failed, retrying");
             None
         }
         started => started?,
@@ -83,7 +83,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
                 let log = config.own.join(LOG);
                 let why = tokio::fs::read(&log).await.map(|log| last_line(&log));
                 return Err(format!(
-                    "containerd ended at once ({status}): {} (see {})",
+                    "containerd exited immediately ({status}): {} (see {})",
                     why.unwrap_or_default(),
                     log.display()
                 ));
@@ -110,7 +110,7 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
         match &mut child {
             Some(running) => {
                 let ended = running.wait().await;
-                tracing::warn!(?ended, "containerd ended");
+                tracing::warn!(?ended, "containerd exited");
             }
             None => {
                 while answers(&socket).await {
@@ -122,7 +122,7 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
         child = match start(&config, &socket).await {
             Ok(child) => Some(child),
             Err(error) => {
-                tracing::error!(%error, "containerd not started, retrying");
+                tracing::error!(%error, "starting containerd failed, retrying");
                 None
             }
         };
@@ -149,7 +149,7 @@ async fn empty_long(log: &Path) {
         .await
         .is_ok_and(|log| log.len() > MAX_LOG);
     if is_long && let Err(error) = tokio::fs::File::create(log).await {
-        tracing::warn!(%error, "emptying containerd's log failed, retrying");
+        tracing::warn!(%error, "truncating containerd's log failed, retrying");
     }
 }
 

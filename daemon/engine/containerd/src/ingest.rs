@@ -23,7 +23,7 @@ pub async fn open(client: &Client, reference: &str) -> Result<Option<File>, Erro
     let (folder, reference) = (root.join("ingest"), reference.to_owned());
     let opened = tokio::task::spawn_blocking(move || find(&folder, &reference)).await;
     let opened = opened.map_err(io::Error::from).flatten();
-    opened.map_err(|error| Error::Temporary(format!("content on its way: {error}")))
+    opened.map_err(|error| Error::Temporary(format!("opening partially downloaded content: {error}")))
 }
 
 /// The folder with containerd's content.

@@ -30,7 +30,7 @@ const KEPT_LABEL: &str = "containerd.io/gc.ref.content.archive";
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Threads for that. A board that gets forty images at once would else have none left for anything that reads or writes a file.
-static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("descriptions of layers", 4));
+static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("layer indexing jobs", 4));
 
 /// Describes the archive of a layer, which is in the content store: labels for its snapshot.
 ///
@@ -46,7 +46,7 @@ pub(crate) async fn describe(client: &Client, layer: &str) -> Result<HashMap<Str
             Ok(HashMap::from([(LABEL.to_owned(), digest)]))
         }
         Err(error) => {
-            tracing::info!(layer, %error, "the layer's archive can't be made again, and is kept");
+            tracing::info!(layer, %error, "the layer's archive is not reproducible, keeping the original");
             Ok(HashMap::from([(KEPT_LABEL.to_owned(), layer.to_owned())]))
         }
     }
@@ -143,7 +143,7 @@ pub(crate) async fn restore(client: &Client, chain: &str, diff: &str) -> Result<
     match archive.await {
         Ok(layer) => Ok(Some(layer).filter(|layer| layer.digest == diff)),
         Err(error) => {
-            tracing::info!(layer = chain, %error, "the layer is packed anew");
+            tracing::info!(layer = chain, %error, "repacking the layer");
             Ok(None)
         }
     }
@@ -175,7 +175,7 @@ async fn with_folder<T>(
     let mounts = snapshot::view(client, &key, chain).await?;
     let done = match own_folder(&mounts) {
         Some(folder) => work(folder).await,
-        None => Err(Error::Fatal("a layer has no folder of its own".to_owned())),
+        None => Err(Error::Fatal("a layer has no snapshot folder".to_owned())),
     };
     snapshot::remove(client, key).await;
     done

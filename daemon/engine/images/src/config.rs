@@ -98,7 +98,7 @@ pub(crate) fn editable(config: &[u8]) -> Result<Value, Error> {
         && inner.into_iter().all(may_hold_fields);
     if !is_sound {
         return Err(Error::Fatal(
-            "invalid image: its config has a list or a text in the place of an object".to_owned(),
+            "invalid image: its config has an array or a string where an object is expected".to_owned(),
         ));
     }
     Ok(config)

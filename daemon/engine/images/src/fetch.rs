@@ -100,10 +100,10 @@ impl Fetch<'_> {
             let name = self.reference.familiar();
             return Err(Error::Fatal(match config.rootfs.diff_ids.is_empty() {
                 true => format!(
-                    "{name} is no image of containers: its config is {}",
+                    "{name} is not a container image: its config has the type {}",
                     chosen.manifest.config().media_type()
                 ),
-                false => format!("{name}: layers and config do not fit"),
+                false => format!("{name}: the layers do not match the config"),
             }));
         }
         let snapshot = self.layers(&chosen, &config.rootfs.diff_ids).await?;

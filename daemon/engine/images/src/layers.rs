@@ -83,7 +83,7 @@ async fn unpack_into(
     let diff = applied.unwrap_or_default().digest;
     if expected.is_some_and(|expected| expected != diff) {
         return Err(Error::Fatal(format!(
-            "wrong diff id calculated on extraction \"{diff}\": the layer is damaged"
+            "wrong diff id calculated on extraction \"{diff}\": the layer is corrupt"
         )));
     }
     let labels = labels?;
@@ -160,7 +160,7 @@ pub(crate) async fn pack_changes(
         };
         let packed = client.diff().diff(request).await;
         let packed = packed.map_err(status_error("packing a layer"))?.into_inner().diff;
-        packed.ok_or_else(|| Error::Fatal("containerd packed no layer".to_owned()))
+        packed.ok_or_else(|| Error::Fatal("containerd returned no layer".to_owned()))
     };
     let packed = pack.await;
     snapshot::remove(client, key).await;

@@ -74,7 +74,7 @@ impl Images {
             return layout::entries(client, files, &self.platform).await;
         }
         Err(Error::Fatal(
-            "no images in the archive: neither manifest.json nor index.json is there".to_owned(),
+            "no images in the archive: it contains neither manifest.json nor index.json".to_owned(),
         ))
     }
 

@@ -41,7 +41,7 @@ impl Manifest {
         }
         if read.get("fsLayers").is_some() {
             return Err(Error::Fatal(
-                "this image has the format of 2015 (manifest schema 1), which Docker does not run any more either: build or push it anew"
+                "this image uses the obsolete manifest schema 1, which Docker no longer runs either: rebuild it or push it again"
                     .to_owned(),
             ));
         }

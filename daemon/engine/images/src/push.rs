@@ -93,7 +93,7 @@ impl Images {
                 }
                 Err(error) => {
                     let error = crate::errors::failed(error).to_string();
-                    tracing::info!(image = %to, error, "a push ended");
+                    tracing::info!(image = %to, error, "a push failed");
                     Err(error)
                 }
             };
@@ -146,7 +146,7 @@ impl Push<'_> {
             },
         };
         if let Err(error) = self.note(id, &source, manifest, &pushed.manifest.digest).await {
-            tracing::info!(image = %self.to, %error, "the digest of a pushed image is not known here");
+            tracing::info!(image = %self.to, %error, "recording the digest of a pushed image failed");
         }
         Ok(pushed)
     }
@@ -193,7 +193,7 @@ impl Push<'_> {
             let Some(pause) = pauses.next() else {
                 return Err(error);
             };
-            tracing::info!(image = %self.to, %error, "a part of a push failed: trying again");
+            tracing::info!(image = %self.to, %error, "a part of a push failed, retrying");
             sleep(pause).await;
         }
     }

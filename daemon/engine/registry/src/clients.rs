@@ -67,7 +67,7 @@ impl LazyClients {
             Ok::<_, String>(this.made().entry(key).or_insert(client).clone())
         });
         made.await?
-            .map_err(|error| Error::Temporary(format!("a client of registries: {error}")))
+            .map_err(|error| Error::Temporary(format!("creating a registry client: {error}")))
     }
 
     fn make(&self, trust: &Trust, patience: Patience) -> Result<Client, String> {

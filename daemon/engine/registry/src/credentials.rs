@@ -45,13 +45,12 @@ struct Sent {
 /// Reads JSON in a header.
 fn read<T: Default + DeserializeOwned>(header: &str) -> Result<T, &'static str> {
     if header.len() > MAX_HEADER {
-        return Err("it is too long");
+        return Err("too long");
     }
     // Not all clients write it for URLs.
     let header = header.trim().replace('+', "-").replace('/', "_");
-    let bytes = LENIENT.decode(header).map_err(|_| "it is not base 64")?;
-    let read: Option<T> =
-        model::any_case::from_slice(&bytes).map_err(|_| "it is not the JSON that is meant")?;
+    let bytes = LENIENT.decode(header).map_err(|_| "not valid base64")?;
+    let read: Option<T> = model::any_case::from_slice(&bytes).map_err(|_| "not the expected JSON object")?;
     Ok(read.unwrap_or_default())
 }
 

@@ -91,8 +91,8 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
         // The registry has lost an upload: another one may succeed.
         (_, "BLOB_UPLOAD_UNKNOWN" | "BLOB_UPLOAD_INVALID") => Error::Temporary(said),
         (StatusCode::PAYLOAD_TOO_LARGE, _) if said.is_empty() => Error::Fatal(format!(
-            "received unexpected HTTP status: {status}: raise the limit for uploads of the registry's reverse proxy \
-             (nginx: client_max_body_size 0)"
+            "received unexpected HTTP status: {status}: raise the upload limit of the registry's reverse proxy (nginx: \
+             client_max_body_size 0)"
         )),
         _ if access == Access::Push && !said.is_empty() && is_settled(status) => Error::Fatal(said),
         (StatusCode::NOT_FOUND, "NAME_UNKNOWN") => Error::NotFound(format!(
@@ -106,10 +106,9 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
         )),
         _ => {
             let mut text = match status {
-                StatusCode::TOO_MANY_REQUESTS => or(
-                    &said,
-                    "toomanyrequests: the registry answers no more requests now",
-                ),
+                StatusCode::TOO_MANY_REQUESTS => {
+                    or(&said, "toomanyrequests: the registry's rate limit is exceeded")
+                }
                 _ => {
                     let text = format!("received unexpected HTTP status: {status}");
                     let more = if said.is_empty() {

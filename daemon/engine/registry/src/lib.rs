@@ -173,7 +173,7 @@ impl Registry {
                 Err(error) => failure = Some(most_relevant(failure, error)),
             }
         }
-        Err(failure.unwrap_or_else(|| Error::Temporary("no registry is known".to_owned())))
+        Err(failure.unwrap_or_else(|| Error::Temporary("no registry endpoint is configured".to_owned())))
     }
 
     /// The digest of what a name means now, and what else is known of it. Registries count manifests that are given out, and not this

@@ -63,7 +63,7 @@ pub(super) fn upload(asked: &Url, said: &str) -> Result<Url, Error> {
     match next.host() == asked.host() || next.path().starts_with("/v2/") {
         true => Ok(rebased(asked, &next)),
         false => Err(Error::Fatal(format!(
-            "the registry sends an upload on to {next}, which is not spoken to in the clear"
+            "refusing to follow the registry's upload redirect to {next}, which does not use TLS"
         ))),
     }
 }

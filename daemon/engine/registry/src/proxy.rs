@@ -151,7 +151,7 @@ fn parse(setting: &str, text: &str) -> Option<Url> {
     if url.is_none() {
         tracing::warn!(
             setting,
-            "a proxy is ignored: its address is no URL such as http://host:3128"
+            "ignoring a proxy setting: expected a URL such as http://host:3128"
         );
     }
     url

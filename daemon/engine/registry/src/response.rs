@@ -41,7 +41,7 @@ pub(super) async fn read(mut response: Response, most: usize) -> Result<Vec<u8>,
     while let Some(piece) = response.chunk().await.map_err(unreachable)? {
         if body.len() + piece.len() > most {
             return Err(Error::Fatal(format!(
-                "the registry's answer is longer than {most} bytes"
+                "the registry's response exceeds {most} bytes"
             )));
         }
         body.extend_from_slice(&piece);
@@ -59,7 +59,7 @@ pub(super) fn unreachable(error: reqwest::Error) -> Error {
     }
     if is_about_certificate(&error) {
         text.push_str(
-            ". If the registry has its own certificate, put that or its authority into registries.pem beside bramble.toml, \
+            ". If the registry uses a private certificate, add the certificate or its CA to registries.pem beside bramble.toml, \
              or list the registry in insecure-registries",
         );
     }
@@ -88,6 +88,6 @@ pub(super) fn is_web_page(response: &Response) -> bool {
 /// The error of a server that answers with HTML in place of JSON.
 pub(super) fn web_page(server: &str) -> Error {
     Error::Temporary(format!(
-        "registry: {server} answers with a web page: it is no registry, or a proxy or a sign-in page is in the way"
+        "registry: {server} returned a web page: it is not a registry, or a proxy or captive portal intercepted the request"
     ))
 }

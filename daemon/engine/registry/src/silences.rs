@@ -144,7 +144,7 @@ impl Registry {
                     tracing::info!(
                         registry = place.registry(),
                         error,
-                        "a registry does not answer: until it does, names mean the images that boards have"
+                        "a registry is unreachable: resolving its image names to the boards' images until it is back"
                     );
                     tokio::spawn(self.with(None).watch(place.clone(), reference.clone()));
                 }

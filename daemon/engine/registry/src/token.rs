@@ -104,7 +104,7 @@ impl RefusedAccess<'_> {
         // A registry that was asked in private does not make us show a password in the clear.
         if self.credentials.is_some() && url.scheme() != "https" && self.url.scheme() == "https" {
             return Err(Error::Fatal(format!(
-                "{realm}: the registry's token server is not spoken to in the clear"
+                "{realm}: refusing to send credentials to a token server that does not use TLS"
             )));
         }
         if let Some(identity) = self.credentials.and_then(|known| known.identity.as_deref()) {

@@ -189,7 +189,7 @@ impl Registry {
         to: &Reference,
         data: impl Stream<Item = Result<Bytes, Error>> + Send + Unpin,
     ) -> Result<(String, u64, Response), Error> {
-        let early = || Error::Temporary("the registry broke off an upload".to_owned());
+        let early = || Error::Temporary("the registry aborted an upload".to_owned());
         let (out, pieces) = mpsc::channel(1);
         let body = Body::wrap_stream(ReceiverStream::new(pieces));
         let trust = self.target(to).await?.trust;
@@ -239,7 +239,7 @@ async fn feed(
 }
 
 fn silent() -> Error {
-    Error::Temporary("the registry does not go on with an upload".to_owned())
+    Error::Temporary("an upload to the registry stalled".to_owned())
 }
 
 /// The URL for the next request of an upload, from the header `Location`.

@@ -17,7 +17,7 @@ use volumes::TASK_FILE;
 pub(crate) fn read<T: serde::de::DeserializeOwned>(path: &Path) -> std::io::Result<Option<T>> {
     match atomicfile::read_json(path) {
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
-            tracing::warn!(%error, "a damaged file of a container is ignored");
+            tracing::warn!(%error, "ignoring a damaged container state file");
             Ok(None)
         }
         read => read,

@@ -83,7 +83,7 @@ impl ExecStore {
             let oldest = oldest.map(|exec| exec.id.clone());
             let full = || {
                 errdefs::Error::Conflict(format!(
-                    "{MAX_EXECS} commands run in this board's containers: that is the most"
+                    "this board has reached its limit of {MAX_EXECS} running exec commands"
                 ))
             };
             all.remove(&oldest.ok_or_else(full)?);

@@ -72,7 +72,7 @@ impl Runtime {
         );
         let state = config.state_dir.clone();
         if let Ok(Err(error)) = run_blocking(move || docker_layout::make(&state)).await {
-            tracing::warn!(%error, "cAdvisor won't show containers by their names");
+            tracing::warn!(%error, "creating Docker's folder layout failed: cAdvisor won't show container names");
         }
         let state = config.state_dir.clone();
         let events = Arc::new(EventLog::default());
@@ -166,8 +166,8 @@ fn read_sysinfo(containerd: Option<i32>) -> SysInfo {
     let sysinfo = SysInfo::read(containerd);
     if !sysinfo.limits_memory {
         tracing::warn!(
-            "this board's kernel can't limit memory, so limits of containers have no effect: add cgroup_enable=memory to its \
-             command line (/boot/firmware/cmdline.txt) and restart the board"
+            "this board's kernel has no memory controller, so containers' memory limits have no effect: add cgroup_enable=memory \
+             to the kernel command line (/boot/firmware/cmdline.txt) and restart the board"
         );
     }
     sysinfo

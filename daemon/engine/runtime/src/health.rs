@@ -60,7 +60,7 @@ impl Check {
             }
             Some(_) => {
                 return Err(
-                    "a health check is NONE, CMD with arguments, or CMD-SHELL with a line".to_owned(),
+                    "invalid health check: expected NONE, CMD with arguments, or CMD-SHELL with a command line".to_owned(),
                 );
             }
         };

@@ -174,7 +174,7 @@ impl Probe {
                 return;
             }
         }
-        tracing::warn!(container = %self.container, "a command in a container can't be ended");
+        tracing::warn!(container = %self.container, "killing a command in a container failed");
     }
 
     /// The container's own process with other arguments and without a terminal.

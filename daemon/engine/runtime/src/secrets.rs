@@ -122,8 +122,12 @@ pub(crate) async fn mount_files(
         let file = secrets.get(&reference.key, reference.name).await?;
         let data = match file.template {
             true => {
-                let text = std::str::from_utf8(file.data.reveal())
-                    .map_err(|_| Error::Fatal(format!("{} is a template, but no text", reference.name)))?;
+                let text = std::str::from_utf8(file.data.reveal()).map_err(|_| {
+                    Error::Fatal(format!(
+                        "{} is a template, but is not valid UTF-8",
+                        reference.name
+                    ))
+                })?;
                 let filled =
                     fill_template(secrets, text, task, board)
                         .await

@@ -46,7 +46,7 @@ impl<S> Limited<S> {
         self.ended = None;
         Err(Error::new(
             ErrorKind::TimedOut,
-            "the connection was evicted, or its lifetime is over",
+            "the connection was evicted, or exceeded its lifetime",
         ))
     }
 }
@@ -60,7 +60,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Limited<S> {
             return read;
         }
         buf.set_filled(before);
-        Poll::Ready(Err(Error::other("an unauthenticated client has sent too much")))
+        Poll::Ready(Err(Error::other("an unauthenticated client sent too much data")))
     }
 }
 

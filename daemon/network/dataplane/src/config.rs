@@ -56,7 +56,7 @@ impl Config {
         let named = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
         if self.bridge.is_empty() || self.bridge.len() > 15 || !self.bridge.chars().all(named) {
             return Err(Error::Config(format!(
-                "{:?} cannot be a bridge's name",
+                "{:?} is not a valid bridge name",
                 self.bridge
             )));
         }

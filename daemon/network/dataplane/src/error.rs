@@ -8,14 +8,14 @@ use nftables::KernelError;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The configuration cannot work.
-    #[error("network configuration: {0}")]
+    #[error("invalid network configuration: {0}")]
     Config(String),
     /// The task can't have its network on this board.
     #[error(transparent)]
     Task(#[from] netstate::Error),
     /// The network is encrypted, and the kernel can't do that.
     #[error(
-        "network {0} is encrypted, and this board's kernel has no WireGuard: nothing of it is sent in the clear"
+        "network {0} is encrypted, but this board's kernel has no WireGuard: traffic never falls back to plaintext"
     )]
     NoWireguard(String),
     /// The kernel refused a step.
@@ -28,7 +28,7 @@ pub enum Error {
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Several(Vec<Error>),
     /// [`Network::close`](crate::Network::close) was called before.
-    #[error("the board's network is closed")]
+    #[error("the board's network controller has shut down")]
     Closed,
 }
 

@@ -85,7 +85,7 @@ impl Keys {
         let written = tokio::task::spawn_blocking(write).await;
         let written = written.unwrap_or_else(|error| Err(IoError::other(error)));
         written.map_err(Error::kernel("writing", self.path.display()))?;
-        tracing::info!("this board has a new key for encrypted networks");
+        tracing::info!("generated a new WireGuard key for this board");
         Ok(private)
     }
 }

@@ -70,7 +70,8 @@ impl PagePort {
                 self.published(true).await;
                 tracing::warn!(
                     port = self.port,
-                    "a service or a container publishes the web page's port, so the page is off: web in bramble.toml gives it another"
+                    "the web page is off because a service or container publishes its port: choose another port with web in \
+                     bramble.toml"
                 );
                 stop.cancel();
                 std::future::pending::<()>().await;
@@ -114,7 +115,10 @@ impl PagePort {
             let mut page = self.page.subscribe();
             let closed = tokio::time::timeout(CLOSE_TIMEOUT, page.wait_for(|open| !open)).await;
             if closed.is_err() {
-                tracing::warn!(port = self.port, "the web page does not leave its port");
+                tracing::warn!(
+                    port = self.port,
+                    "timed out waiting for the web page to release its port"
+                );
             }
         }
     }

@@ -172,7 +172,7 @@ fn a_place_in_an_unknown_network_waits() {
         assert_eq!(boards.attach("a").await, a, "called again");
         boards.add("b", 0, 11);
         let taken = boards.try_attach("b").await.unwrap_err();
-        assert!(taken.to_string().contains("still belongs to a"), "{taken}");
+        assert!(taken.to_string().contains("still in use by a"), "{taken}");
         boards.boards[0].network().retain(&HashSet::new()).await.unwrap();
         boards.attach("b").await;
     });

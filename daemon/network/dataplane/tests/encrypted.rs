@@ -58,7 +58,7 @@ async fn refuses(mut boards: Boards) {
     assert_eq!(failures[0].network, Some("app".into()));
     assert_eq!(
         failures[0].reason,
-        "network app is encrypted, and this board's kernel has no WireGuard: nothing of it is sent in the clear"
+        "network app is encrypted, but this board's kernel has no WireGuard: traffic never falls back to plaintext"
     );
     let links = boards.boards[0].sh("ip -o link");
     assert!(!links.contains(&format!("bramblex-{APP:06x}")), "{links}");

@@ -180,7 +180,7 @@ impl Answerer {
                     tracing::warn!(
                         name,
                         %address,
-                        "another machine on the LAN has the cluster's name, so it does not lead to this cluster's page"
+                        "another machine on the LAN uses the cluster's name, so the name does not resolve to this cluster's page"
                     );
                 }
                 self.withdraw();

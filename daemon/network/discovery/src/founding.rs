@@ -85,13 +85,14 @@ impl std::fmt::Display for WaitReason {
             Self::TooFew { seen, needed } => {
                 write!(
                     out,
-                    "{seen} of the {needed} boards needed to form a cluster are found"
+                    "found {seen} of the {needed} boards needed to form a cluster"
                 )
             }
             Self::Candidate { name, .. } => write!(out, "waiting for {name} to found the cluster"),
             Self::OtherKey(name) => write!(
                 out,
-                "the card of {name} has the same cluster, and another join-key: write the same join-key on both, or another cluster on one"
+                "the card of {name} has the same cluster name but a different join-key: write the same join-key on both cards, \
+                 or change one card's cluster name"
             ),
             Self::Promised(board) => write!(out, "waiting for board {board} to found the cluster, as agreed"),
         }

@@ -87,7 +87,7 @@ pub(crate) async fn keep(
         tokio::select! {
             changed = wanted.changed() => if changed.is_err() { return },
             () = announce(daemon, &events, &host, is_taken) => {
-                tracing::warn!(name = host.hostname, "another machine on the LAN has this board's host name");
+                tracing::warn!(name = host.hostname, "another machine on the LAN uses this board's host name");
                 // Takes back what mdns-sd has announced instead.
                 withdraw(daemon, &host);
                 taken = Some(host.hostname);

@@ -171,7 +171,7 @@ async fn by_stream(
     stream.read_exact(&mut answer).await?;
     match asked.verdict_on(number, &answer) {
         Some(verdict) => Ok((verdict, answer)),
-        None => Err("its answer is to another question".into()),
+        None => Err("the response does not match the query".into()),
     }
 }
 

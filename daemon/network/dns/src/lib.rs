@@ -97,7 +97,7 @@ impl Names {
         file.write(&saved).await;
         let supervisor = Supervisor::open(&config.folder, config.arguments, map)
             .await
-            .map_err(KernelError::when("looking at", "this program's file"))?;
+            .map_err(KernelError::when("looking at", "the daemon's executable"))?;
         let (desired, changes) = watch::channel(Desired::default());
         let (report, applied) = watch::channel(Applied::default());
         let mut tasks = BTreeMap::new();
@@ -133,7 +133,7 @@ impl Names {
             .await
             .remove(id);
         if let Some(failure) = failure {
-            return Err(KernelError::when("answering names for", id)(failure));
+            return Err(KernelError::when("serving DNS for", id)(failure));
         }
         self.save(|all| all.insert(id.clone(), dns)).await;
         Ok(())

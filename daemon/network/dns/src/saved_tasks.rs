@@ -25,12 +25,12 @@ impl SavedTasks {
     pub async fn read(&self) -> BTreeMap<TaskId, TaskDns> {
         match tokio::fs::read(&self.file).await {
             Ok(text) => serde_json::from_slice(&text).unwrap_or_else(|error| {
-                tracing::warn!(path = %self.file.display(), %error, "the saved names of tasks are unreadable");
+                tracing::warn!(path = %self.file.display(), %error, "the saved DNS state of tasks is unreadable");
                 BTreeMap::new()
             }),
             Err(error) => {
                 if error.kind() != ErrorKind::NotFound {
-                    tracing::warn!(path = %self.file.display(), %error, "reading the saved names of tasks failed");
+                    tracing::warn!(path = %self.file.display(), %error, "reading the saved DNS state of tasks failed");
                 }
                 BTreeMap::new()
             }
@@ -52,7 +52,7 @@ impl SavedTasks {
         };
         let written = tokio::task::spawn_blocking(write).await;
         if let Err(error) = written.unwrap_or_else(|error| Err(Error::other(error))) {
-            tracing::warn!(%error, "saving the names of tasks failed");
+            tracing::warn!(%error, "saving the DNS state of tasks failed");
         }
     }
 }

@@ -102,7 +102,7 @@ impl Supervisor {
             if well {
                 last_failed.clear();
             } else if last_failed.is_news(&format!("{failed:?}")) {
-                tracing::warn!(?failed, "tasks have no name server, retrying");
+                tracing::warn!(?failed, "some tasks have no DNS server, retrying");
             }
             report.send_replace(Applied {
                 revision: now.revision,
@@ -112,7 +112,7 @@ impl Supervisor {
                 biased;
                 changed = desired.changed() => if changed.is_err() { return },
                 () = ended(self.connection.as_mut()) => {
-                    tracing::warn!("the names process ended: it is started again");
+                    tracing::warn!("the DNS process exited, restarting it");
                     self.forget_process();
                     if self.started.elapsed() < STABLE {
                         sleep(backoff.advance()).await;
@@ -202,7 +202,7 @@ impl Supervisor {
                 continue;
             }
             if let Some(connection) = Connection::to(&path).await {
-                tracing::info!("the names process of another version is replaced");
+                tracing::info!("replacing a DNS process of another version");
                 connection.shut_down().await;
             }
             let _ = std::fs::remove_file(&path);

@@ -307,17 +307,17 @@ fn check(options: &SandboxOptions) -> Result<(), Error> {
         })
     };
     if !is_id(options.task.as_str()) {
-        return refuse("the id cannot be a file's name");
+        return refuse("the ID is not a valid file name");
     }
     for (n, port) in options.host_ports.iter().enumerate() {
         if port.published == 0 || port.target == 0 {
-            return refuse("port 0 is no port");
+            return refuse("port 0 is not valid");
         }
         if options.host_ports[..n]
             .iter()
             .any(|other| same_place(other, port) && other != port)
         {
-            return refuse("one host port cannot lead to two ports");
+            return refuse("a host port cannot map to two container ports");
         }
     }
     Ok(())

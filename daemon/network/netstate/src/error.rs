@@ -18,7 +18,7 @@ pub enum Error {
         reason: String,
     },
     /// The host port is in use on this board.
-    #[error("host port {port} is already taken by {by}")]
+    #[error("host port {port} is already in use by {by}")]
     PortTaken {
         /// The published port.
         port: u16,
@@ -32,7 +32,7 @@ pub enum Error {
     #[error("no address is left in {0}")]
     Full(BridgeSubnet),
     /// The place in an overlay network is still another task's on this board.
-    #[error("address {address} still belongs to {by}")]
+    #[error("address {address} is still in use by {by}")]
     AddressTaken {
         /// The address.
         address: Ipv4Addr,

@@ -132,7 +132,7 @@ pub async fn by_nft(netns: Option<&Path>, script: &str) -> Result<(), Error> {
 async fn patiently(work: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
     timeout(TIMEOUT, work)
         .await
-        .unwrap_or_else(|_| Err(Error::Rejected("no answer in time".to_owned())))
+        .unwrap_or_else(|_| Err(Error::Rejected("timed out".to_owned())))
 }
 
 /// A process is born into the namespace of the thread that starts it.

@@ -27,7 +27,7 @@ pub fn note(family: Family, rules: &Rules) {
     let known = refused.entry(family).or_default();
     let news: Vec<Cow<'static, str>> = rules.difference(known).cloned().collect();
     if !news.is_empty() {
-        tracing::warn!(rules = ?news, ?family, "the kernel lacks a module for packet filter rules: they are left out");
+        tracing::warn!(rules = ?news, ?family, "the kernel lacks a module for some packet filter rules: skipping them");
         known.extend(news);
     }
 }

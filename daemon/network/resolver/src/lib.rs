@@ -37,7 +37,8 @@ pub async fn addresses(name: &str) -> Result<Vec<IpAddr>, String> {
     let on_lan = mdns::addresses(&plain, mdns::Families::Both, MDNS).map(usable);
     let of_servers = by_name_servers(name).map(|found| usable(found.unwrap_or_default()));
     let found = select_ok([on_lan.boxed(), of_servers.boxed()]).await;
-    let unknown = |()| format!("no host on the LAN answers to {plain}, and no name server knows it");
+    let unknown =
+        |()| format!("can't resolve {plain}: no answer by mDNS on the LAN, and none from the name servers");
     found.map(|(found, _)| found).map_err(unknown)
 }
 

@@ -53,13 +53,13 @@ fn device(text: &str) -> Result<Device, String> {
         (Some(access), None, _) if is_access(access) => (None, Some(access)),
         (Some(target), None, _) => (Some(target), None),
         (Some(target), Some(access), None) if is_access(access) => (Some(target), Some(access)),
-        _ => return Err(format!("{text} is not PATH[:PATH[:rwm]]")),
+        _ => return Err(format!("invalid device {text}: expected PATH[:PATH[:rwm]]")),
     };
     let target = target.unwrap_or(&path).to_owned();
     let proper =
         |path: &str| path.starts_with('/') && path.split('/').all(|part| part != "..") && path.len() < 256;
     if !path.starts_with("/dev/") || !proper(&path) || !proper(&target) {
-        return Err(format!("{text}: a device is a path below /dev"));
+        return Err(format!("invalid device {text}: expected a path below /dev"));
     }
     Ok(Device {
         path,

@@ -44,7 +44,9 @@ impl FromStr for ServicePage {
                 path: if path.is_empty() { "/" } else { path }.to_owned(),
             })
         });
-        parts.ok_or_else(|| format!("{text} is no address such as http://:8080/ (without a host)"))
+        parts.ok_or_else(|| {
+            format!("invalid address {text}: expected a URL without a host, such as http://:8080/")
+        })
     }
 }
 

@@ -4,7 +4,7 @@ use super::parse::{Block, Node, Pipe, Term};
 use super::value::Value;
 use super::{MAX_LENGTH, MAX_VALUES, STEPS};
 
-const TOO_LONG: &str = "takes too long, or becomes too long";
+const TOO_LONG: &str = "takes too long to evaluate, or its output is too long";
 
 /// Functions beside the language's own, by name; `None`: not known.
 pub type Functions<'a> = &'a dyn Fn(&str, &[Value]) -> Option<Result<Value, String>>;
@@ -79,7 +79,7 @@ impl Run<'_> {
 
     fn range(&mut self, head: &Block, body: &[Node], otherwise: &[Node], dot: &Value) -> Result<(), String> {
         let Value::Map(map, false) = self.pipe(&head.pipe, dot)? else {
-            return Err("range can't iterate over that".to_owned());
+            return Err("range can't iterate over this value".to_owned());
         };
         if map.is_empty() {
             return self.nodes(otherwise, dot);
@@ -181,12 +181,12 @@ fn call(name: &str, args: &[Value]) -> Option<Result<Value, String>> {
         ("len", [value]) => match value {
             Value::Text(text) => Ok(Value::Number(i64::try_from(text.len()).unwrap_or(i64::MAX))),
             Value::Map(map, false) => Ok(Value::Number(i64::try_from(map.len()).unwrap_or(i64::MAX))),
-            _ => Err("it has no length".to_owned()),
+            _ => Err("the argument has no length".to_owned()),
         },
         ("index", [Value::Map(map, false), Value::Text(key)]) => {
             Ok(map.get(key).cloned().unwrap_or(Value::Text(String::new())))
         }
-        ("index", _) => Err("a map and a key are needed".to_owned()),
+        ("index", _) => Err("expected a map and a key".to_owned()),
         ("print", args) => Ok(Value::Text(print(args))),
         ("println", args) => Ok(Value::Text(text(args).join(" ") + "\n")),
         ("printf", [Value::Text(format), args @ ..]) => printf(format, args).map(Value::Text),
@@ -208,7 +208,7 @@ fn call(name: &str, args: &[Value]) -> Option<Result<Value, String>> {
             })
         }),
         ("and" | "or" | "not" | "len" | "printf" | "join" | "eq" | "ne" | "lt" | "le" | "gt" | "ge", _) => {
-            Err("wrong number or kind of arguments".to_owned())
+            Err("wrong number or type of arguments".to_owned())
         }
         _ => return None,
     })
@@ -262,7 +262,7 @@ fn printf(format: &str, args: &[Value]) -> Result<String, String> {
             ('x', Value::Number(number)) => format!("{number:x}"),
             ('q', Value::Text(text)) => format!("{text:?}"),
             ('t', Value::Flag(flag)) => flag.to_string(),
-            _ => return Err(format!("%{verb} can't show {value}")),
+            _ => return Err(format!("%{verb} can't format {value}")),
         };
         let (left, digits) = match flags.strip_prefix('-') {
             Some(digits) => (true, digits),

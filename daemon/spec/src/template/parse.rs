@@ -191,7 +191,7 @@ fn quoted(text: &str) -> Result<(String, &str), String> {
                 Some('t') => value.push('\t'),
                 Some('r') => value.push('\r'),
                 Some(c @ ('"' | '\\' | '\'')) => value.push(c),
-                _ => return Err("an escape in a string that is not known".to_owned()),
+                _ => return Err("unknown escape sequence in a string".to_owned()),
             },
             c => value.push(c),
         }
@@ -210,7 +210,7 @@ type End = Option<(String, Vec<Token>)>;
 impl Parser {
     fn nodes(&mut self, depth: usize) -> Result<(Vec<Node>, End), String> {
         if depth > DEPTH {
-            return Err("blocks are nested too deep".to_owned());
+            return Err("blocks are nested too deeply".to_owned());
         }
         let mut nodes = Vec::new();
         while let Some(piece) = self.pieces.get_mut(self.at) {
@@ -232,7 +232,7 @@ impl Parser {
                 "if" => self.choice(rest, depth)?,
                 "with" | "range" => self.block(word, rest, depth)?,
                 "template" | "define" | "block" | "break" | "continue" => {
-                    return Err(format!("{{{{{word}}}}} can't be used here"));
+                    return Err(format!("{{{{{word}}}}} is not supported here"));
                 }
                 _ => {
                     let block = block(&tokens)?;
@@ -258,9 +258,9 @@ impl Parser {
                 Some((_, rest)) => match rest.split_first() {
                     None => return Ok(Node::If(cases, self.last(depth)?)),
                     Some((Token::Word(word), more)) if word == "if" => tokens = more.to_vec(),
-                    Some(_) => return Err("unexpected words after else".to_owned()),
+                    Some(_) => return Err("unexpected tokens after else".to_owned()),
                 },
-                None => return Err("unexpected EOF: an if without its end".to_owned()),
+                None => return Err("unexpected EOF: if without end".to_owned()),
             }
         }
     }
@@ -271,8 +271,8 @@ impl Parser {
         let otherwise = match end {
             Some((word, _)) if word == "end" => Vec::new(),
             Some((_, rest)) if rest.is_empty() => self.last(depth)?,
-            Some(_) => return Err("unexpected words after else".to_owned()),
-            None => return Err(format!("unexpected EOF: a {word} without its end")),
+            Some(_) => return Err("unexpected tokens after else".to_owned()),
+            None => return Err(format!("unexpected EOF: {word} without end")),
         };
         Ok(match word {
             "with" => Node::With(head, body, otherwise),
@@ -284,7 +284,7 @@ impl Parser {
     fn last(&mut self, depth: usize) -> Result<Vec<Node>, String> {
         match self.nodes(depth + 1)? {
             (nodes, Some((word, _))) if word == "end" => Ok(nodes),
-            _ => Err("an else without its end".to_owned()),
+            _ => Err("else without end".to_owned()),
         }
     }
 }
@@ -306,13 +306,13 @@ fn block(tokens: &[Token]) -> Result<Block, String> {
     let pipe = pipe(rest, &mut at, 0)?;
     match rest.get(at) {
         None => Ok(Block { names, pipe }),
-        Some(_) => Err("unexpected \")\" or sign in a command".to_owned()),
+        Some(_) => Err("unexpected \")\" or operator in a command".to_owned()),
     }
 }
 
 fn pipe(tokens: &[Token], at: &mut usize, depth: usize) -> Result<Pipe, String> {
     if depth > DEPTH {
-        return Err("parentheses are nested too deep".to_owned());
+        return Err("parentheses are nested too deeply".to_owned());
     }
     let mut commands = vec![Vec::new()];
     while let Some(token) = tokens.get(*at) {

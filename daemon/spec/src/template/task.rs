@@ -75,7 +75,7 @@ pub fn expand(container: &ContainerSpec, data: &Value) -> Result<ContainerSpec, 
         match grown {
             ..=MAX_LENGTH => Ok(filled),
             _ => Err(format!(
-                "expanding {what} failed: all templates together become too long"
+                "expanding {what} failed: the templates' combined output is too long"
             )),
         }
     };
@@ -125,7 +125,7 @@ pub fn render_file(
                 .map(Value::Text)
                 .ok_or_else(|| format!("{function} target {name} not found")),
         ),
-        ("env" | "secret" | "config", _) => Some(Err("one name is needed".to_owned())),
+        ("env" | "secret" | "config", _) => Some(Err("expected exactly one name".to_owned())),
         _ => None,
     })
 }

@@ -43,9 +43,7 @@ impl Value {
                 true => format!("can't evaluate field {name}"),
                 false => format!("map has no entry for key {name:?}"),
             }),
-            _ => Err(format!(
-                "can't evaluate field {name} of something that has no fields"
-            )),
+            _ => Err(format!("can't evaluate field {name} of a value without fields")),
         }
     }
 

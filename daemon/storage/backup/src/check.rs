@@ -136,7 +136,7 @@ impl Opened {
         })?;
         for (kind, files) in [(Kind::Snapshot, bad_snapshots), (Kind::Index, bad_indexes)] {
             for (id, size) in files {
-                let unknown = || Fault::Unreadable("its format is unknown".to_owned());
+                let unknown = || Fault::Unreadable("unknown file format".to_owned());
                 findings.add(kind, id, self.verify(kind, &id, size)?.unwrap_or_else(unknown));
             }
         }

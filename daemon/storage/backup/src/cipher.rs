@@ -38,15 +38,14 @@ impl Cipher {
             .copied();
         let key = Key::from_exact_iter(parts.collect::<Vec<u8>>());
         key.map(Self)
-            .ok_or_else(|| Error::Failed("the repository's master key has a wrong length".to_owned()))
+            .ok_or_else(|| Error::Failed("the repository's master key has the wrong length".to_owned()))
     }
 
     pub fn seal(&self, plain: &[u8]) -> Result<Vec<u8>, Error> {
         let mut nonce = Nonce::default();
         let sealed = SystemRandom::new().fill(&mut nonce).ok();
         let sealed = sealed.and_then(|()| Aes256CtrPoly1305Aes::new(&self.0).encrypt(&nonce, plain).ok());
-        let sealed =
-            sealed.ok_or_else(|| Error::Failed("encrypting a file of the repository failed".to_owned()))?;
+        let sealed = sealed.ok_or_else(|| Error::Failed("encrypting a repository file failed".to_owned()))?;
         Ok([&nonce[..], &sealed].concat())
     }
 

@@ -6,19 +6,21 @@ use rustic_core::RusticError;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// The place has no repository.
-    #[error("there is no backup repository at {0}: is its disk mounted there? bramble backup init makes one")]
+    #[error(
+        "there is no backup repository at {0}: is its disk mounted there? To create a repository, run bramble backup init"
+    )]
     NoRepository(String),
     /// The place has one already.
-    #[error("there is a backup repository at {0} already")]
+    #[error("a backup repository already exists at {0}")]
     Exists(String),
     /// It opens with another key.
     #[error(
-        "this is not the key of the backup repository at {0}: it opens with the key that was shown when it was made"
+        "this is not the key of the backup repository at {0}: use the key that was shown when the repository was created"
     )]
     WrongKey(String),
     /// A later release made it.
     #[error(
-        "the backup repository at {0} has a newer format than this release reads: update the boards (bramble update) and try \
+        "the backup repository at {0} has a format that is too new for this release: update the boards (bramble update) and try \
          again. Nothing was changed"
     )]
     Newer(String),
@@ -32,7 +34,7 @@ pub enum Error {
     },
     /// Another job or restic holds a conflicting lock.
     #[error(
-        "the backup repository at {place} is locked by {holder}: try again later. A lock expires 30 minutes after its program has died"
+        "the backup repository at {place} is locked by {holder}: try again later. A stale lock expires after 30 minutes"
     )]
     Locked {
         /// The repository.

@@ -45,7 +45,7 @@ pub(crate) fn check_unused(folder: &Path, mut names: impl Iterator<Item = String
         return Ok(());
     };
     let text = format!(
-        "{} is in it: use an empty or a new folder",
+        "the folder already contains {}: use an empty or new folder",
         folder.join(other).display()
     );
     Err(Error::new(ErrorKind::AlreadyExists, text))
@@ -150,7 +150,7 @@ impl Folder {
         // A new repository gets its key before its config.
         if !matches!(kind, Kind::Config | Kind::Key) && !self.exists() {
             let text = format!(
-                "{} has no repository any more: was its disk removed?",
+                "{} no longer contains a repository: was its disk removed?",
                 self.path.display()
             );
             return Err(Error::new(ErrorKind::NotFound, text));

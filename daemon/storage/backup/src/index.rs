@@ -54,7 +54,7 @@ impl Opened {
                 None => {
                     return Err(self
                         .storage
-                        .error("it went out of reach while its index was rebuilt"));
+                        .error("it became unreachable while its index was being rebuilt"));
                 }
             }
         }

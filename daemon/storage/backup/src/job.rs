@@ -80,8 +80,11 @@ pub fn run() -> Result<(), Error> {
     let mut job = String::new();
     let read = std::io::stdin().read_line(&mut job);
     read.map_err(|error| Error::Failed(format!("reading the job: {error}")))?;
-    let job: Job = serde_json::from_str(&job)
-        .map_err(|error| Error::Failed(format!("bramble backup-job is started by the daemon: {error}")))?;
+    let job: Job = serde_json::from_str(&job).map_err(|error| {
+        Error::Failed(format!(
+            "bramble backup-job is meant to be started by the daemon: {error}"
+        ))
+    })?;
     // Containers stand still while a snapshot takes the place of another one.
     let is_urgent = matches!(&job.work, Work::Save(saving) if saving.instead_of.is_some());
     yield_to_others(is_urgent);
@@ -165,7 +168,7 @@ fn access(place: &Place) -> std::io::Result<Value> {
 fn write_line(line: &Value) -> Result<(), Error> {
     let mut out = std::io::stdout().lock();
     let written = writeln!(out, "{line}").and_then(|()| out.flush());
-    written.map_err(|error| Error::Failed(format!("telling the daemon: {error}")))
+    written.map_err(|error| Error::Failed(format!("reporting to the daemon: {error}")))
 }
 
 /// None of this is needed for the job itself.

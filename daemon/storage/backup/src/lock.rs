@@ -115,7 +115,7 @@ impl Lease {
     pub fn check(&self) -> io::Result<()> {
         match *self.valid_until.lock().unwrap_or_else(PoisonError::into_inner) {
             Some(end) if end <= Instant::now() => Err(io::Error::other(
-                "the repository's lock could not be refreshed for 25 minutes, so other programs may have removed data meanwhile",
+                "the repository's lock could not be refreshed for 25 minutes, so other programs may have removed data in the meantime",
             )),
             _ => Ok(()),
         }

@@ -86,7 +86,7 @@ fn indexed(id: Id, blobs: Vec<IndexBlob>) -> IndexPack {
 }
 
 fn too_large() -> Error {
-    Error::Failed("a pack of the repository would be larger than 4 GiB".to_owned())
+    Error::Failed("a repository pack would exceed 4 GiB".to_owned())
 }
 
 impl Opened {

@@ -61,9 +61,9 @@ impl Location {
         let is_other = board.is_some_and(|board| ["", "http", "https", "b2", "rclone"].contains(&board));
         if is_other || !folder.is_absolute() || !parts_fit || folder.parent().is_none() {
             return Err(expected(
-                "a folder such as /mnt/usb/backups, home-2:/mnt/usb/backups for one on another board, or a server: \
-                 sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET/FOLDER, or rest:http://HOST:PORT/ for restic's REST protocol. rclone \
-                 serve restic speaks that for many others",
+                "a folder such as /mnt/usb/backups, a folder on another board such as home-2:/mnt/usb/backups, or a server: \
+                 sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET/FOLDER, or rest:http://HOST:PORT/ for restic's REST protocol. \
+                 rclone serve restic provides that protocol for many other kinds of storage",
             ));
         }
         Ok(Self::Board {
@@ -151,7 +151,7 @@ impl Access {
     /// If it is something else. The text has nothing of it.
     pub fn read(request: &serde_json::Value) -> Result<Self, String> {
         let read = Option::<Self>::deserialize(request);
-        let read = read.map_err(|_| "Access can't be read: expected an object, with texts in it".to_owned());
+        let read = read.map_err(|_| "invalid Access: expected an object with string values".to_owned());
         read.map(Option::unwrap_or_default)
     }
 }

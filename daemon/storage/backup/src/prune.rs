@@ -82,9 +82,9 @@ impl Opened {
             let plan = self
                 .checked(repository.prune_plan(options))
                 .map_err(|error| match error {
-                    Error::Failed(reason) => {
-                        Error::Failed(format!("{reason}. bramble backup check names and repairs damage"))
-                    }
+                    Error::Failed(reason) => Error::Failed(format!(
+                        "{reason}. Run bramble backup check to find and repair damage"
+                    )),
                     other => other,
                 })?;
             self.checked(repository.prune(options, plan))

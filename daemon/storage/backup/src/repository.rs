@@ -203,7 +203,7 @@ mod tests {
         let disk = tempfile::tempdir().unwrap();
         std::fs::write(disk.path().join("photo.jpg"), "x").unwrap();
         let refused = create(&at(disk.path()), "key").err().unwrap().to_string();
-        assert!(refused.contains("photo.jpg is in it"), "{refused}");
+        assert!(refused.contains("photo.jpg: use an empty"), "{refused}");
         assert_eq!(std::fs::read_dir(disk.path()).unwrap().count(), 1);
     }
 }

@@ -101,7 +101,7 @@ impl Requests {
         match part {
             Some((_, wanted)) if body.len() as u64 != u64::from(wanted) => Err(Error::new(
                 ErrorKind::UnexpectedEof,
-                "the server sent another part than was asked for",
+                "the server did not send the requested byte range",
             )),
             _ => Ok((length, body)),
         }
@@ -137,7 +137,10 @@ impl Requests {
             }
             *request.url_mut() = url;
         }
-        Err(Failure(Error::other("the server redirects in a loop"), false))
+        Err(Failure(
+            Error::other("the server redirects too many times"),
+            false,
+        ))
     }
 }
 
@@ -156,7 +159,7 @@ async fn stalled(mut uploaded: watch::Receiver<usize>, idle_timeout: Duration) -
         let mib = u32::try_from(*uploaded.borrow_and_update() >> 20).unwrap_or(u32::MAX);
         let limit = idle_timeout * (1 + mib.min(MAX_BUFFERED_MIB));
         if !matches!(tokio::time::timeout(limit, uploaded.changed()).await, Ok(Ok(()))) {
-            let text = format!("the server has been silent for {} s", limit.as_secs());
+            let text = format!("the server has not responded for {} s", limit.as_secs());
             return Failure(Error::new(ErrorKind::TimedOut, text), true);
         }
     }

@@ -79,7 +79,7 @@ impl Content {
         let found = self.repository.node_from_snapshot_and_path(&self.snapshot, path);
         found.map_err(|error| match explain(&error) {
             text if text.contains("not found in tree") || text.contains("not a directory") => {
-                Error::Failed(format!("the snapshot has no {path}"))
+                Error::Failed(format!("the snapshot does not contain {path}"))
             }
             _ => self.storage.failed(&error),
         })
@@ -93,7 +93,7 @@ impl Content {
         let node = self.node(path)?;
         if !node.is_file() {
             return Err(Error::Failed(format!(
-                "{path} is no file: restore the volume under another name (--as), and copy what you need"
+                "{path} is not a regular file: restore the volume under another name (--as), and copy what you need"
             )));
         }
         self.repository
@@ -270,7 +270,7 @@ fn checked(path: &Path) -> Result<&Path, Error> {
     match path.components().eq([Component::Normal(path.as_os_str())]) {
         true => Ok(path),
         false => Err(Error::Failed(format!(
-            "the snapshot has an impossible path: {}",
+            "the snapshot contains an invalid path: {}",
             path.display()
         ))),
     }
@@ -305,7 +305,7 @@ impl<'a> Room<'a> {
         let disk = rustix::fs::statvfs(self.folder)?;
         // Some file systems don't tell.
         if disk.f_blocks > 0 && disk.f_bavail < disk.f_blocks / self.reserve {
-            let text = "there is no room for all of it: a twentieth of the disk has to stay free";
+            let text = "there is no room for the whole backup: 5% of the disk must stay free";
             return Err(io::Error::new(io::ErrorKind::StorageFull, text));
         }
         Ok(())

@@ -77,7 +77,8 @@ impl S3 {
     /// If the cluster has no keys for it, or the address can't be used.
     pub fn new(address: &S3Address, access: &Access) -> Result<Self> {
         if access.access_key.is_empty() || access.secret_key.is_empty() {
-            let text = "the cluster has no keys for this server: bramble backup init asks for them";
+            let text =
+                "the cluster has no access keys for this server: run bramble backup init to enter them";
             return Err(Error::new(ErrorKind::PermissionDenied, text));
         }
         let invalid = |error: &dyn std::fmt::Display| Error::new(ErrorKind::InvalidInput, error.to_string());
@@ -192,13 +193,13 @@ fn explain(status: StatusCode, refusal: &Refusal, bucket: &str) -> Failure {
         ..
     } = refusal;
     let reason = match code.as_str() {
-        "NoSuchBucket" => format!("the server has no bucket {bucket}: make it there first"),
+        "NoSuchBucket" => format!("the server has no bucket {bucket}: create the bucket first"),
         "InvalidAccessKeyId" => "the server does not know the access key".to_owned(),
-        "SignatureDoesNotMatch" => "the secret key is not that of the access key".to_owned(),
-        "AccessDenied" => "the access key has no right to do this".to_owned(),
-        "RequestTimeTooSkewed" => "the clocks of this board and of the server differ".to_owned(),
-        "PermanentRedirect" => format!("the bucket {bucket} is at another server: {endpoint}"),
-        _ => "the server refuses it".to_owned(),
+        "SignatureDoesNotMatch" => "the secret key does not match the access key".to_owned(),
+        "AccessDenied" => "the access key lacks permission for this request".to_owned(),
+        "RequestTimeTooSkewed" => "the clocks of this board and the server differ too much".to_owned(),
+        "PermanentRedirect" => format!("bucket {bucket} is at another endpoint: {endpoint}"),
+        _ => "the server rejected the request".to_owned(),
     };
     let text = match (code.as_str(), message.as_str()) {
         ("", _) => format!("{reason} ({status})"),
@@ -262,7 +263,7 @@ impl Files for S3 {
                 (false, _) => return Ok(found),
                 // Files that are missing in the list would count as removed.
                 (true, next) if next.is_empty() => {
-                    return Err(Error::other("the server sent only a part of the list"));
+                    return Err(Error::other("the server sent an incomplete listing"));
                 }
                 (true, next) => token = next,
             }
@@ -325,12 +326,12 @@ mod tests {
         };
         let text =
             "<?xml version=\"1.0\"?>\n<Error><Code>NoSuchBucket</Code><Message>None.</Message><X/></Error>";
-        let missing = "the server has no bucket home: make it there first (NoSuchBucket: None.)";
+        let missing = "the server has no bucket home: create the bucket first (NoSuchBucket: None.)";
         assert_eq!(
             explained(StatusCode::NOT_FOUND, text),
             (missing.to_owned(), false)
         );
-        let busy = "the server refuses it (503 Service Unavailable)";
+        let busy = "the server rejected the request (503 Service Unavailable)";
         assert_eq!(
             explained(StatusCode::SERVICE_UNAVAILABLE, "<html>busy"),
             (busy.to_owned(), true)

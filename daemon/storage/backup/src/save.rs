@@ -82,7 +82,7 @@ impl Opened {
         let mut problems = problems.lines();
         if identity(&saving.folder) != there {
             // To the reader its programs had removed the files that it did not find.
-            problems.push("it was removed, moved or replaced while it was saved".to_owned());
+            problems.push("the volume was removed, moved or replaced during the backup".to_owned());
         }
         if !problems.is_empty() || (changed && saving.needs_one_moment) {
             snapshot.tags.add(INCOMPLETE.to_owned());

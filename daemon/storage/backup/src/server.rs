@@ -24,7 +24,7 @@ pub async fn answer(folder: Folder, file: &str, request: Request<Body>) -> Respo
         Some(target) => Box::pin(carry_out(folder, target, request)).await,
         None => Err(Error::new(
             ErrorKind::NotFound,
-            format!("{file} is no file of a repository"),
+            format!("{file} is not a repository file"),
         )),
     };
     let (status, length, body) = match answered {
@@ -113,7 +113,7 @@ async fn carry_out(folder: Folder, target: Target, request: Request<Body>) -> Re
         (Method::DELETE, Target::One(kind, id)) => on_disk(move || folder.remove(kind, &id)).await.map(done),
         (method, _) => Err(Error::new(
             ErrorKind::InvalidInput,
-            format!("{method} is not for this"),
+            format!("method {method} is not allowed for this path"),
         )),
     }
 }
@@ -150,7 +150,7 @@ fn range(headers: &HeaderMap) -> Result<Option<(u32, u32)>> {
     };
     match read() {
         Some(part) => Ok(Some(part)),
-        None => Err(Error::new(ErrorKind::InvalidInput, "the range can't be read")),
+        None => Err(Error::new(ErrorKind::InvalidInput, "invalid Range header")),
     }
 }
 

@@ -52,7 +52,7 @@ impl Sftp {
     /// If the cluster has no key for it.
     pub fn new(address: &SftpAddress, access: &Access) -> Result<Self> {
         if access.private_key.is_empty() {
-            let text = "the cluster has no key for this server: bramble backup init makes one";
+            let text = "the cluster has no SSH key for this server: run bramble backup init to create one";
             return Err(Error::new(ErrorKind::PermissionDenied, text));
         }
         Self::by(Ssh::new(address, access)?, &address.folder)
@@ -352,7 +352,7 @@ fn refused(status: &Status) -> Error {
         // Servers have no other word for it.
         StatusCode::Failure if ["", "Failure"].contains(&status.error_message.as_str()) => {
             return Error::other(
-                "the server gives no reason: its disk may be full, or the user's share of it",
+                "the server gave no reason: its disk may be full, or the user's quota exceeded",
             );
         }
         _ => ErrorKind::Other,

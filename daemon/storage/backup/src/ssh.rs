@@ -130,13 +130,13 @@ impl Ssh {
     /// The reason why a connection failed, by the last line that ssh wrote, and by what was seen of it here.
     pub fn explain(&self, said: &str, seen: &str) -> Failure {
         let (text, again) = if said.contains("Host key verification failed") {
-            let text = "the server shows another host key than the one that the cluster knows. If it was set up anew, give bramble \
-                        backup init again";
+            let text = "the server shows another host key than the one the cluster has stored. If the server was reinstalled, run \
+                 bramble backup init again";
             (text.to_owned(), false)
         } else if said.contains("Permission denied") {
             let key = &self.public_key;
             let text = format!(
-                "the server does not accept the cluster's key. Add this line to .ssh/authorized_keys of the user there: {key}"
+                "the server does not accept the cluster's key. Add this line to the user's .ssh/authorized_keys on the server: {key}"
             );
             (text, false)
         } else if said.is_empty() {
@@ -211,7 +211,7 @@ fn path(file: &File) -> String {
 fn not_started(error: Error) -> Failure {
     match error.kind() {
         ErrorKind::NotFound => {
-            let text = "the program ssh is not installed on this board: apt-get install openssh-client";
+            let text = "ssh is not installed on this board: apt-get install openssh-client";
             Failure(Error::new(ErrorKind::NotFound, text), false)
         }
         _ => Failure(error, false),

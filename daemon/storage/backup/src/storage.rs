@@ -228,7 +228,7 @@ impl ReadBackend for Storage {
 
 impl WriteBackend for Storage {
     fn create(&self) -> RusticResult<()> {
-        self.checked("making its folders", self.files.create())
+        self.checked("creating its folders", self.files.create())
     }
 
     fn write_bytes(&self, kind: FileType, id: &Id, _: bool, content: BytesList) -> RusticResult<()> {

@@ -22,7 +22,7 @@ impl Target {
     pub fn of(root: &Root, name: &Path) -> Result<Self> {
         let is_inside = name.components().all(|part| matches!(part, Component::Normal(_)));
         let parts = name.parent().zip(name.file_name()).filter(|_| is_inside);
-        let (parent, last) = parts.ok_or_else(|| invalid("it is outside of the volume".to_owned()))?;
+        let (parent, last) = parts.ok_or_else(|| invalid("the path is outside the volume".to_owned()))?;
         let parent = root.folder_without_links(parent)?;
         Ok(Self {
             name: name.to_owned(),

@@ -237,8 +237,10 @@ fn everything_that_a_volume_may_have_comes_back() {
     content.file("/volumes/db/_data/two\nlines", &mut file).unwrap();
     assert_eq!(file, b"two\nlines");
     let refused = |path: &str| content.file(path, &mut Vec::new()).unwrap_err().to_string();
-    assert!(refused("/volumes/db/_data/none").contains("the snapshot has no /volumes/db/_data/none"));
-    assert!(refused("/volumes/db/_data/empty").contains("is no file"));
+    assert!(
+        refused("/volumes/db/_data/none").contains("the snapshot does not contain /volumes/db/_data/none")
+    );
+    assert!(refused("/volumes/db/_data/empty").contains("is not a regular file"));
 }
 
 /// Does some work with a server of this machine, whose address it gets.

@@ -12,14 +12,13 @@ const LEFT: u64 = 10;
 pub(crate) async fn missing() -> Option<String> {
     let lacking = PROGRAMS.iter().find(|(program, _)| find(program).is_none());
     if let Some((program, package)) = lacking {
-        return Some(format!(
-            "the program {program} is not installed: apt-get install {package}"
-        ));
+        return Some(format!("{program} is not installed: apt-get install {package}"));
     }
     let namespace = |process: &str| std::fs::read_link(format!("/proc/{process}/ns/net")).ok();
     if namespace("self") != namespace("1") {
         return Some(
-            "the daemon runs in a network namespace, which the kernel's module drbd can't use".to_owned(),
+            "the daemon runs in a network namespace, which the kernel module drbd does not support"
+                .to_owned(),
         );
     }
     if !drbd::is_loaded()
@@ -27,7 +26,7 @@ pub(crate) async fn missing() -> Option<String> {
             .await
             .is_err()
     {
-        return Some("this board's kernel has no module drbd".to_owned());
+        return Some("this board's kernel has no drbd module".to_owned());
     }
     None
 }

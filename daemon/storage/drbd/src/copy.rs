@@ -107,9 +107,10 @@ impl CopyFiles {
                 new.make_empty(size, incarnation)
                     .map_err(|error| match kept::list(copies).is_empty() {
                         true => error,
-                        false => {
-                            io::Error::new(error.kind(), "beside what it has kept: see docker info there")
-                        }
+                        false => io::Error::new(
+                            error.kind(),
+                            "beside the files that it has kept: see docker info on that board",
+                        ),
                     })
             }
             made => made,
@@ -209,7 +210,7 @@ impl CopyFiles {
             _ => return known || is_noted,
         };
         if let Err(error) = changed {
-            tracing::warn!(%error, file = %note.display(), "noting whether a copy is behind failed");
+            tracing::warn!(%error, file = %note.display(), "recording whether a copy is behind failed");
         }
         !is_noted
     }
@@ -239,7 +240,7 @@ impl CopyFiles {
     /// Forgets that it is behind: a person has accepted it.
     pub fn accept(&self) -> Result<(), Error> {
         atomicfile::remove(&self.folder.join(BEHIND))
-            .map_err(|error| Error::Temporary(format!("this board's card can't be written: {error}")))
+            .map_err(|error| Error::Temporary(format!("writing to this board's card failed: {error}")))
     }
 
     /// Sets its files aside, which the kernel must not have any more.
@@ -259,7 +260,7 @@ impl CopyFiles {
         }
         let (folder, volume) = (self.folder.clone(), volume.to_owned());
         let kept = run_blocking(move || kept::keep(&folder, &volume, for_copy)).await?;
-        let text = kept.map_err(|error| Error::Temporary(format!("keeping a copy's files: {error}")))?;
+        let text = kept.map_err(|error| Error::Temporary(format!("preserving a copy's files: {error}")))?;
         tracing::warn!("{text}");
         Ok(())
     }
@@ -274,7 +275,7 @@ impl CopyFiles {
     /// Takes back files that were kept.
     pub fn take_back(&self) {
         if let Err(error) = kept::take_back(&self.folder) {
-            tracing::warn!(%error, folder = %self.folder.display(), "taking back the files of a volume failed");
+            tracing::warn!(%error, folder = %self.folder.display(), "restoring a volume's kept files failed");
         }
     }
 
@@ -329,11 +330,11 @@ fn no_room(error: io::Error) -> Error {
         io::ErrorKind::StorageFull => {
             let beside = error.get_ref().map(|beside| format!(" {beside}"));
             format!(
-                "there is no room for it on this board's card{}",
+                "there is no room for the copy on this board's card{}",
                 beside.unwrap_or_default()
             )
         }
-        _ => format!("this board's card can't take its files: {error}"),
+        _ => format!("writing the copy to this board's card failed: {error}"),
     })
 }
 

@@ -162,7 +162,7 @@ impl Driver {
         (self.epoch, self.forked) = (want.epoch, want.forked);
         if self.shared.is_device_left(&self.id, self.known.number) {
             self.report = report::report(want, &Seen::default(), None, None, &self.report);
-            let wait = Step::Wait("its device is still that of a removed volume".to_owned());
+            let wait = Step::Wait("a removed volume still occupies its device".to_owned());
             let mount = report::mount(want, &Seen::default(), &wait, None);
             self.shared.publish(&want.id, mount, self.report.clone());
             return RETRY_INTERVAL;
@@ -175,7 +175,7 @@ impl Driver {
             }
             Err(error) => {
                 if self.last_error.is_news(&error.to_string()) {
-                    tracing::warn!(volume = want.name, %error, "looking at a copy failed, retrying");
+                    tracing::warn!(volume = want.name, %error, "inspecting a copy failed, retrying");
                 }
                 return RETRY_INTERVAL;
             }
@@ -230,7 +230,7 @@ impl Driver {
         if seen.ready && seen.full && !self.report.full {
             tracing::warn!(
                 volume = want.name,
-                "a replicated volume is full: docker volume create --driver replicated --opt size=SIZE makes it larger"
+                "a replicated volume is full: enlarge it with docker volume create --driver replicated --opt size=SIZE"
             );
         }
         // A leader that does not answer is no fault of this board's.
@@ -247,7 +247,10 @@ impl Driver {
                 self.copy.make(want.size, want.incarnation, &self.drbd).await
             }
             Step::Renew => {
-                tracing::info!(volume = want.name, "this copy gets all from the other board");
+                tracing::info!(
+                    volume = want.name,
+                    "starting a full resync of this copy from the other board"
+                );
                 (self.address, self.peer) = (None, None);
                 self.drbd.down().await;
                 self.copy.renew(want.incarnation, &self.drbd).await
@@ -255,7 +258,8 @@ impl Driver {
             Step::SetAside => {
                 tracing::warn!(
                     volume = want.name,
-                    "the managers went on with an earlier state, and have another board's files: those here may have more, and are kept"
+                    "the managers continued from an earlier state, with another board's copy: keeping the local files, which may \
+                     be newer"
                 );
                 (self.address, self.peer) = (None, None);
                 self.drbd.down().await;
@@ -291,7 +295,7 @@ impl Driver {
             Step::Resume => {
                 tracing::info!(
                     volume = want.name,
-                    "the other copy is outdated: frozen writes go on"
+                    "the other copy is marked outdated: resuming frozen writes"
                 );
                 self.drbd.resume().await
             }
@@ -321,7 +325,9 @@ impl Driver {
 
     async fn outdate_peer(&mut self, want: &VolumeAssignment) -> Result<(), Error> {
         let silent = || {
-            Error::Temporary("no manager answers, so the other copy may be newer than this one".to_owned())
+            Error::Temporary(
+                "no manager is reachable, so the other copy may be newer than this one".to_owned(),
+            )
         };
         let leader = self.shared.leader().ok_or_else(silent)?;
         let asked = tokio::time::timeout(LEADER_TIMEOUT, leader.outdate_peer(&want.id, want.epoch)).await;

@@ -50,7 +50,7 @@ pub(crate) async fn unless_frozen<T>(
     };
     tokio::select! {
         done = work => done,
-        () = frozen => Err(Error::Temporary("the other copy was lost meanwhile".to_owned())),
+        () = frozen => Err(Error::Temporary("the connection to the other copy was lost".to_owned())),
     }
 }
 
@@ -101,7 +101,7 @@ pub(crate) async fn mount(number: u16, at: &Path, is_new: bool, size: u64) -> Re
         // Nothing is restored to a volume before containers can have it.
         let left = format!("{path}/{UNFINISHED_RESTORE}");
         if let Err(error) = run("rm", &["-rf", &left], LONG_TIMEOUT).await {
-            tracing::warn!(%error, folder = %left, "a part of an unfinished restore goes on taking room");
+            tracing::warn!(%error, folder = %left, "removing the leftovers of an unfinished restore failed");
         }
     }
     run("mkdir", &["-p", &format!("{path}/_data")], SHORT_TIMEOUT).await?;
@@ -120,7 +120,7 @@ fn bytes_per_inode(size: u64) -> &'static str {
 /// Makes the file system of a volume that is in use as large as its device.
 pub(crate) async fn grow_open(number: u16, volume: String) {
     if let Err(error) = grow(number).await {
-        tracing::warn!(volume, %error, "a volume's file system did not grow: it does when it is opened next");
+        tracing::warn!(volume, %error, "growing a volume's file system failed, retrying when the volume is next opened");
     }
 }
 
@@ -177,7 +177,7 @@ pub(crate) async fn repair(number: u16, at: &Path) -> Result<(), Error> {
     match output.status.code() {
         Some(code) if code < UNREPAIRED => Ok(()),
         code => Err(Error::Temporary(format!(
-            "e2fsck could not mend the volume's file system (exit code {code:?}): {}",
+            "e2fsck could not repair the volume's file system (exit code {code:?}): {}",
             repair_advice(number, at)
         ))),
     }

@@ -32,7 +32,7 @@ pub(crate) fn kill_all(minor: u16) -> std::io::Result<()> {
             killed.insert(pid);
         }
     }
-    Err(std::io::Error::other("containers go on starting processes"))
+    Err(std::io::Error::other("containers keep starting new processes"))
 }
 
 /// True if the mounts of a process have the device and another root than ours: services of the board's system see the device, too, and

@@ -34,7 +34,7 @@ pub(crate) fn keep_others(copies: &Path, listed: &KnownCopies) {
         }
         match keep(&entry.path(), &id, true) {
             Ok(text) => tracing::warn!("{text}"),
-            Err(error) => tracing::warn!(%error, volume = id, "keeping a copy's files failed"),
+            Err(error) => tracing::warn!(%error, volume = id, "preserving a copy's files failed"),
         }
     }
 }
@@ -71,8 +71,8 @@ fn in_words(kept: &Path) -> String {
     let volume = std::fs::read_to_string(kept.join(NAME)).unwrap_or_default();
     let folder = kept.display();
     format!(
-        "this board has kept files of volume {volume}, of which the managers did not know: \"mount {folder}/data /mnt\" shows them in \
-         /mnt/_data, \"rm -r {folder}\" removes them"
+        "this board has kept files of volume {volume} that the managers did not know about: \"mount {folder}/data /mnt\" shows \
+         them in /mnt/_data, \"rm -r {folder}\" removes them"
     )
 }
 

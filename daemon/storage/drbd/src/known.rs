@@ -39,8 +39,8 @@ pub(crate) fn read(folder: &Path) -> Result<KnownCopies, String> {
         },
     };
     Err(format!(
-        "{cause}. It is the list of this board's replicated volumes, which stay closed here until a manager has sent it again. See {DAMAGED}; the \
-         card may be failing"
+        "{cause}. The file lists this board's replicated volumes, which stay closed on this board until a manager sends the list \
+         again. See {DAMAGED}; the card may be failing"
     ))
 }
 

@@ -66,7 +66,7 @@ impl Replicated {
                 Err(mut problem) => {
                     let has_devices = copy::any_attached(&copies);
                     if has_devices {
-                        problem += ". Restart the board: until then its kernel has devices of volumes that are not known any more";
+                        problem += ". Restart the board: until then its kernel keeps the devices of the forgotten volumes";
                     }
                     tracing::error!("{problem}");
                     (Shared::without_list(&state, has_devices), Some(problem))
@@ -143,8 +143,8 @@ async fn watch_board(shared: Weak<Shared>) {
             let missing = board::missing().await;
             if shared.missing.borrow().as_ref() != Some(&missing) {
                 match &missing {
-                    Some(reason) => tracing::info!(reason, "this board holds no copies of volumes"),
-                    None => tracing::info!("this board can hold copies of volumes"),
+                    Some(reason) => tracing::info!(reason, "this board can't hold replicated volumes"),
+                    None => tracing::info!("this board can hold replicated volumes"),
                 }
                 shared.missing.send_replace(Some(missing));
             }

@@ -27,7 +27,7 @@ pub(crate) async fn make(at: PathBuf) -> Result<(), Error> {
             ErrorKind::ResourceBusy => {
                 "a removed volume of the same name is still open on this board".to_owned()
             }
-            _ => format!("the folder of volumes: {error}"),
+            _ => format!("creating the volume's mount point: {error}"),
         })
     })
 }
@@ -43,7 +43,7 @@ fn make_folder(at: &Path) -> IoResult<()> {
             std::fs::rename(at, &other)?;
             tracing::warn!(
                 folder = %other.display(),
-                "a local volume had the name of a replicated one, and has another one now"
+                "renamed a local volume that had the name of a replicated volume"
             );
         }
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),

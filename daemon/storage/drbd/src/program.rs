@@ -86,6 +86,6 @@ pub(crate) async fn output(name: &str, words: &[&str], limit: Duration) -> Resul
         .kill_on_drop(true);
     tokio::time::timeout(limit, command.output())
         .await
-        .map_err(|_| Error::Temporary(format!("{what}: no end after {} s", limit.as_secs())))?
+        .map_err(|_| Error::Temporary(format!("{what}: timed out after {} s", limit.as_secs())))?
         .map_err(|error| Error::Temporary(format!("{what}: {error}")))
 }

@@ -58,8 +58,8 @@ pub(crate) fn mount(want: &VolumeAssignment, seen: &Seen, step: &Step, error: Op
     let reason = match (step, error) {
         (_, Some(error)) => error,
         (Step::Wait(reason) | Step::Fail(reason), None) => reason,
-        (_, None) if !want.writer => "the managers have not given it to this board yet",
-        (Step::OutdatePeer, None) => "the leader is asked",
+        (_, None) if !want.writer => "the managers have not assigned it to this board yet",
+        (Step::OutdatePeer, None) => "asking the leader to mark the other copy outdated",
         _ => "it is being opened",
     };
     VolumeMount::Waiting(format!("waiting for volume {}: {reason}", want.name))

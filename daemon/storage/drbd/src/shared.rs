@@ -18,7 +18,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// For a volume whose device may be another one's.
 const UNKNOWN_DEVICES: &str =
-    "this board has lost the list of its replicated volumes while some were open: restart the board";
+    "this board lost its list of replicated volumes while some were open: restart the board";
 
 /// The state of the list of copies on the card.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -240,7 +240,7 @@ impl Shared {
         if let Ok(Err(error)) = saved
             && !was_unsaved
         {
-            tracing::error!(%error, "writing the names of replicated volumes failed, retrying");
+            tracing::error!(%error, "saving the list of replicated volumes failed, retrying");
         }
     }
 
@@ -334,7 +334,7 @@ fn is_only(want: &VolumeAssignment) -> bool {
 
 fn waiting(name: &str) -> VolumeMount {
     VolumeMount::Waiting(format!(
-        "waiting for volume {name}: no manager has said yet that this board may open it"
+        "waiting for volume {name}: no manager has confirmed yet that this board may open it"
     ))
 }
 

@@ -11,7 +11,7 @@ use model::{CopyState, VolumeAssignment, VolumePeer};
 use std::net::SocketAddr;
 
 /// For a writer without files.
-const FAILED: &str = "this board's card does not take its files any more: only the other copy is left";
+const FAILED: &str = "writing the copy to this board's card failed: only the other copy is left";
 
 /// Observed state of a copy.
 #[derive(Clone, Debug, Default)]
@@ -166,9 +166,9 @@ fn without_device(want: &VolumeAssignment, seen: &Seen) -> Step {
         (false, false) => Step::Make,
     };
     match step {
-        Step::Renew | Step::SetAside if seen.unconfirmed => {
-            Step::Wait("most managers have not confirmed yet that this copy gets other files".to_owned())
-        }
+        Step::Renew | Step::SetAside if seen.unconfirmed => Step::Wait(
+            "a majority of managers has not confirmed yet that this copy is to be overwritten".to_owned(),
+        ),
         step => step,
     }
 }
@@ -210,7 +210,7 @@ fn open(want: &VolumeAssignment, seen: &Seen, device: &Device) -> Step {
         return Step::Disconnect;
     }
     if want.state != CopyState::InStep {
-        return wait("this board's copy does not have everything yet");
+        return wait("this board's copy is not up to date yet");
     }
     if device.is_connected() && device.peer_primary {
         // The managers gave it to this board because the other one doesn't answer them. Once it is cut off, it acknowledges nothing more.
@@ -228,13 +228,15 @@ fn open(want: &VolumeAssignment, seen: &Seen, device: &Device) -> Step {
             (_, Disk::Diskless) if is_empty => outdated_or(seen, Step::Promote { alone: true }),
             _ => Step::Wait(match device.percent {
                 Some(percent) => format!("{percent} % in step"),
-                None => "its copies are compared".to_owned(),
+                None => "its copies are being compared".to_owned(),
             }),
         };
     }
     let lacks_some = seen.behind || (device.disk < Disk::Consistent && !is_empty);
     if lacks_some && !want.accepted {
-        return wait("this board's copy lacks the last changes: it needs the other copy's board");
+        return wait(
+            "this board's copy is missing the latest changes: the board with the other copy must come back",
+        );
     }
     // The kernel would call a peer up to date that connects while this copy is forced to be so.
     let step = match device.disk < Disk::UpToDate && device.connection == Connection::Connecting {
@@ -243,7 +245,7 @@ fn open(want: &VolumeAssignment, seen: &Seen, device: &Device) -> Step {
     };
     match peer {
         None => step,
-        Some(CopyState::InStep) if !seen.waited => wait("the board of the other copy does not answer yet"),
+        Some(CopyState::InStep) if !seen.waited => wait("the board with the other copy does not answer yet"),
         Some(_) => outdated_or(seen, step),
     }
 }

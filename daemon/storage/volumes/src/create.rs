@@ -42,7 +42,7 @@ impl Volumes {
         }
         if self.is_replicated(&name) {
             return Err(create(
-                "a replicated volume has this name: choose another one".to_owned(),
+                "a replicated volume has this name: choose another name".to_owned(),
             ));
         }
         self.check_not_held(&name)?;
@@ -64,7 +64,7 @@ impl Volumes {
             std::fs::File::open(&self.shared.volumes)?.sync_all()
         };
         made().map_err(|error| VolumeError::Failed(format!("create {name}: {error}")))?;
-        tracing::info!(volume = %name, "volume made");
+        tracing::info!(volume = %name, "volume created");
         self.publish("create", &name);
         self.shared.changed.notify_one();
         self.find(&name).ok_or(VolumeError::NotFound(name))

@@ -175,9 +175,8 @@ pub(super) fn check_free(folder: &Path) -> io::Result<()> {
     match mounts.below(folder) {
         None => Ok(()),
         Some(place) => {
-            let text = format!(
-                "something is mounted at {place}, whose files are not the volume's: unmount it first"
-            );
+            let text =
+                format!("another file system is mounted at {place}, inside the volume: unmount it first");
             Err(io::Error::new(io::ErrorKind::ResourceBusy, text))
         }
     }

@@ -28,14 +28,14 @@ impl HeldNames {
         };
         if self.local.as_ref().is_some_and(may_be_replicated) {
             return Some(format!(
-                "waiting for volume {name}: this board has lost the list of its replicated volumes, and no manager has said yet whether this is \
-                 one"
+                "waiting for volume {name}: this board has lost its list of replicated volumes, and no manager has confirmed yet \
+                 whether this volume is replicated"
             ));
         }
         if self.undecided.contains(name) {
             return Some(format!(
-                "waiting for volume {name}: the power went while it became a replicated volume, and no manager has said yet whether that has \
-                 its files"
+                "waiting for volume {name}: a power cut interrupted its conversion to a replicated volume, and no manager has \
+                 confirmed yet whether the replicated volume has the files"
             ));
         }
         self.side(name).map(|side| match side {
@@ -116,7 +116,7 @@ mod tests {
         for free in ["files", "/home/pi", &crate::anonymous_id("c1", "/data")] {
             assert_eq!(held.reason(free), None);
         }
-        assert!(held.reason("db").unwrap().contains("lost the list"));
+        assert!(held.reason("db").unwrap().contains("lost its list"));
         assert_eq!(HeldNames::default().reason("db"), None);
     }
 }

@@ -150,7 +150,7 @@ impl Volumes {
         // Some containers mount the folder of volumes itself.
         for folder in [&volumes, &containers] {
             if let Err(error) = std::fs::create_dir_all(folder) {
-                tracing::warn!(%error, folder = %folder.display(), "making a folder failed");
+                tracing::warn!(%error, folder = %folder.display(), "creating a folder failed");
             }
         }
         remove::remove_unfinished(&volumes);
@@ -172,8 +172,8 @@ impl Volumes {
                 }),
                 mount_locks: Mutex::default(),
                 acquired: Mutex::default(),
-                remote_threads: ThreadPool::new("mounts of volumes", MOUNTS),
-                local_threads: ThreadPool::new("new volumes", FILLS),
+                remote_threads: ThreadPool::new("volume mounts", MOUNTS),
+                local_threads: ThreadPool::new("volume initializations", FILLS),
                 changed: Notify::new(),
                 left: Notify::new(),
             }),

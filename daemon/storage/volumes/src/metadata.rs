@@ -26,7 +26,7 @@ impl Volumes {
     pub(crate) fn metadata(&self, name: &str) -> Result<Metadata, VolumeError> {
         let failed = |error: std::io::Error| {
             VolumeError::Failed(format!(
-                "volume {name}: {error}; if it was made without options, write {{}} to that file"
+                "volume {name}: {error}; if the volume was created without options, write {{}} to that file"
             ))
         };
         let read = atomicfile::read_json(&self.folder(name).join(FILE)).map_err(failed)?;

@@ -152,7 +152,7 @@ impl Volumes {
                 .run(work)
                 .await
         };
-        let silent = |_| Error::Temporary("a folder's server does not answer".to_owned());
+        let silent = |_| Error::Temporary("the server of a mounted folder does not answer".to_owned());
         tokio::time::timeout(SERVER_TIMEOUT, done).await.map_err(silent)?
     }
 
@@ -170,7 +170,8 @@ impl Volumes {
                 if let Some(device) = device {
                     device.mount(&this.data(&used.name)).map_err(Error::Fatal)?;
                 }
-                let failed = |error: std::io::Error| Error::Temporary(format!("filling a volume: {error}"));
+                let failed =
+                    |error: std::io::Error| Error::Temporary(format!("populating a volume: {error}"));
                 this.fill(&used, &image).map_err(failed)
             };
             threads.acquire(patience).await?.run(work).await?
@@ -275,5 +276,5 @@ impl Volumes {
 }
 
 fn unknown_uses(error: std::io::Error) -> Error {
-    Error::Temporary(format!("volumes of a container: {error}"))
+    Error::Temporary(format!("reading a container's volume list: {error}"))
 }

@@ -29,7 +29,7 @@ pub fn copy_again_at_rest(copies: usize, changed: u64) -> Result<bool, VolumeErr
         0 => Ok(false),
         _ if copies < COPIES_AT_REST => Ok(true),
         _ => Err(VolumeError::Failed(
-            "something that is no container writes to the volume".to_owned(),
+            "a process outside the containers is writing to the volume".to_owned(),
         )),
     }
 }
@@ -63,7 +63,7 @@ pub fn check_name(volumes: &[Volume], name: &str, board: &str) -> Result<(), Vol
     };
     match volumes.iter().find(|volume| volume.name == name) {
         Some(volume) if is_missed(volume) => Err(VolumeError::Invalid(format!(
-            "{board} has another volume {name}, which has files or is in use: see docker volume inspect {board}/{name}"
+            "{board} already has a volume {name} that contains files or is in use: see docker volume inspect {board}/{name}"
         ))),
         _ => Ok(()),
     }

@@ -74,7 +74,7 @@ impl Volumes {
         loop {
             let (leaving, elsewhere) = (leaving.clone(), elsewhere.clone());
             match run_blocking(move || leaving.put_back_beside(&elsewhere)).await {
-                Ok(Err(error)) => tracing::warn!(%error, "putting a volume back failed, retrying"),
+                Ok(Err(error)) => tracing::warn!(%error, "rolling back a volume move failed, retrying"),
                 // Not before: a container could get an empty volume.
                 _ => return self.shared.held.send_modify(|held| held.undecided.clear()),
             }
@@ -129,7 +129,7 @@ impl Leaving {
         let aside = self.names.iter().try_for_each(|name| {
             let place = self.place(name);
             if place.exists() && !place.join(NOTE).exists() {
-                let text = "has files that could not be put back after an earlier move: save what you need, and remove it";
+                let text = "contains files from an earlier move that could not be rolled back: save what you need, then remove the folder";
                 return Err(Error::other(format!("{} {text}", place.display())));
             }
             self.volumes.discard_old(&place)?;
@@ -139,14 +139,14 @@ impl Leaving {
             self.volumes.publish("destroy", name);
             // One that was started just before would go on with old files.
             if is_in_container(&place)? {
-                return Err(Error::other(format!("a container was started with {name}: try again")));
+                return Err(Error::other(format!("a container was just started with volume {name}: try again")));
             }
             sync(&self.volumes.shared.volumes)
         });
         self.volumes.shared.changed.notify_one();
         if let Err(error) = aside {
             self.put_back()?;
-            return Err(VolumeError::Failed(format!("putting volumes aside: {error}")));
+            return Err(VolumeError::Failed(format!("setting volumes aside: {error}")));
         }
         Ok(())
     }
@@ -211,10 +211,12 @@ fn mark(folder: &Path, to: Destination) -> Result<()> {
 /// Says in the log what became of files that are not put back, as a replicated volume has their name.
 fn explain(folder: &Path) {
     match folder.join(NOTE).exists() {
-        true => tracing::info!(folder = %folder.display(), "a replicated volume has the files of this one"),
+        true => {
+            tracing::info!(folder = %folder.display(), "this volume's files are now in a replicated volume")
+        }
         false => tracing::warn!(
             folder = %folder.display(),
-            "a replicated volume was made under the name of one that was being moved: the files of that one stay here"
+            "a replicated volume took the name of a volume that was being moved: keeping the old volume's files in this folder"
         ),
     }
 }
@@ -267,13 +269,15 @@ pub(crate) fn recover(
         }
         match put_back(&folder, &place, is_replicated) {
             Ok(true) => {
-                tracing::info!(volume = %place.display(), "a volume was not moved: it stays")
+                tracing::info!(volume = %place.display(), "rolled back an unfinished volume move")
             }
             Ok(false) if is_replicated => explain(&folder),
             Ok(false) => {
-                tracing::warn!(folder = %folder.display(), "a volume has the name of one that was to be moved")
+                tracing::warn!(folder = %folder.display(), "a volume move can't be rolled back: another volume has taken the name")
             }
-            Err(error) => tracing::warn!(%error, folder = %folder.display(), "putting a volume back failed"),
+            Err(error) => {
+                tracing::warn!(%error, folder = %folder.display(), "rolling back a volume move failed")
+            }
         }
     }
     undecided

@@ -57,7 +57,7 @@ async fn after_a_power_cut_old_files_wait_for_a_manager_s_word_however_long_that
         let volumes = Volumes::open_beside(state.path(), Default::default(), replicated);
         tokio::time::sleep(Duration::from_secs(24 * 3600)).await;
         let refused = volumes.check_not_held("db").unwrap_err().to_string();
-        assert!(refused.contains("no manager has said yet"), "{refused}");
+        assert!(refused.contains("no manager has confirmed yet"), "{refused}");
         assert_eq!(volumes.undecided(), [refused]);
         assert!(volumes.check_not_held("web").is_ok());
         assert_eq!(volumes.list(), []);

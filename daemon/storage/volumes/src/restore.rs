@@ -43,7 +43,7 @@ impl Volumes {
         let mount = self.replicated.borrow().get(name).cloned();
         if !replace && (mount.is_some() || self.find(name).is_some()) {
             return Err(VolumeError::Invalid(format!(
-                "there is a volume {name}: restore the backup under another name (--as NAME), or in its place (--replace)"
+                "volume {name} already exists: restore the backup under another name (--as NAME), or in its place (--replace)"
             )));
         }
         let folder = match mount {
@@ -56,7 +56,7 @@ impl Volumes {
         };
         // The daemon may have ended before, and left a part in a replicated volume.
         let made = discard(&folder).and_then(|()| std::fs::create_dir(&folder));
-        made.map_err(|error| VolumeError::Failed(format!("making a folder to restore {name}: {error}")))?;
+        made.map_err(|error| VolumeError::Failed(format!("creating a folder to restore {name}: {error}")))?;
         Ok(folder)
     }
 
@@ -78,7 +78,7 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError::Failed`]: then the next start removes it.
     pub fn abandon_restore(&self, folder: &Path) -> Result<(), VolumeError> {
-        failed("a part of a restored volume", discard(folder))
+        failed("a partially restored volume", discard(folder))
     }
 
     fn put_restored(&self, folder: &Path, name: &str, replace: bool) -> Result<(), VolumeError> {
@@ -107,7 +107,7 @@ impl Volumes {
         model::check_volume_name(name).map_err(|text| invalid(name, &text))?;
         // Another board or a repository has written the folder. Containers would mount whatever a link here leads to.
         if !std::fs::symlink_metadata(folder.join("_data")).is_ok_and(|data| data.is_dir()) {
-            return Err(invalid(name, "the backup has no files of a volume"));
+            return Err(invalid(name, "the backup contains no volume data"));
         }
         if self.is_replicated(name) {
             // Its labels are the cluster's.
@@ -132,10 +132,10 @@ impl Volumes {
 
     pub(super) fn check_replaceable(&self, name: &str, replace: bool) -> Result<(), VolumeError> {
         match self.find(name) {
-            Some(_) if !replace => Err(invalid(name, "there is a volume of this name")),
+            Some(_) if !replace => Err(invalid(name, "a volume with this name already exists")),
             Some(there) if there.options.is_some() => Err(invalid(
                 name,
-                "the volume there has its files elsewhere: restore it under another name",
+                "the existing volume stores its files externally: restore under another name",
             )),
             _ => Ok(()),
         }
@@ -152,7 +152,7 @@ impl Volumes {
         swapped
             .and_then(|()| sync(&self.shared.volumes))
             .map_err(|error| broken(name, &error))?;
-        tracing::info!(volume = name, "volume put in its place");
+        tracing::info!(volume = name, "volume moved into place");
         self.publish("create", name);
         self.shared.changed.notify_one();
         Ok(())
@@ -193,7 +193,7 @@ fn replace_unused(restored: &Path, place: &Path, old: &Path) -> IoResult<()> {
     }
     exchange(restored, place)?;
     is_used?;
-    let text = "a container that uses it was started meanwhile: stop it, and try again";
+    let text = "a container that uses the volume has just been started: stop the container, and try again";
     Err(IoError::new(ErrorKind::ResourceBusy, text))
 }
 
@@ -241,7 +241,7 @@ mod tests {
         volumes.finish_restore(&folder, "db", false).unwrap();
         assert_eq!(volumes.list()[0].labels.as_ref().unwrap()["use"], "test");
         let refused = volumes.begin_restore("db", false).unwrap_err().to_string();
-        assert!(refused.starts_with("there is a volume db"), "{refused}");
+        assert!(refused.starts_with("volume db already exists"), "{refused}");
         // Made while the other was restored.
         let refused = volumes.finish_restore(&restored(&volumes, "new"), "db", false);
         assert!(refused.is_err());

@@ -57,7 +57,7 @@ impl Volumes {
             self.check_replaceable(name, replace)?;
             if is_in_container(&self.data(name)).unwrap_or(false) {
                 return Err(VolumeError::Invalid(format!(
-                    "a container that uses {name} was started meanwhile: stop it, and try again"
+                    "a container that uses {name} has just been started: stop the container, and try again"
                 )));
             }
             if !self.journals().contains_key(id) {

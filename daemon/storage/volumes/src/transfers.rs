@@ -57,7 +57,7 @@ pub(crate) fn read(state: &Path) -> BTreeMap<OperationId, Journal> {
         Ok(journal) => Some((name.into(), journal?)),
         Err(error) => {
             // Its volumes are put back or stay, and the store says which copy counts.
-            tracing::warn!(%error, "ignored the journal of a volume's move");
+            tracing::warn!(%error, "ignored an unreadable journal of a volume move");
             None
         }
     };
@@ -68,7 +68,7 @@ pub(crate) fn read(state: &Path) -> BTreeMap<OperationId, Journal> {
 }
 
 fn failed(error: std::io::Error) -> VolumeError {
-    VolumeError::Failed(format!("the journal of a volume's move: {error}"))
+    VolumeError::Failed(format!("accessing the journal of a volume move: {error}"))
 }
 
 impl Volumes {
@@ -80,7 +80,7 @@ impl Volumes {
     fn journal_path(&self, id: &OperationId) -> Result<PathBuf, VolumeError> {
         match is_id(id.as_str()) {
             true => Ok(self.shared.volumes.with_file_name(FOLDER).join(id.as_str())),
-            false => Err(VolumeError::Invalid(format!("{id} is no id of an operation"))),
+            false => Err(VolumeError::Invalid(format!("invalid operation ID {id}"))),
         }
     }
 
@@ -108,7 +108,7 @@ impl Volumes {
         match volume.options {
             None => Ok(volume),
             Some(_) => Err(VolumeError::Invalid(format!(
-                "volume {name} has its files elsewhere: create it on the other board with the same options"
+                "volume {name} stores its files externally: create it on the other board with the same options"
             ))),
         }
     }

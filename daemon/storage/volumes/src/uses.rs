@@ -59,7 +59,7 @@ impl Volumes {
         name: &str,
     ) -> std::result::Result<(Option<Labels>, Vec<Task>), VolumeError> {
         let unknown = |error: &dyn std::fmt::Display| {
-            VolumeError::Failed(format!("the users of volume {name}: {error}"))
+            VolumeError::Failed(format!("finding the containers that use volume {name}: {error}"))
         };
         let options = match self.is_replicated(name) {
             true => None,
@@ -186,7 +186,7 @@ pub(crate) fn uses(folder: &Path) -> Result<Vec<Use>> {
 /// Reads what the container of a folder uses, as far as that can be known: for what removes no other's volume.
 pub(crate) fn known_uses(folder: &Path) -> Vec<Use> {
     uses(folder).unwrap_or_else(|error| {
-        tracing::warn!(%error, "the volumes of a container are not known");
+        tracing::warn!(%error, "reading a container's volume list failed");
         Vec::new()
     })
 }

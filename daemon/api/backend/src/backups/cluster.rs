@@ -99,7 +99,7 @@ impl SavingCluster {
 pub async fn remove_left_copy(state: &Path) {
     match tokio::fs::remove_dir_all(state.join(FOLDER)).await {
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            tracing::warn!(%error, "removing a copy of the cluster that a backup has left failed");
+            tracing::warn!(%error, "removing a backup's leftover copy of the cluster state failed");
         }
         _ => {}
     }

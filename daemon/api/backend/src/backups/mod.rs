@@ -127,7 +127,7 @@ impl Backups for Backend {
             false => HEAVY.try_acquire().ok(),
         };
         let Some(turn) = turn else {
-            let text = "this board works on a backup already: try again when it is done";
+            let text = "this board is already running a backup job: try again when it is done";
             return Err(Error::Conflict(text.to_owned()));
         };
         match request.action {

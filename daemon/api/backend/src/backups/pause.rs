@@ -144,7 +144,7 @@ impl Users {
         let added = run_blocking(move || note.add(&ids)).await;
         added
             .map_err(|error| error.to_string())?
-            .map_err(|error| format!("noting which containers are paused: {error}"))?;
+            .map_err(|error| format!("recording the paused containers: {error}"))?;
         for mut container in running {
             let stands_still = self.runtime.local().pause(&container, true).await;
             match stands_still {
@@ -198,7 +198,7 @@ impl Paused {
         }
         let note = runtime.paused_for_backup().clone();
         if let Ok(Err(error)) = run_blocking(move || note.remove(&over)).await {
-            tracing::warn!(%error, "noting which containers go on after a backup failed");
+            tracing::warn!(%error, "recording the containers resumed after a backup failed");
         }
     }
 }
@@ -216,11 +216,11 @@ async fn resume(runtime: &Runtime, container: &LocalContainer, pauses: &[u64]) -
             // It has ended meanwhile.
             Ok(()) | Err(Error::Conflict(_)) => return true,
             Err(error) => {
-                tracing::info!(container = %container.id, %error, "a container can't go on after a backup yet");
+                tracing::info!(container = %container.id, %error, "resuming a container after a backup failed, retrying");
             }
         }
     }
-    tracing::warn!(container = %container.id, "a container stays paused after a backup: docker unpause");
+    tracing::warn!(container = %container.id, "a container is still paused after a backup: resume it with docker unpause");
     false
 }
 

@@ -32,7 +32,7 @@ pub(super) struct Process {
 impl Process {
     /// Starts a job.
     pub async fn start(job: &Job) -> Result<Self, Error> {
-        let failed = |error: std::io::Error| Error::Internal(format!("starting a job of backups: {error}"));
+        let failed = |error: std::io::Error| Error::Internal(format!("starting a backup job: {error}"));
         let mut child = Command::new(PROGRAM)
             .arg("backup-job")
             // Else memory that its threads have freed stays with each of them.
@@ -47,7 +47,7 @@ impl Process {
             (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
             return Err(Error::Internal(
-                "a job of backups has no standard streams".to_owned(),
+                "the backup job has no standard streams".to_owned(),
             ));
         };
         let reason = tokio::spawn(async move {
@@ -83,7 +83,7 @@ impl Process {
         if tokio::time::timeout(GRACE, self.child.wait()).await.is_err()
             && let Err(error) = self.child.kill().await
         {
-            tracing::warn!(%error, "ending a job of backups failed");
+            tracing::warn!(%error, "killing a backup job failed");
         }
     }
 
@@ -98,8 +98,8 @@ impl Process {
         }
         let reason = self.reason.await.unwrap_or_default();
         Err(match status.signal() {
-            Some(9) => "the job was killed: most likely the board has too little free memory".to_owned(),
-            Some(signal) => format!("the job was ended by signal {signal}: {reason}"),
+            Some(9) => "the job was killed, most likely because the board ran out of memory".to_owned(),
+            Some(signal) => format!("the job was terminated by signal {signal}: {reason}"),
             None => reason.strip_prefix("bramble: ").unwrap_or(&reason).to_owned(),
         })
     }

@@ -38,7 +38,7 @@ impl Backend {
         let name = request.volume.clone();
         model::check_volume_name(&name).map_err(Error::Invalid)?;
         if !request.path.starts_with(VOLUMES) {
-            return Err(Error::Invalid(format!("{} is no volume", request.path)));
+            return Err(Error::Invalid(format!("{} is not a volume", request.path)));
         }
         if request.replace {
             self.users_of_volumes().refuse(&name).await?;
@@ -88,8 +88,8 @@ impl Restoring {
             }
             match must_be_whole && !restored.lost.is_empty() {
                 true => Err(format!(
-                    "the backup is damaged, so the volume stays as it is. Restore the other files beside it (--as NAME), or in its place \
-                     (--partial). Lost: {}",
+                    "the backup is damaged, so the volume stays as it is. Restore the intact files under another name (--as \
+                     NAME), or in its place (--partial). Lost: {}",
                     restored.lost.join(", ")
                 )),
                 false => Ok(restored),
@@ -108,7 +108,10 @@ impl Restoring {
         match restored.lost.is_empty() {
             true => Ok(()),
             // Clients of earlier releases don't read the list.
-            false => Err(format!("only in part. Lost: {}", restored.lost.join(", "))),
+            false => Err(format!(
+                "restored only in part. Lost: {}",
+                restored.lost.join(", ")
+            )),
         }
     }
 }

@@ -120,7 +120,7 @@ impl SavingVolumes {
             let Ok(again) = again else {
                 saving.needs_one_moment = true;
                 reason = format!(
-                    "saving the changes took longer than the {} s for which containers are paused",
+                    "saving the changes took longer than the {} s for which containers may be paused",
                     MAX_PAUSE.as_secs()
                 );
                 break;
@@ -133,7 +133,7 @@ impl SavingVolumes {
         }
         if saved.changed && saving.needs_one_moment {
             saved.problems.push(format!(
-                "the files in this backup are of different moments: {reason}. Have the program write a dump before ({BEFORE})"
+                "the files in this backup are from different points in time: {reason}. Have the program write a dump first ({BEFORE})"
             ));
         }
         Ok(saved)
@@ -146,7 +146,7 @@ pub(super) async fn run<T: DeserializeOwned>(job: &Job, id: &str, lines: &Lines)
     let told = tokio::select! {
         told = pass_on(&mut process, id, lines) => told,
         // One whose disk hangs says nothing more, and would keep this board from working on any other backup.
-        () = lines.closed() => Err("whoever asked is gone".to_owned()),
+        () = lines.closed() => Err("the client disconnected".to_owned()),
     };
     match told {
         Ok(result) => {

@@ -96,11 +96,11 @@ impl Backend {
         let secret = self
             .settings()
             .await?
-            .ok_or_else(|| Error::NotFound("no backups are set up any more".to_owned()))?;
+            .ok_or_else(|| Error::NotFound("backups are no longer set up".to_owned()))?;
         let request = request(&secret, operation, step);
         let board = node.map_or(&self.node.config.hostname, |node| &node.description.hostname);
         report(Progress::message(format!(
-            "waiting for {board}, which works on one backup at a time"
+            "waiting for {board}, which runs one backup job at a time"
         )));
         let answer = match node.filter(|node| !self.is_me(node)) {
             Some(node) => {
@@ -127,7 +127,7 @@ impl Backend {
             has_result: false,
         };
         while let Some(line) = lines.next().await {
-            let line = line.map_err(|_| Error::Unavailable(format!("the connection to {board} broke")))?;
+            let line = line.map_err(|_| Error::Unavailable(format!("the connection to {board} was lost")))?;
             reading.add(serde_json::from_str(&line).unwrap_or_default(), &report)?;
         }
         reading.finish()
@@ -223,7 +223,7 @@ impl Reading<'_> {
             BackupStep::Forget(_) => {
                 let holder = Forgotten::deserialize(result)?.locked_by;
                 notes.extend(holder.map(|holder| {
-                    format!("old backups stay until the next night: the repository is in use by {holder}")
+                    format!("old backups are kept until the next scheduled backup: the repository is in use by {holder}")
                 }));
             }
             BackupStep::Restore { .. } => {
@@ -250,7 +250,7 @@ impl Reading<'_> {
         // A board without volumes says nothing. If one ends early between two volumes, the plan asks for the rest.
         if !self.has_result && !matches!(self.step, BackupStep::Save { .. }) {
             return Err(Error::Unavailable(format!(
-                "{} ended the work without a result",
+                "the job on {} ended without a result",
                 self.board
             )));
         }

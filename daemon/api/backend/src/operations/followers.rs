@@ -25,7 +25,7 @@ impl Backend {
             }
             let pulled = Box::pin(images.for_service(name, async { Ok(None) })).await;
             pulled
-                .map_err(|error| Error::Conflict(format!("{board} can't get the image {name}: {error}")))?;
+                .map_err(|error| Error::Conflict(format!("{board} can't pull the image {name}: {error}")))?;
         }
         Ok(StepOutput::default())
     }
@@ -145,7 +145,7 @@ impl Backend {
                 && let Err(error) = local.start(container).await
             {
                 output.notes.push(format!(
-                    "container {} does not start on {board}: {error}",
+                    "container {} failed to start on {board}: {error}",
                     container.task.name()
                 ));
             }

@@ -101,7 +101,7 @@ impl Backend {
                 .on_disk(move |volumes| volumes.abandon_restore(&folder))
                 .await
             {
-                tracing::warn!(%error, "a part of a volume stays until the next start");
+                tracing::warn!(%error, "removing a partially received volume failed, retrying at the next start");
             }
         }
     }
@@ -248,7 +248,7 @@ fn make_room(volumes: &Volumes, transfer: &Transfer, folder: &Path, board: &str)
     // They are on the board's card, and make no room in a replicated volume.
     if transfer.into.is_none() && check().is_err() {
         let discarded = volumes.discard_moved(Duration::ZERO);
-        discarded.map_err(|error| VolumeError::Failed(format!("making room: {error}")))?;
+        discarded.map_err(|error| VolumeError::Failed(format!("freeing space: {error}")))?;
     }
     check()
 }

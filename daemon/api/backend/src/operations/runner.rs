@@ -130,7 +130,7 @@ async fn attempt(
         }
         manager.report_step(&request.operation, request.number, event);
     }
-    Err(Error::Unavailable(format!("the connection to {board} broke")))
+    Err(Error::Unavailable(format!("the connection to {board} was lost")))
 }
 
 fn unknown_board() -> Error {
@@ -156,7 +156,11 @@ async fn on_leader(manager: &Manager, action: &Action) -> Result<StepOutput, Err
             Err(Error::NotFound(_)) => Ok(()),
             removed => removed,
         },
-        other => return Err(Error::Invalid(format!("{other:?} is a step for a board"))),
+        other => {
+            return Err(Error::Invalid(format!(
+                "step {other:?} must run on a board, not on the leader"
+            )));
+        }
     };
     done.map(|()| StepOutput::default()).map_err(|error| match error {
         Error::Unavailable(_) => error,

@@ -26,7 +26,7 @@ const CHUNK_SIZE: usize = 256 << 10;
 pub(super) const THREAD_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Threads that copy: another board that stalls holds up nothing else.
-pub(super) static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("copies of volumes", 4));
+pub(super) static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("volume transfers", 4));
 
 impl Backend {
     /// Adds up the room that volumes take.
@@ -74,7 +74,7 @@ struct Pieces(mpsc::Sender<Result<Bytes, String>>);
 impl Write for Pieces {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         let sent = self.0.blocking_send(Ok(Bytes::copy_from_slice(bytes)));
-        sent.map_err(|_| IoError::other("the other board takes no more"))?;
+        sent.map_err(|_| IoError::other("the other board stopped receiving"))?;
         Ok(bytes.len())
     }
 

@@ -136,7 +136,7 @@ fn make_room(slots: &mut BTreeMap<OperationId, Slot>) -> Result<(), Error> {
     let idle = slots.iter().filter(|(_, slot)| slot.is_idle());
     let oldest = idle.min_by_key(|(_, slot)| slot.begun).map(|(id, _)| id.clone());
     let oldest =
-        oldest.ok_or_else(|| Error::Unavailable("this board works for too many operations".to_owned()))?;
+        oldest.ok_or_else(|| Error::Unavailable("this board is running too many operations".to_owned()))?;
     slots.remove(&oldest);
     Ok(())
 }
@@ -172,7 +172,7 @@ impl Backend {
                     .await
             }
             Action::CreateReplicated(..) | Action::RemoveReplicated(_) | Action::Backup(_) => {
-                Err(Error::Invalid("this is a step for the leader".to_owned()))
+                Err(Error::Invalid("this step must run on the leader".to_owned()))
             }
         }
     }
@@ -209,7 +209,7 @@ impl Backend {
                     .get(&id)
                     .is_some_and(|journal| journal.side == Side::Arriving { is_complete: true }),
             };
-            tracing::info!(operation = %id, committed, "settling a transfer of volumes that the leader has left");
+            tracing::info!(operation = %id, committed, "settling a volume transfer that the leader no longer tracks");
             self.settle_alone(id, committed).await;
         }
     }
@@ -238,7 +238,7 @@ impl Backend {
         if let Some(Ok(StepEvent::Failed(error) | StepEvent::Interrupted(error))) =
             events.fold(None, async |_, event| Some(event)).await
         {
-            tracing::warn!(%operation, error, "settling a transfer of volumes failed, retrying");
+            tracing::warn!(%operation, error, "settling a volume transfer failed, retrying");
         }
     }
 }

@@ -53,7 +53,7 @@ async fn look(backend: &Backend, attempts: &mut PullAttempts) {
         if let Err(error) = &pulled {
             tracing::info!(
                 image = %name, error,
-                "this board has a copy of a volume, but not yet the image that uses it: retrying"
+                "pulling an image for a replicated volume's standby copy failed, retrying"
             );
         }
         attempts.note(name, pulled.is_ok(), Instant::now());

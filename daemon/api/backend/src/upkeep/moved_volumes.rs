@@ -31,7 +31,7 @@ pub async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
             volumes.discard_moved(if is_full { Duration::ZERO } else { RETENTION })
         });
         if let Ok(Err(error)) = discarded.await {
-            tracing::warn!(%error, "old files of a moved volume stay");
+            tracing::warn!(%error, "removing the old files of a moved volume failed");
         }
     }
 }

@@ -22,8 +22,8 @@ pub(super) fn request(request: &CreateRequest) -> Result<(), Error> {
         let capabilities = gpu.capabilities.iter().flatten();
         let capabilities: Vec<String> = capabilities.map(|all| format!("[{}]", all.join(" "))).collect();
         return invalid(&format!(
-            "could not select device driver \"{}\" with capabilities: [{}]: boards have no such drivers; give the \
-             container the device itself, such as --device /dev/dri",
+            "could not select device driver \"{}\" with capabilities: [{}]: boards have no such drivers; pass the device itself, \
+             such as --device /dev/dri",
             gpu.driver,
             capabilities.join(" ")
         ));
@@ -79,7 +79,7 @@ fn modes(host: &HostConfig) -> Result<(), Error> {
     }
     if !matches!(host.runtime.as_str(), "" | "runc" | "io.containerd.runc.v2") {
         return invalid(&format!(
-            "unknown or invalid runtime name: {} (there is runc)",
+            "unknown or invalid runtime name: {} (only runc is available)",
             host.runtime
         ));
     }

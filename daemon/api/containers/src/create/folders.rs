@@ -62,8 +62,9 @@ fn excluded(new: &NewContainer, board: &Node) -> Option<String> {
         .as_deref()?;
     let board = &board.description.hostname;
     Some(format!(
-        "no suitable node: the folder {folder} binds the container to {board}, the board that was asked, and the constraint {constraint} \
-         excludes {board}. Send the command to the board whose folder you mean (docker -H), or use a volume"
+        "no suitable node: the folder {folder} binds the container to {board}, the board that received the request, but the \
+         constraint {constraint} excludes {board}. Send the command to the board that has the folder (docker -H), or use a \
+         volume"
     ))
 }
 

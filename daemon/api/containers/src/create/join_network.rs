@@ -24,8 +24,8 @@ impl Containers {
         let (name, board) = (other.task.name(), &other.node.description.hostname);
         if new.binds && asked.is_some_and(|asked| asked != other.node.id.as_str()) {
             return Err(Error::Invalid(format!(
-                "the container mounts folders of the board that was asked, and shares the network of {name}, which is on {board}: ask \
-                 {board}, or make {name} on this board (-e constraint:node==NAME)",
+                "the container mounts folders of the board that received the request, but shares the network of {name}, which is \
+                 on {board}: send the command to {board}, or create {name} on this board (-e constraint:node==NAME)",
             )));
         }
         Ok(Some(other.node.id.to_string()))

@@ -100,7 +100,7 @@ impl Containers {
         let name = create.name.strip_prefix('/').unwrap_or(&create.name);
         check_name(name)?;
         if config.image.is_empty() {
-            return Err(Error::Invalid("no image was named".to_owned()));
+            return Err(Error::Invalid("no image specified".to_owned()));
         }
         let image = config.image.clone();
         let shared = Box::pin(self.shared(&mut config)).await?;

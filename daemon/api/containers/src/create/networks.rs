@@ -56,7 +56,7 @@ pub(crate) fn attachment(
     for (asked, what) in [
         (
             !ipam.ipv6_address.is_empty(),
-            "--ip6: the IPv6 address follows from the IPv4 one",
+            "--ip6: the IPv6 address is derived from the IPv4 address",
         ),
         (
             ipam.link_local_ips.is_some_and(|all| !all.is_empty()),
@@ -64,11 +64,11 @@ pub(crate) fn attachment(
         ),
         (
             options.is_some_and(|options| !options.is_empty()),
-            "driver options of an endpoint",
+            "endpoint driver options",
         ),
         (
             endpoint.gw_priority != 0,
-            "gw-priority: a container's way out is by its board",
+            "gw-priority: a container's default route goes through its board",
         ),
     ] {
         if asked {
@@ -152,7 +152,7 @@ impl NetworkOptions {
     /// Warnings for what has no effect.
     pub fn warnings(&self) -> Vec<String> {
         let ipv6 = self.published.ipv6.iter();
-        let ipv6 = ipv6.map(|address| format!("ports are published by IPv4 here, and not at {address}"));
+        let ipv6 = ipv6.map(|address| format!("ports are published over IPv4 only, not on {address}"));
         let discarded = (self.mode == "host" && !self.published.ports.is_empty())
             .then(|| "Published ports are discarded when using host network mode".to_owned());
         ipv6.chain(discarded).collect()

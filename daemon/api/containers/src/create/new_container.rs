@@ -193,7 +193,7 @@ fn constraints(env: Option<&mut Vec<String>>) -> Result<Vec<String>, Error> {
     let Some(env) = env else { return Ok(Vec::new()) };
     if let Some(line) = env.iter().find(|line| line.starts_with("affinity:")) {
         return Err(Error::Unimplemented(format!(
-            "{line} is not supported: name the board (-e constraint:node==NAME)"
+            "{line} is not supported: specify the board (-e constraint:node==NAME)"
         )));
     }
     let asked = env.extract_if(.., |line| line.starts_with(CONSTRAINT));

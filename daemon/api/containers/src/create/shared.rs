@@ -79,7 +79,7 @@ impl Shared {
     fn on_board_of(&mut self, other: ClusterContainer) -> Result<(), Error> {
         match &self.other {
             Some(first) if first.node.id != other.node.id => Err(Error::Invalid(format!(
-                "a container can't share with {} and {}: they are on {} and {}",
+                "a container can't share resources with both {} and {}: they are on {} and {}",
                 first.task.name(),
                 other.task.name(),
                 first.node.description.hostname,
@@ -107,8 +107,8 @@ impl Shared {
             return Ok(Some(node.to_owned()));
         }
         Err(Error::Invalid(format!(
-            "the container shares with {name}, which is on {board}, and asks for something of another board: make it by way of {board}, \
-             or {name} there (-e constraint:node==NAME)",
+            "the container shares resources with {name}, which is on {board}, but also needs a folder or network of another \
+             board: send the command to {board}, or create {name} on the other board (-e constraint:node==NAME)",
             name = other.task.name(),
             board = other.node.description.hostname
         )))

@@ -29,7 +29,8 @@ pub(super) fn of(request: &CreateRequest, groups: &str) -> Vec<String> {
     let says = |options: &Option<Labels>| options.as_ref().is_some_and(|options| !options.is_empty());
     if says(&host.storage_opt) {
         all.push(
-            "--storage-opt is discarded: the size of a container's root can't be limited here.".to_owned(),
+            "--storage-opt is discarded: the size of a container's root file system can't be limited."
+                .to_owned(),
         );
     }
     all
@@ -46,7 +47,7 @@ pub fn log(driver: &str, options: Option<&Labels>) -> Vec<String> {
     let options = options.into_iter().flatten();
     let options = options.filter(|(name, _)| !has_log_option(name));
     let warning =
-        |(name, _)| format!("Logging option {name} is discarded: max-size and max-file have an effect here.");
+        |(name, _)| format!("Logging option {name} is discarded: only max-size and max-file are supported.");
     options.map(warning).collect()
 }
 
@@ -80,7 +81,7 @@ pub(crate) fn usage(host: &HostConfig, groups: &str) -> Vec<String> {
         ),
         (
             host.kernel_memory != 0 || host.kernel_memory_tcp != 0,
-            "Kernel memory limit is discarded: kernels have no such limit any more.",
+            "Kernel memory limit is discarded: current kernels no longer support it.",
         ),
         (
             host.cpu_realtime_period != 0 || host.cpu_realtime_runtime != 0,
@@ -88,11 +89,11 @@ pub(crate) fn usage(host: &HostConfig, groups: &str) -> Vec<String> {
         ),
         (
             host.blkio_weight != 0 || throttles.into_iter().any(says),
-            "Limits of block devices have an effect on boards whose kernel supports them, and on devices that the board has.",
+            "Block device limits only apply on boards whose kernel supports them, and to devices that the board has.",
         ),
         (
             windows,
-            "CpuCount, CpuPercent, IOMaximumIOps and IOMaximumBandwidth are only of Windows, and discarded.",
+            "CpuCount, CpuPercent, IOMaximumIOps and IOMaximumBandwidth are discarded: they only apply to Windows.",
         ),
     ];
     let given = warnings.into_iter().filter(|(applies, _)| *applies);

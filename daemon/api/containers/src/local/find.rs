@@ -41,7 +41,7 @@ impl LocalContainers {
             // It is about to go.
             Some(_) => Error::NotFound(format!("No such container: {wanted}")),
             None => Error::Unavailable(format!(
-                "container {wanted} can't be {done} by this board, which is no manager: ask one that is"
+                "container {wanted} can't be {done} by this board, which is not a manager: send the command to a manager"
             )),
         })
     }
@@ -51,8 +51,8 @@ impl LocalContainers {
 pub(super) fn of_task(container: &LocalContainer, done: &str) -> Error {
     let (name, service) = (container.task.name(), &container.task.origin.service_name);
     Error::Conflict(format!(
-        "container {name} belongs to a task of service {service} and can't be {done} by itself: change the service \
-         (docker service update, scale or rm {service})"
+        "container {name} belongs to a task of service {service} and can't be {done} individually: change the service (docker \
+         service update, scale or rm {service})"
     ))
 }
 

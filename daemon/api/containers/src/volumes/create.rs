@@ -107,7 +107,7 @@ mod tests {
         assert_eq!(create("db", "", "").await, replicated(2));
         assert_eq!(create("db", "replicated", "4g").await, replicated(4));
         for (name, driver, size, says) in [
-            ("db", "replicated", "1g", "can't get smaller"),
+            ("db", "replicated", "1g", "can't shrink"),
             ("db", "local", "", "a replicated volume has this name"),
             (
                 "files",

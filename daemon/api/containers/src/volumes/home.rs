@@ -70,7 +70,7 @@ pub(crate) fn home<'a>(
             false => "the container has to run on".to_owned(),
         };
         return Err(Error::Conflict(format!(
-            "volume {} is on {}, and {why} {}: a container can only have volumes of its own board",
+            "volume {} is on {}, and {why} {}: a container can only use volumes on its own board",
             other.volume.name,
             other.board(),
             node.description.hostname,
@@ -87,8 +87,9 @@ pub(crate) fn home<'a>(
 /// The error for a volume whose board does not answer.
 fn away(one: &ClusterVolume) -> Error {
     Error::Unavailable(format!(
-        "volume {name} is on {board}, which does not answer: with a new one elsewhere its files would be missing. Try again \
-         when {board} is back; if it never will be, go on with a backup (bramble restore --volume {name} --board BOARD) or without the files (bramble volume start-empty {name})",
+        "volume {name} is on {board}, which does not answer: a new volume on another board would be empty. Try again when \
+         {board} is back. If it is gone for good, continue from a backup (bramble restore --volume {name} --board BOARD) or \
+         without the files (bramble volume start-empty {name})",
         name = one.volume.name,
         board = one.board(),
     ))
@@ -98,8 +99,7 @@ fn away(one: &ClusterVolume) -> Error {
 fn warning(one: &ClusterVolume) -> Option<String> {
     let other = one.also_on.first()?;
     Some(format!(
-        "{} boards have a volume {name}: the one on {} is used. The others are as they were \
-         (docker volume inspect {other}/{name})",
+        "{} boards have a volume {name}: the one on {} is used. The others are unchanged (docker volume inspect {other}/{name})",
         one.also_on.len() + 1,
         one.board(),
         name = one.volume.name,
@@ -118,7 +118,7 @@ fn closed(replicated: &[&ClusterVolume], node: &Node) -> Option<Error> {
     let homes = one.homes.iter().map(|node| node.description.hostname.as_str());
     let homes: Vec<&str> = homes.collect();
     Some(Error::Conflict(format!(
-        "volume {name} can be opened on {} now, and the container has to run on {}: a container can only have volumes of its own board",
+        "volume {name} can be opened on {} now, and the container has to run on {}: a container can only use volumes on its own board",
         homes.join(" or "),
         node.description.hostname,
     )))

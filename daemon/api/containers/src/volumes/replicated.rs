@@ -81,7 +81,7 @@ impl Containers {
         match (driver, known) {
             (VolumeDriver::Local, Some(known)) if known.replicated.is_some() => {
                 Err(Error::Conflict(format!(
-                    "create {}: a replicated volume has this name: choose another one",
+                    "create {}: a replicated volume has this name: choose another name",
                     new.name
                 )))
             }
@@ -89,8 +89,8 @@ impl Containers {
             (VolumeDriver::Replicated, Some(known)) => {
                 let Some(state) = &known.replicated else {
                     return Err(Error::Conflict(format!(
-                        "create {name}: board {} has a local volume of this name: choose another one, or make that one replicated, with its \
-                         files (bramble volume replicate {name})",
+                        "create {name}: board {} has a local volume of this name: choose another name, or convert that volume \
+                         with its files (bramble volume replicate {name})",
                         known.board(),
                         name = new.name
                     )));

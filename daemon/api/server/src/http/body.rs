@@ -23,7 +23,7 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(120);
 pub async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, Error> {
     let too_large = || {
         Error::TooLarge(format!(
-            "the request's body is too large: at most {MAX_BODY} bytes"
+            "the request body is too large: the limit is {MAX_BODY} bytes"
         ))
     };
     if announced(headers).is_some_and(|length| length > MAX_BODY as u64) {
@@ -32,7 +32,7 @@ pub async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, Error> {
     match tokio::time::timeout(BODY_TIMEOUT, axum::body::to_bytes(body, MAX_BODY)).await {
         Ok(read) => read.map_err(|_| too_large()),
         Err(_) => Err(Error::Invalid(format!(
-            "the request's body did not arrive within {} seconds",
+            "the request body did not arrive within {} seconds",
             BODY_TIMEOUT.as_secs()
         ))),
     }
@@ -80,7 +80,7 @@ pub fn stream(stream: Stream<Bytes>) -> Body {
 pub async fn whole(body: Stream<Bytes>, most: usize) -> Result<Bytes, Error> {
     let add = |mut all: BytesMut, piece: Bytes| async move {
         if all.len() + piece.len() > most {
-            return Err("the answer is too large".to_owned());
+            return Err("the response is too large".to_owned());
         }
         all.extend_from_slice(&piece);
         Ok(all)

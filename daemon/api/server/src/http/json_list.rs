@@ -80,7 +80,7 @@ pub async fn read_list<T: DeserializeOwned>(mut body: Stream<Bytes>, most: usize
         let piece = piece.map_err(Error::Unavailable)?;
         length = length.saturating_add(piece.len());
         if length > most {
-            return Err(Error::Unavailable("the answer is too large".to_owned()));
+            return Err(Error::Unavailable("the response is too large".to_owned()));
         }
         for byte in piece {
             if !place.divides(byte) {
@@ -95,7 +95,9 @@ pub async fn read_list<T: DeserializeOwned>(mut body: Stream<Bytes>, most: usize
         }
     }
     if !place.ended {
-        return Err(Error::Unavailable("the answer is no whole list".to_owned()));
+        return Err(Error::Unavailable(
+            "the response is not a complete JSON array".to_owned(),
+        ));
     }
     Ok(list)
 }

@@ -83,7 +83,7 @@ impl Query {
         let text = self.text("version").unwrap_or_default();
         let index = text
             .parse()
-            .map_err(|_| Error::Invalid(format!("invalid version '{text}': a number is needed")))?;
+            .map_err(|_| Error::Invalid(format!("invalid version '{text}': expected a number")))?;
         Ok(model::Version { index })
     }
 
@@ -95,7 +95,7 @@ impl Query {
         let number = |key: &str| {
             let text = self.text(key).unwrap_or_default();
             text.parse()
-                .map_err(|_| Error::Invalid(format!("invalid resize {key} '{text}': a number is needed")))
+                .map_err(|_| Error::Invalid(format!("invalid resize {key} '{text}': expected a number")))
         };
         Ok((number("h")?, number("w")?))
     }
@@ -111,7 +111,7 @@ impl Query {
         let time = timestamp(text, &jiff::ZonedDateTime::now());
         time.map(Some).ok_or_else(|| {
             Error::Invalid(format!(
-                "invalid {key} '{text}': seconds since 1970, a time (2024-01-31T12:00:00Z), or how long ago it was (10m)"
+                "invalid {key} '{text}': expected a Unix timestamp, a time (2024-01-31T12:00:00Z) or a duration (10m)"
             ))
         })
     }

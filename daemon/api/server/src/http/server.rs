@@ -108,7 +108,7 @@ pub(crate) async fn accept_each_tcp<S>(
     S: Future<Output = ()> + Send + 'static,
 {
     if let Err(error) = notice_lost_clients(&listener) {
-        tracing::warn!(%error, "clients that vanish will keep their connections");
+        tracing::warn!(%error, "enabling TCP keepalive failed: connections of dead clients will stay open");
     }
     let admit = |(stream, from): (TcpStream, SocketAddr)| {
         let source = Source::new(from.ip(), stream.local_addr().ok()?.ip());

@@ -37,7 +37,7 @@ pub(crate) fn routes() -> Router<ApiState> {
 
 async fn settings(State(state): State<ApiState>) -> Result<Json<Secret>, HttpError> {
     let settings = state.backend.backups().settings().await?;
-    let none = "no backups are set up: bramble backup init names the disk for them, and makes their key";
+    let none = "no backups are set up: run bramble backup init to choose their location and create their key";
     Ok(Json(settings.ok_or_else(|| Error::NotFound(none.to_owned()))?))
 }
 

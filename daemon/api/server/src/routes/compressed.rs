@@ -66,7 +66,7 @@ async fn run(
     mut archive: Stream<Bytes>,
     out: &mpsc::Sender<Result<Bytes, String>>,
 ) -> Result<(), String> {
-    let failed = |error| format!("the board's program {program} can't decompress the archive: {error}");
+    let failed = |error| format!("decompressing the archive with {program} failed: {error}");
     let mut child = Command::new(program)
         .arg("-dc")
         .env("XZ_DEFAULTS", MEMORY_LIMIT)
@@ -148,7 +148,7 @@ mod tests {
         assert_eq!(read(Vec::new()).await.unwrap(), "");
         assert_eq!(read(single(b"BZ")).await.unwrap(), "BZ");
         let error = read(single(&XZ[..20])).await.unwrap_err();
-        assert!(error.contains("program xz can't decompress"), "{error}");
+        assert!(error.contains("with xz failed"), "{error}");
         let broken = vec![Ok(Bytes::copy_from_slice(XZ)), Err("gone".to_owned())];
         assert_eq!(read(broken).await.unwrap_err(), "gone");
         assert_eq!(read(vec![Err("gone".to_owned())]).await.unwrap_err(), "gone");

@@ -34,7 +34,7 @@ pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Jso
         .take_if(|url| !is_admin && url.contains('@'));
     // buildx does not show why a build waits: `docker info` does.
     let starting = state.builds.starting().await;
-    warnings.extend(starting.map(|text| format!("WARNING: a build waits: {text}")));
+    warnings.extend(starting.map(|text| format!("WARNING: a build is waiting: {text}")));
     warnings.extend(missing(facts.limits));
     let mut all = serde_json::Map::new();
     for part in [machine(&facts), engine(&facts), abilities(facts.limits), counts] {
@@ -111,7 +111,7 @@ fn engine(facts: &Facts) -> Value {
     let labels: Vec<String> = engine.labels.iter().flatten().map(label).collect();
     let cleanup = match facts.image_cleanup {
         0 => "never".to_owned(),
-        percent => format!("when more than {percent} % of the card are used"),
+        percent => format!("when more than {percent} % of the card is used"),
     };
     json!({
         "ServerVersion": ENGINE_VERSION,

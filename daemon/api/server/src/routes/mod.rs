@@ -171,7 +171,7 @@ async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> R
             HttpError(Error::Forbidden(text.to_owned())).into_response()
         }
         (None, _) => {
-            let text = "this board is starting and does not know yet whom the cluster lets in: try again in a moment";
+            let text = "this board is starting and has not loaded the cluster's access list yet: try again in a moment";
             HttpError(Error::Unavailable(text.to_owned())).into_response()
         }
     };

@@ -71,7 +71,7 @@ async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
     match (all.pop(), all.len()) {
         (Some(operation), 0) => Ok(operation),
         (Some(_), _) => Err(Error::Invalid(format!(
-            "the ids of several operations begin with {id}"
+            "operation {id} is ambiguous: several IDs have this prefix"
         ))),
         (None, _) => Err(Error::NotFound(format!("operation {id} not found"))),
     }

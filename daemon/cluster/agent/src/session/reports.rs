@@ -71,7 +71,7 @@ impl Session<'_> {
             }
             Ok(_) => Ok(()),
             Err(error) => {
-                tracing::warn!(%error, "describing this board failed");
+                tracing::warn!(%error, "collecting this board's description failed");
                 Ok(())
             }
         }

@@ -17,7 +17,7 @@ pub(super) fn read(text: &[u8], known: impl FnOnce(&TaskId) -> Option<Task>, now
     let sent: Value = serde_json::from_slice(text).unwrap_or_default();
     let id = sent["ID"].as_str().unwrap_or_default();
     let desired_state = sent["DesiredState"].as_str().and_then(TaskState::parse);
-    tracing::warn!(task = id, %error, "a task of the leader can't be read: update this board (bramble update)");
+    tracing::warn!(task = id, %error, "an assigned task is unreadable: update this board (bramble update)");
     if let Some(known) = known(&id.into()) {
         return Some(Task {
             desired_state: desired_state.unwrap_or(known.desired_state),

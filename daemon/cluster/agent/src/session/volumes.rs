@@ -29,7 +29,7 @@ impl VolumeLeader for Leader {
                 Err(Error::Fatal(status.message().to_owned()))
             }
             Err(status) => Err(Error::Temporary(format!(
-                "the leader does not say whether the other copy is outdated: {}",
+                "the leader did not confirm that the other copy is outdated: {}",
                 status.message()
             ))),
         }
@@ -70,7 +70,7 @@ impl Session<'_> {
             volumes.map(|volume| serde_json::from_slice(volume)).collect();
         // Whoever uses one that is not known here gets an empty local volume of its name. Better no tasks than that.
         let volumes = volumes
-            .map_err(|error| Status::data_loss(unreadable("a replicated volume of the managers", &error)))?;
+            .map_err(|error| Status::data_loss(unreadable("a replicated volume's assignment", &error)))?;
         let replication = &self.worker.state.engine.replication;
         replication.assign(volumes, gone, confirmed).await;
         Ok(())

@@ -99,7 +99,7 @@ impl Driver {
 
     /// Makes the task's container again after a power cut, and starts it if it was started before.
     async fn revive(&mut self) {
-        tracing::info!(state = %self.task.status.state, "made again after a power cut");
+        tracing::info!(state = %self.task.status.state, "recreating the container after a power cut");
         // It counts as running all the while; without a process it gets no connections.
         self.task.status.container_status.get_or_insert_default().pid = 0;
         self.worker.report(&self.task).await;
@@ -167,7 +167,8 @@ impl Driver {
     async fn remove(&mut self) -> bool {
         let removed = remove::remove(&self.worker, &self.task, &*self.controller).await;
         if !removed && !self.task.status.state.is_final() {
-            let gone = "its container was removed, as managers had taken the task away from this board";
+            let gone =
+                "the container was removed because the managers had unassigned the task from this board";
             reports::failure(&self.worker, &mut self.task, &Error::Fatal(gone.to_owned())).await;
         }
         removed
@@ -283,7 +284,7 @@ async fn runs(controller: &dyn Controller) -> bool {
         match controller.observe().await {
             Ok(seen) => return seen.running,
             Err(Error::NotFound(_)) => return false,
-            Err(error) => retries.pause("finding out whether a task runs", &error).await,
+            Err(error) => retries.pause("checking whether a task is running", &error).await,
         }
     }
 }
@@ -313,7 +314,7 @@ async fn make_again(worker: &WorkerState, task: &Task, controller: &dyn Controll
             None => return Err(error),
         };
         if last_error.is_news(&error.to_string()) {
-            tracing::warn!(%error, "starting a task again failed, retrying");
+            tracing::warn!(%error, "restarting a task failed, retrying");
         }
         tokio::time::sleep(pause).await;
     }

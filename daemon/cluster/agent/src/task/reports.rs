@@ -28,7 +28,7 @@ pub(crate) fn is_held_back(task: &Task, state: TaskState, fault: Option<&DiskFau
 /// Logs a change of state.
 pub(super) fn log_change(task: &Task, status: &model::TaskStatus) {
     if status.state != task.status.state {
-        tracing::info!(from = %task.status.state, to = %status.state, err = status.err.as_deref(), "task changed its state");
+        tracing::info!(from = %task.status.state, to = %status.state, err = status.err.as_deref(), "task state changed");
     }
 }
 
@@ -67,7 +67,7 @@ pub(super) async fn processes(worker: &WorkerState, task: &Task, controller: &dy
 pub(super) async fn retry(worker: &WorkerState, task: &mut Task, error: &Error) {
     let text = Some(error.to_string());
     if task.status.err != text {
-        tracing::warn!(%error, "the task can't go on yet, retrying");
+        tracing::warn!(%error, "the task is blocked, retrying");
         task.status.err = text;
         task.status.timestamp = (worker.now)();
         worker.report(task).await;

@@ -53,7 +53,7 @@ async fn a_task_waits_for_its_networks_and_says_so() {
     worker.assign(vec![in_net("t")], vec![], true).await;
     assert_eq!(
         error_of(&worker, "t").await,
-        "network onet is not on this board yet: no luck"
+        "network onet is not set up on this board yet: no luck"
     );
     assert_eq!(fake.did("prepare t"), 0);
     assert!(fake.did("apply 13") > 1, "it is tried again");
@@ -80,7 +80,7 @@ async fn a_network_that_can_not_be_applied_holds_up_only_its_own_tasks() {
     comes_to(&worker, "o", TaskState::Running).await;
     assert_eq!(
         error_of(&worker, "t").await,
-        "network onet is not on this board yet: no such kernel"
+        "network onet is not set up on this board yet: no such kernel"
     );
     assert_eq!(fake.did("prepare t"), 0);
     worker.receive_networks(network_map(18)).await;

@@ -29,7 +29,7 @@ pub(super) async fn remove_leftovers(worker: &WorkerState, wanted: impl Fn(&Task
     let executor = &worker.engine.executor;
     let listed = retry(move || async move {
         let leftovers = executor.leftovers().await;
-        leftovers.map_err(|error| format!("listing them: {error}"))
+        leftovers.map_err(|error| format!("listing containers: {error}"))
     });
     let (leftovers, wanted) = (listed.await, &wanted);
     let removals = leftovers.iter().map(|id| {

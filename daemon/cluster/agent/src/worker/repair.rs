@@ -21,7 +21,7 @@ pub(super) async fn repair(worker: Worker) {
             });
             let mended = mended.await;
             if mended.is_ok() {
-                tracing::info!("assignments are on disk again");
+                tracing::info!("assignments are being saved to disk again");
             }
             state.fault.send_replace(mended.err().map(|error| error.fault()));
             // Some ends were held back until now.

@@ -79,7 +79,7 @@ impl Worker {
             let mut is_news = unlisted.len() < before;
             for (id, container) in kept {
                 if let Entry::Vacant(new) = unlisted.entry(id) {
-                    tracing::warn!(task = %new.key(), %container, "the managers don't know this container, and nobody removed it: it stays");
+                    tracing::warn!(task = %new.key(), %container, "keeping a container that the managers don't know and have not removed");
                     new.insert(None);
                     is_news = true;
                 }

@@ -19,13 +19,13 @@ pub(super) fn with_free_subnets(
         Err(Error::precondition(match is_member {
             true => format!("its network {name} can't be restored: {why}"),
             false => format!(
-                "network {name} of this board can't join the swarm: {why}. Remove it first (docker network rm {name}), and make it anew \
-                 in the swarm"
+                "network {name} of this board can't join the swarm: {why}. Remove it first (docker network rm {name}), and \
+                 recreate it in the swarm"
             ),
         }))
     };
     if network.is_ingress() {
-        return refuse("the swarm has a routing mesh".to_owned());
+        return refuse("the swarm already has an ingress network".to_owned());
     }
     let Some(subnet) = network.subnet() else {
         return Ok(network.clone());
@@ -37,18 +37,21 @@ pub(super) fn with_free_subnets(
     let mut others = view.networks();
     if network.lan().is_some() {
         return match others.find(|other| other.subnet().is_some_and(|other| other.overlaps(subnet))) {
-            Some(other) => refuse(format!("network {} has the subnet {subnet} too", other.spec.name)),
+            Some(other) => refuse(format!(
+                "network {} overlaps its subnet {subnet}",
+                other.spec.name
+            )),
             None => Ok(network.clone()),
         };
     }
     if let Some(other) = others.find(|other| other.vni().is_some() && other.vni() == network.vni()) {
-        return refuse(format!("network {} has its VXLAN number", other.spec.name));
+        return refuse(format!("network {} has the same VXLAN ID", other.spec.name));
     }
     if let Some(both) = network
         .dual_stack()
         .filter(|both| taken.overlaps_ipv6(both.subnet()))
     {
-        return refuse(format!("the subnet {} is taken", both.subnet()));
+        return refuse(format!("subnet {} is already in use", both.subnet()));
     }
     if !taken.overlaps(subnet) {
         return Ok(network.clone());
@@ -56,7 +59,7 @@ pub(super) fn with_free_subnets(
     let cluster = view.cluster().map(|cluster| &**cluster);
     match plan::with_free_subnet(network, taken, cluster) {
         Some(network) => Ok(network),
-        None => refuse(format!("the subnet {subnet} is taken")),
+        None => refuse(format!("subnet {subnet} is already in use")),
     }
 }
 
@@ -79,7 +82,7 @@ pub(super) fn check(
         }))
     };
     if service.standalone.is_none() || !task.is_standalone() || task.service_id != service.id {
-        return refuse("it was not made by docker run".to_owned());
+        return refuse("it was not created by docker run".to_owned());
     }
     let configs = service
         .spec
@@ -98,7 +101,7 @@ pub(super) fn check(
         ..Task::default()
     };
     if FileKey::of(task).chain(FileKey::of(&next)).any(reads) {
-        return refuse("it reads secrets or configs".to_owned());
+        return refuse("it uses secrets or configs".to_owned());
     }
     // The same board may have joined before, and was cut off then.
     let is_own = |id: &NodeId| {
@@ -121,13 +124,13 @@ pub(super) fn check(
         .task(&task.id)
         .is_some_and(|known| known.service_id != service.id);
     if of_users || of_other_service || holders.any(|holder| !is_own(holder)) {
-        return refuse("another board has one with its id".to_owned());
+        return refuse("its ID is already in use elsewhere in the swarm".to_owned());
     }
     let has_ranges = service.has_port_ranges() || task.has_port_ranges();
     if let Some(manager) = view.manager_before(Format::PortRanges).filter(|_| has_ranges) {
         let manager = &manager.description.hostname;
         return refuse(format!(
-            "it has a range of ports, which needs an update of manager {manager} (bramble update)"
+            "it publishes a port range, which requires an update of manager {manager} (bramble update)"
         ));
     }
     let mut spec = service.spec.clone();

@@ -95,7 +95,7 @@ pub fn adopt(view: &View, me: &NodeId, board: &JoiningBoard, now: Timestamp) -> 
             let same = (known.vni(), known.meta.created_at) == (network.vni(), network.meta.created_at);
             if !same {
                 return Err(Error::Conflict(format!(
-                    "network {} is another one here",
+                    "the swarm has a different network with the ID {}",
                     network.id
                 )));
             }

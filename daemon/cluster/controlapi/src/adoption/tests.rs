@@ -284,11 +284,11 @@ fn what_is_not_the_board_s_own_is_refused() {
             let configs = &mut all.containers[0].0.spec.task_template.networks;
             configs.as_mut().unwrap()[0].target = Some("shared".to_owned());
         }),
-        ("another one here", |all| all.networks[0].id = "shared".into()),
-        ("not made by docker run", |all| {
+        ("a different network", |all| all.networks[0].id = "shared".into()),
+        ("not created by docker run", |all| {
             all.containers[0].0.standalone = None
         }),
-        ("another board", |all| {
+        ("ID is already in use", |all| {
             all.containers[0].0.id = "there-id".into();
             all.containers[0].1.service_id = "there-id".into();
         }),
@@ -309,10 +309,10 @@ fn what_is_not_the_board_s_own_is_refused() {
             let endpoint = &mut all.containers[0].0.spec.endpoint_spec;
             endpoint.get_or_insert_default().ports = Some(vec![port]);
         }),
-        ("prefixes of 8 to 29 bits", |all| {
+        ("must have 8 to 29 bits", |all| {
             all.networks[0] = network("own-id", "own", "10.0.7.0/31", 5000);
         }),
-        ("subnet 10.0.9.0/24 is taken", |all| {
+        ("subnet 10.0.9.0/24 is already in use", |all| {
             all.networks[0] = network("own-id", "own", "10.0.9.0/24", 5000);
             all.networks[0].spec.ipam_options = all.networks[0].ipam_options.clone();
         }),
@@ -334,5 +334,5 @@ fn a_task_that_waits_for_a_node_is_not_taken_over() {
         ..Task::default()
     });
     let refused = join(&cluster(&there), &brought()).unwrap_err().to_string();
-    assert!(refused.contains("has one with its id"), "{refused}");
+    assert!(refused.contains("ID is already in use"), "{refused}");
 }

@@ -64,7 +64,10 @@ fn of_damage(secret: &Secret) -> Option<Condition> {
         ConditionKind::BackupDamaged,
         format!("the last check found damage: {damage}"),
     );
-    Some(condition.advise("run bramble backup, then bramble backup check; replace the disk if damage recurs"))
+    Some(
+        condition
+            .advise("run bramble backup, then bramble backup check; replace the disk if the damage recurs"),
+    )
 }
 
 fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
@@ -78,7 +81,7 @@ fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
         return Some(
             failed
                 .since(last)
-                .advise("remove the cause, then run bramble backup"),
+                .advise("fix the cause, then run bramble backup"),
         );
     }
     let schedule = Schedule::parse(label(backup_secret::SCHEDULE)?).ok()?;
@@ -121,11 +124,11 @@ fn of_unsaved_volumes(
     let (text, advice) = match is_set_up {
         false => (
             "these volumes have no backup",
-            "bramble backup init sets backups up",
+            "set up backups with bramble backup init",
         ),
         // Earlier releases did not record their backups.
         true => (
-            "no whole backup is recorded of these volumes",
+            "no complete backup is recorded for these volumes",
             "run bramble backup",
         ),
     };

@@ -47,8 +47,7 @@ fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
     }
     let services = inputs.view.services().map(|service| &**service);
     if node.protocol() < Protocol::V2 && !model::ranges_fit_unfolded(services) {
-        let message =
-            "its release is too old for so many published ports: it does not answer at ranges of ports";
+        let message = "its release is too old for this many published ports: it does not serve port ranges";
         found.push(
             Condition::new(ConditionKind::RangesUnserved, message).advise("update it: \"bramble update\""),
         );
@@ -65,22 +64,22 @@ fn of_down_board(inputs: &Inputs<'_>, node: &Node, since: Timestamp) -> Vec<Cond
     }
     let clock = inputs.wrong_clocks.contains(&node.id).then(|| {
         let clock = Condition::new(ConditionKind::Clock, "its clock may be wrong").since(since);
-        clock.advise("\"docker info\" on that board says more")
+        clock.advise("run \"docker info\" on that board for details")
     });
     std::iter::once(condition).chain(clock).collect()
 }
 
 fn down() -> Condition {
     Condition::new(ConditionKind::BoardDown, "the board does not answer").advise(
-        "check its power and its cable. Its services run on other boards meanwhile if they can. If it is gone for good, \
-         \"docker node rm\" removes it",
+        "check its power and network cable. Meanwhile its services run on other boards where possible. If the board is gone for \
+         good, remove it with \"docker node rm\"",
     )
 }
 
 fn restarting() -> Condition {
     Condition::new(ConditionKind::BoardDown, "the board restarts for its update")
         .with_severity(Severity::Hint)
-        .advise("this takes a few minutes. If the board stays away, look at its screen")
+        .advise("this takes a few minutes. If the board does not come back, check its console")
 }
 
 /// The conditions that the nodes in an earlier release's `GET /nodes` show.

@@ -16,7 +16,7 @@ pub(super) fn waits(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
             .services()
             .find(|service| service.spec.name == wait.service);
         let id = service.map_or("", |service| service.id.as_str());
-        let condition = Condition::new(ConditionKind::WaitsForData, format!("it waits: {}", wait.message));
+        let condition = Condition::new(ConditionKind::WaitsForData, format!("waiting: {}", wait.message));
         let condition = condition
             .about(Subject::new(SubjectKind::Service, wait.service, id))
             .since(wait.since);
@@ -81,12 +81,13 @@ fn twins(inputs: &Inputs<'_>, volume: &LocalVolume) -> Option<Condition> {
     }
     let boards: Vec<String> = twins.iter().map(|copy| copy.board.clone()).collect();
     let message = format!(
-        "the volume is on {}, and there are other files under its name on {}",
+        "the volume is on {}, but a different volume with the same name exists on {}",
         primary.board,
         first_names(&boards)
     );
     let advice = format!(
-        "\"docker volume rm {board}/{name}\" removes the files on {board}, \"bramble volume use {name} {board}\" makes them the volume"
+        "\"docker volume rm {board}/{name}\" removes the files on {board}, \"bramble volume use {name} {board}\" switches the \
+         volume to them"
     );
     let since = twins
         .iter()
@@ -113,9 +114,9 @@ fn superseded(inputs: &Inputs<'_>, volume: &LocalVolume, copy: &LocalCopy) -> Op
             "{board} keeps files that were superseded by those on {}",
             primary.board
         ),
-        None => format!("{board} keeps files that the cluster went on without"),
+        None => format!("{board} keeps old files of the volume that the cluster no longer uses"),
     };
-    let go_back = format!("\"bramble volume use {name} {board}\" goes back to them");
+    let go_back = format!("\"bramble volume use {name} {board}\" switches back to them");
     let condition = Condition::new(ConditionKind::VolumeSuperseded, message);
     Some(match volume.is_folder() {
         // Bramble never removes a folder of a board, and does not learn when a user has.

@@ -94,12 +94,12 @@ impl Unknown {
         let (severity, message, advice) = match self {
             Self::NoLeader => (
                 Severity::Warning,
-                "no leader answers, so only this board's conditions are known",
+                "no leader is reachable, so only this board's conditions are shown",
                 "ask another board",
             ),
             Self::NotTrusted => (
                 Severity::Hint,
-                "this worker may not ask about the cluster, so only its own conditions are known",
+                "this worker may not query the cluster, so only its own conditions are shown",
                 "ask a manager",
             ),
             Self::EarlierLeader => (

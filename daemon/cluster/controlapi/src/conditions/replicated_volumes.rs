@@ -23,8 +23,11 @@ pub(super) fn conditions(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Conditi
                 .filter_map(|copy| of_report(inputs, volume, &copy.node)),
         );
         if let Some(obstacle) = move_obstacle(inputs.view, inputs.reports, volume, inputs.now, rng) {
-            let blocked = Condition::new(ConditionKind::MoveBlocked, format!("its move waits: {obstacle}"));
-            found.push(blocked.advise("remove the cause, or move the volume to another board"));
+            let blocked = Condition::new(
+                ConditionKind::MoveBlocked,
+                format!("its move is blocked: {obstacle}"),
+            );
+            found.push(blocked.advise("fix the cause, or move the volume to another board"));
         }
         let subject = Subject::volume(&volume.spec.name);
         all.extend(found.into_iter().map(|one| one.about(subject.clone())));
@@ -63,7 +66,7 @@ fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Conditi
         .find(|copy| !inputs.is_gone(&copy.node) && !copy.has_nothing(report(inputs, volume, &copy.node)));
     let way_on = match outdated.map(|copy| inputs.board_name(&copy.node)) {
         Some(board) => format!(
-            "\"bramble volume accept-outdated {} --board {board}\" goes on with the older files there",
+            "\"bramble volume accept-outdated {} --board {board}\" continues with that board's older files",
             volume.spec.name
         ),
         None => "\"bramble restore --lost\" restores the last backup".to_owned(),
@@ -78,7 +81,7 @@ fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Conditi
     let since = complete().filter_map(|copy| down_since(inputs, &copy.node)).max();
     let condition = Condition::new(
         ConditionKind::VolumeUnavailable,
-        "no board that is up has all of its files",
+        "no running board has a complete copy",
     );
     Some(condition.since(since).advise(advice))
 }
@@ -97,12 +100,14 @@ fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition>
     let degraded = |why: String| {
         Condition::new(
             ConditionKind::VolumeDegraded,
-            format!("{usable} of {wanted} copies can be used: {why}"),
+            format!("{usable} of {wanted} copies are usable: {why}"),
         )
     };
     let Some(copy) = volume.copies.iter().find(|copy| !is_usable(inputs, copy)) else {
         let why = missing_copy(inputs.view, inputs.reports, volume)?;
-        return Some(degraded(why).advise("add a board that can hold a copy, or make room on one"));
+        return Some(
+            degraded(why).advise("add a board that can hold a copy, or free space on an existing board"),
+        );
     };
     let board = inputs.board_name(&copy.node);
     if inputs.is_gone(&copy.node) {
@@ -115,12 +120,12 @@ fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition>
     let condition = match copy.since {
         Some(since) => degraded(format!("the copy on {board} is behind")).since(since),
         // A new copy is expected to be empty at first.
-        None => degraded(format!("{board} is getting its copy"))
+        None => degraded(format!("the copy on {board} is still synchronizing"))
             .since(copy.placed)
             .with_severity(Severity::Hint),
     };
     Some(condition.advise(format!(
-        "\"docker volume inspect {}\" shows how far it is",
+        "\"docker volume inspect {}\" shows the progress",
         volume.spec.name
     )))
 }
@@ -133,9 +138,9 @@ fn of_report(inputs: &Inputs<'_>, volume: &ReplicatedVolume, node: &NodeId) -> O
     }
     report.full.then(|| {
         let advice = format!(
-            "remove files, or make it larger: \"docker volume create --driver replicated --opt size=SIZE {}\"",
+            "remove files, or enlarge the volume: \"docker volume create --driver replicated --opt size=SIZE {}\"",
             volume.spec.name
         );
-        Condition::new(ConditionKind::VolumeFull, "it is full").advise(advice)
+        Condition::new(ConditionKind::VolumeFull, "the volume is full").advise(advice)
     })
 }

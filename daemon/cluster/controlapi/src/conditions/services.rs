@@ -61,9 +61,12 @@ fn failing_tasks(inputs: &Inputs<'_>, service: &Service) -> Option<Condition> {
     let (since, error) = failing.min()?;
     let wanted = service.spec.replicas().unwrap_or(replicas.len() as u64);
     let (severity, state) = match healthy {
-        _ if service.spec.is_job() => (Severity::Warning, "its last run is not done".to_owned()),
+        _ if service.spec.is_job() => (Severity::Warning, "its last run did not complete".to_owned()),
         0 => (Severity::Critical, "it does not run".to_owned()),
-        _ => (Severity::Warning, format!("{healthy} of {wanted} tasks run")),
+        _ => (
+            Severity::Warning,
+            format!("{healthy} of {wanted} tasks are running"),
+        ),
     };
     let name = &service.spec.name;
     let condition = Condition::new(ConditionKind::TasksFailing, format!("{state}: {error}"));
@@ -136,9 +139,9 @@ fn paused_update(service: &Service) -> Option<Condition> {
     let (status, name) = (service.update_status.as_ref()?, &service.spec.name);
     let advice = match status.state {
         UpdateState::Paused => {
-            format!("correct the service by another update, or run \"docker service rollback {name}\"")
+            format!("fix the service with another update, or run \"docker service rollback {name}\"")
         }
-        UpdateState::RollbackPaused => "correct the service by another update".to_owned(),
+        UpdateState::RollbackPaused => "fix the service with another update".to_owned(),
         _ => return None,
     };
     let message = match status.message.as_str() {

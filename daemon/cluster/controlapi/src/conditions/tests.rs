@@ -260,7 +260,7 @@ fn a_failed_job_is_a_warning_until_a_retry_completes() {
     });
     assert_eq!(
         cluster.one(TasksFailing, 30).message,
-        "its last run is not done: exit 1"
+        "its last run did not complete: exit 1"
     );
     cluster.task(0, 40, TaskState::Complete, of_run);
     assert_eq!(cluster.kinds(50), []);
@@ -289,7 +289,7 @@ fn a_replicated_volume_is_degraded_and_then_unavailable() {
     cluster.goes_down("n2", 10);
     assert_eq!(
         cluster.one(VolumeDegraded, 20).message,
-        "1 of 2 copies can be used: board-2 is down"
+        "1 of 2 copies are usable: board-2 is down"
     );
     cluster.goes_down("n1", 30);
     let found = cluster.one(VolumeUnavailable, 40);
@@ -420,7 +420,7 @@ fn twins_are_named_unless_each_board_is_meant_to_have_its_own_volume() {
         assert!(
             found
                 .message
-                .ends_with("on board-2, and there are other files under its name on board-1")
+                .ends_with("on board-2, but a different volume with the same name exists on board-1")
         );
         assert!(found.advice.contains("docker volume rm board-1/rows"));
         Some(found.severity)

@@ -22,7 +22,7 @@ pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Error> {
         && !view.networks().any(|network| network.is_ingress())
     {
         return Err(Error::precondition(
-            "service needs ingress network, but no ingress network is present: make one (docker network create --driver \
+            "service needs ingress network, but no ingress network is present: create one (docker network create --driver \
              overlay --ingress ingress)",
         ));
     }
@@ -33,19 +33,19 @@ pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Error> {
             attachment(view, network)?;
             if !seen.insert(network.target().to_owned()) {
                 return Err(Error::invalid(format!(
-                    "network {} is named twice",
+                    "network {} is specified twice",
                     network.target()
                 )));
             }
         }
         if seen.contains("host") && seen.len() > 1 {
             return Err(Error::invalid(
-                "a task on the network host can't be in other networks",
+                "a task on the host network can't be attached to other networks",
             ));
         }
         if seen.contains("host") && publishes {
             return Err(Error::invalid(
-                "EndpointSpec: a service on the network host can't publish ports with ingress mode: use mode=host",
+                "EndpointSpec: a service on the host network can't publish ports with ingress mode: use mode=host",
             ));
         }
     }
@@ -81,7 +81,7 @@ pub(super) fn attachment(view: &View, config: &mut NetworkAttachmentConfig) -> R
         }
     }
     match config.target() {
-        "" => return Err(Error::invalid("TaskSpec: a network without a name")),
+        "" => return Err(Error::invalid("TaskSpec: network attachment without a name")),
         "bridge" | "host" => return Ok(()),
         // Only standalone containers have such settings.
         "none" if config.endpoint.is_some() => return Ok(()),

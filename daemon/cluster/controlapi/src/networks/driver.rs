@@ -29,7 +29,7 @@ pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Error> {
         .unwrap_or_default();
     if !matches!(name, "overlay" | "bridge" | "macvlan" | "ipvlan" | "") {
         return Err(Error::Unimplemented(format!(
-            "networks of the driver {name} can't be made here: use --driver overlay"
+            "network driver {name} is not supported: use --driver overlay"
         )));
     }
     let options = driver.and_then(|driver| driver.options.as_ref());
@@ -38,7 +38,7 @@ pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Error> {
             MTU_OPTION if value.parse().is_ok_and(|mtu: u16| MTUS.contains(&mtu)) => {}
             MTU_OPTION => {
                 return Err(Error::invalid(format!(
-                    "invalid {MTU_OPTION} {value}: 576 to 9000 bytes are possible"
+                    "invalid {MTU_OPTION} {value}: must be 576 to 9000 bytes"
                 )));
             }
             ENCRYPTED_OPTION if matches!(value.as_str(), "" | "true" | "1" | "false" | "0") => {}
@@ -74,8 +74,8 @@ pub(super) fn encryption(view: &View, name: &str) -> Result<(), Error> {
         String::new()
     };
     Err(Error::precondition(format!(
-        "network {name} can't be encrypted: the kernels of all boards ({}{more}) are without WireGuard. Nothing is carried \
-         in the clear instead: load the kernel module wireguard on boards, or leave --opt encrypted out",
+        "network {name} can't be encrypted: the kernels of all boards ({}{more}) are without WireGuard, and traffic never falls \
+         back to plaintext. Load the kernel module wireguard on the boards, or omit --opt encrypted",
         boards.join(", ")
     )))
 }

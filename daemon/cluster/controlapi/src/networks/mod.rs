@@ -77,7 +77,7 @@ fn mesh(view: &View, network: &Network) -> Result<(), Error> {
     ];
     match refused.into_iter().find(|(asked, _)| *asked) {
         Some((_, option)) => Err(Error::Unimplemented(format!(
-            "an ingress network can't have {option} here: ports are published by IPv4, to anybody who reaches a board"
+            "an ingress network does not support {option}: ports are published over IPv4, to any client that can reach a board"
         ))),
         None => Ok(()),
     }

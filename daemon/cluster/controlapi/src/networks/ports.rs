@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 fn of_cluster(view: &View) -> impl Iterator<Item = ((PortProtocol, u16), &'static str)> {
     let listening = view.nodes().filter_map(|node| node.membership.address);
     let members = listening.map(|address| (PortProtocol::Tcp, address.port()));
-    let members = members.map(|port| (port, "its members talk to each other there"));
+    let members = members.map(|port| (port, "nodes use it to communicate"));
     let networks = [
         model::network_map::TUNNEL_PORT,
         model::network_map::WIREGUARD_PORT,
     ]
     .map(|port| (PortProtocol::Udp, port));
-    members.chain(networks.map(|port| (port, "its overlay networks use it")))
+    members.chain(networks.map(|port| (port, "overlay networks use it")))
 }
 
 /// No two services may publish one port: Swarm's rules and words. Standalone containers may, for only one of them can run with it.

@@ -19,7 +19,7 @@ pub fn references(container: &ContainerSpec) -> Result<(), Error> {
     let configs = container.configs.iter().flatten();
     if configs.clone().any(|used| used.runtime.is_some()) {
         return Err(Error::Unimplemented(
-            "configs for the runtime (credential specs of Windows) can't be used here".to_owned(),
+            "runtime configs (Windows credential specs) are not supported".to_owned(),
         ));
     }
     distinct::<Config>(configs.map(|used| {

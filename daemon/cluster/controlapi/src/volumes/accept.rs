@@ -31,7 +31,7 @@ pub fn accept_outdated(
     let lacks_some = |node: &NodeId| report(node).is_some_and(|report| report.mixed || report.behind);
     if copy.state == CopyState::InStep && !lacks_some(&copy.node) {
         return Err(Error::precondition(format!(
-            "the copy of volume {name} on board {board} has everything: there is nothing to accept"
+            "the copy of volume {name} on board {board} is up to date: there is nothing to accept"
         )));
     }
     let others = old.copies.iter().filter(|other| other.node != copy.node);
@@ -39,14 +39,14 @@ pub fn accept_outdated(
     let mut whole = others.filter(|other| other.state == CopyState::InStep && !lacks_some(&other.node));
     if let Some(other) = whole.find(|other| !reports.is_down(&other.node)) {
         return Err(Error::precondition(format!(
-            "board {} has everything of volume {name} and is not down: tasks that use the volume can run there",
+            "board {} has an up-to-date copy of volume {name} and is not down: tasks that use the volume can run there",
             host(&other.node)
         )));
     }
     if copy.has_nothing(report(&copy.node)) {
         return Err(Error::precondition(format!(
-            "the copy of volume {name} on board {board} was never complete, or has lost its files: if no other board has some, restore \
-             the last backup (bramble restore --lost)"
+            "the copy of volume {name} on board {board} was never complete, or has lost its files: if no other board has a copy, \
+             restore the last backup (bramble restore --lost)"
         )));
     }
     // It is not known when this copy had everything.

@@ -22,7 +22,7 @@ pub fn replace_lost(
     let report = |node: &NodeId| reports.volumes.get(node)?.copies.get(lost);
     if !old.is_lost(is_gone, report) {
         let text = format!(
-            "volume {name} is not lost: a board with files of it may be there (docker volume inspect {name})",
+            "volume {name} is not lost: a board with a copy may still be available (docker volume inspect {name})",
             name = old.spec.name
         );
         // Managers that have just taken over have not heard of all boards yet. Whoever asks may try again.

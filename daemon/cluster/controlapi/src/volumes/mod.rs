@@ -47,7 +47,7 @@ pub fn create(
     let keys = view.cluster_keys();
     if keys.is_some_and(|keys| keys.removed_volumes.contains(id)) {
         return Err(Error::exists(format!(
-            "volume {} was made by an earlier try of this request, and removed since",
+            "volume {} was created by an earlier attempt of this request, and has since been removed",
             spec.name
         )));
     }
@@ -62,7 +62,9 @@ pub fn create(
     let first = u16::try_from(rng.next_u64() % u64::from(MAX_VOLUMES)).unwrap_or_default();
     let mut numbers = (first..MAX_VOLUMES).chain(0..first).map(|number| number + 1);
     let number = numbers.find(is_free).ok_or_else(|| {
-        Error::precondition(format!("a cluster has {MAX_VOLUMES} replicated volumes at most"))
+        Error::precondition(format!(
+            "a cluster can have at most {MAX_VOLUMES} replicated volumes"
+        ))
     })?;
     let volume = ReplicatedVolume {
         id: id.clone(),
@@ -96,7 +98,7 @@ pub fn update(
     }
     if spec.size < old.spec.size {
         return Err(Error::invalid(format!(
-            "volume {} has {} and can't get smaller: create another one and copy its files there",
+            "volume {} has {} and can't shrink: create a smaller volume and copy the files into it",
             old.spec.name,
             room::in_words(old.spec.size)
         )));
@@ -121,7 +123,7 @@ fn may_rename(view: &View, volume: &ReplicatedVolume, name: &str) -> Result<(), 
     let mut users = users(view, &volume.spec.name);
     if volume.writer.is_some() || volume.closing.is_some() || users.next().is_some() {
         return Err(Error::Conflict(format!(
-            "rename {}: the volume is in use, or was so a moment ago",
+            "rename {}: the volume is in use, or was in use a moment ago",
             volume.spec.name
         )));
     }
@@ -225,8 +227,8 @@ pub(crate) fn others_in_step(view: &View, node: &NodeId) -> Result<(), Error> {
     match view.volumes().find(is_last) {
         None => Ok(()),
         Some(volume) => Err(Error::precondition(format!(
-            "node {node} has the only copy of volume {} that is in step: wait until another node has one, or lose the volume by \
-             force (docker node rm --force)",
+            "node {node} has the only copy of volume {} that is in step: wait until another node has one, or force the removal \
+             and lose the volume (docker node rm --force)",
             volume.spec.name
         ))),
     }

@@ -131,8 +131,8 @@ fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<Replic
         // Its programs would begin without their files.
         (REPLICATED, Some(node)) => {
             return Err(Error::Conflict(format!(
-                "board {} has a local volume {name}, and a replicated one would be empty. To keep its files: bramble volume replicate {name}. \
-                 If you don't need them: docker volume rm {name}",
+                "board {} has a local volume {name}, and a new replicated volume would start empty. To keep the files: bramble \
+                 volume replicate {name}. To discard them: docker volume rm {name}",
                 node.description.hostname
             )));
         }

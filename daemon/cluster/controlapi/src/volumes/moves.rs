@@ -73,7 +73,7 @@ fn obstacle(
     }
     if node.spec.availability != Availability::Active {
         return Some(format!(
-            "{board} takes no tasks now (docker node update --availability active {board})"
+            "{board} does not accept tasks (docker node update --availability active {board})"
         ));
     }
     if !node.description.replicates_volumes() {
@@ -81,14 +81,16 @@ fn obstacle(
     }
     let report = reports.nodes.get(&node.id);
     if let Some(unfit) = report.and_then(|report| report.unfit.as_ref()) {
-        return Some(format!("{board} is not well ({})", unfit.text));
+        return Some(format!("{board} is unhealthy ({})", unfit.text));
     }
     let reported = reports.volumes.get(&node.id);
     if let Some(reported) = reported.filter(|reported| reported.room < size)
         && volume.copy_on(&node.id).is_none()
     {
         let (size, left) = (room::in_words(size), room::in_words(reported.room));
-        return Some(format!("{board} has no room for {size}: it has {left}"));
+        return Some(format!(
+            "{board} has no room for {size}: only {left} is available"
+        ));
     }
     plan::move_obstacle(view, reports, &volume.id, &node.id, now, rng)
 }

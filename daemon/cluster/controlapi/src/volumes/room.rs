@@ -9,7 +9,7 @@ use state::View;
 fn check_size(size: u64) -> Result<(), Error> {
     match size > MAX_VOLUME_SIZE {
         true => Err(Error::invalid(format!(
-            "a replicated volume can't have {}: the largest size is 1t",
+            "invalid size {} for a replicated volume: the maximum is 1t",
             in_words(size)
         ))),
         false => Ok(()),
@@ -26,8 +26,8 @@ pub(super) fn for_new(view: &View, reports: &Reports, spec: &ReplicatedVolumeSpe
         .collect();
     if boards.is_empty() {
         return Err(Error::precondition(
-            "no board can hold replicated volumes: they need the kernel's module drbd and the package drbd-utils, which Bramble's image \
-             has",
+            "no board can hold replicated volumes: they require the kernel module drbd and the package drbd-utils, both included \
+             in Bramble's image",
         ));
     }
     let rooms = boards.iter().map(|node| {
@@ -36,7 +36,7 @@ pub(super) fn for_new(view: &View, reports: &Reports, spec: &ReplicatedVolumeSpe
     });
     match rooms.max_by_key(|(room, _)| *room) {
         Some((room, node)) if room < spec.size => Err(Error::precondition(format!(
-            "no board has room for {}: the most is {} on {}",
+            "no board has room for {}: the largest available space is {} on {}",
             in_words(spec.size),
             in_words(room),
             node.description.hostname
@@ -64,7 +64,7 @@ pub(super) fn for_growth(
             .filter(|reported| reported.room < more);
         if let (Some(reported), Some(node)) = (reported, view.node(&copy.node)) {
             return Err(Error::precondition(format!(
-                "board {} has no room for another {} of volume {}: it has {}",
+                "board {} has no room for another {} of volume {}: only {} is available",
                 node.description.hostname,
                 in_words(more),
                 volume.spec.name,
@@ -99,7 +99,7 @@ pub fn missing_copy(view: &View, reports: &Reports, volume: &ReplicatedVolume) -
             && report.is_some_and(|report| report.state == NodeState::Ready)
     });
     if boards.is_empty() {
-        return Some(format!("no {board} that can hold one is there and takes tasks"));
+        return Some(format!("no {board} that can hold a copy is up and accepts tasks"));
     }
     let unfit = |node: &Node| {
         reports
@@ -111,7 +111,7 @@ pub fn missing_copy(view: &View, reports: &Reports, volume: &ReplicatedVolume) -
     boards.retain(|node| unfit(node).is_none());
     if let Some((node, unfit)) = ailing.filter(|_| boards.is_empty()) {
         return Some(format!(
-            "{} is not well ({})",
+            "{} is unhealthy ({})",
             node.description.hostname, unfit.text
         ));
     }
@@ -121,7 +121,7 @@ pub fn missing_copy(view: &View, reports: &Reports, volume: &ReplicatedVolume) -
     let (room, node) = rooms.max_by_key(|(room, _)| *room)?;
     (room < volume.spec.size).then(|| {
         format!(
-            "no {board} has room for {}: the most is {} on {}",
+            "no {board} has room for {}: the largest available space is {} on {}",
             in_words(volume.spec.size),
             in_words(room),
             node.description.hostname

@@ -91,12 +91,12 @@ fn a_volume_that_no_board_can_hold_is_refused_with_the_most_that_there_is() {
     let refused = made(&view, &reports, spec("db", "size=5g")).unwrap_err();
     assert_eq!(
         refused,
-        "no board has room for 5.0 GiB: the most is 4.0 GiB on board-1"
+        "no board has room for 5.0 GiB: the largest available space is 4.0 GiB on board-1"
     );
     let refused = made(&view, &Reports::default(), spec("db", "size=1.5t")).unwrap_err();
     assert_eq!(
         refused,
-        "a replicated volume can't have 1536.0 GiB: the largest size is 1t"
+        "invalid size 1536.0 GiB for a replicated volume: the maximum is 1t"
     );
     let bare = |node: &mut Node| node.description.engine.plugins = None;
     let view = edited(&edited(&view, "n1", bare), "n2", bare);
@@ -162,9 +162,9 @@ fn a_volume_grows_where_there_is_room_and_never_gets_smaller() {
         "{refused}"
     );
     let refused = sized("size=1g").unwrap_err();
-    assert!(refused.contains("has 2.0 GiB and can't get smaller"), "{refused}");
+    assert!(refused.contains("has 2.0 GiB and can't shrink"), "{refused}");
     let refused = sized("size=1.5t").unwrap_err();
-    assert!(refused.contains("the largest size is 1t"), "{refused}");
+    assert!(refused.contains("the maximum is 1t"), "{refused}");
 }
 
 /// A service that mounts `db`, with a driver.

@@ -27,7 +27,7 @@ pub(super) async fn run(
     loop {
         let patience = grace(&inner.store.view());
         let message = match tokio::time::timeout(patience, incoming.message()).await {
-            Err(_) => return Status::deadline_exceeded("silent for three heartbeats"),
+            Err(_) => return Status::deadline_exceeded("the node missed three heartbeats"),
             Ok(Err(status)) => return status,
             Ok(Ok(None)) => return Status::ok("ended by the node"),
             Ok(Ok(Some(message))) => message,
@@ -88,7 +88,7 @@ fn parse(statuses: proto::Statuses) -> Vec<(TaskId, TaskStatus)> {
     let parse = |status: proto::Status| match serde_json::from_slice(&status.status) {
         Ok(read) => Some((status.task.into(), read)),
         Err(error) => {
-            tracing::warn!(task = status.task, %error, "ignored a task's status that can't be read");
+            tracing::warn!(task = status.task, %error, "ignored an unreadable task status");
             None
         }
     };

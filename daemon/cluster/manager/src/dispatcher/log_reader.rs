@@ -32,7 +32,7 @@ impl Manager {
             let last = tokio::select! {
                 last = reader.run(&out) => last,
                 () = out.closed() => None,
-                () = epoch_over => Some("the leader changed: ask again".to_owned()),
+                () = epoch_over => Some("the leader changed: try again".to_owned()),
             };
             reader.stop();
             if let Some(error) = last {
@@ -243,7 +243,7 @@ impl<'a> LogReader<'a> {
             LogEvent::End(outcome) => {
                 let asked = self.open.remove(&subscription)?;
                 if let Err(error) = outcome {
-                    tracing::info!(node = %asked.group.node, %error, "a node could not send all lines of logs");
+                    tracing::info!(node = %asked.group.node, %error, "a node sent incomplete logs");
                     // A follower's request has no end at which to tell.
                     if !self.options.follow {
                         self.lacking.insert(error);

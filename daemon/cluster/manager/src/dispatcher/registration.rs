@@ -27,7 +27,7 @@ pub(super) async fn resolve_copied_card(
         return Ok(());
     };
     let copy = Status::failed_precondition(
-        "another machine that is on is this node already: this board's card is a copy of that one's",
+        "another running machine already has this node's identity: this board's card is a clone of that machine's card",
     );
     let voters = inner.store.status().borrow().members.len();
     let votes = voters > 1
@@ -38,7 +38,7 @@ pub(super) async fn resolve_copied_card(
             .is_some_and(|raft_report| raft_report.raft_id.is_some());
     let which = copied_card(&first, votes, newcomer);
     tracing::debug!(?first, ?newcomer, copy = ?which, "two machines are one node");
-    tracing::warn!(%node, "two machines that are on have the card of one node: the one with the copy is sent away");
+    tracing::warn!(%node, "two running machines have the same node identity: rejecting the one with the cloned card");
     match which {
         CopiedCard::Newcomer => Err(copy),
         CopiedCard::First => {
@@ -86,7 +86,7 @@ pub(super) async fn learn(
             let Some(next) = volume.with_older_card(node, card_history.start(), inner.clock.now()) else {
                 continue;
             };
-            tracing::warn!(%node, volume = next.spec.name, "this board's card is an older copy: what it has of this volume is outdated");
+            tracing::warn!(%node, volume = next.spec.name, "the board's card is an older clone: its copy of this volume is outdated");
             transaction.update(next);
         }
         (transaction, set_back)
@@ -116,7 +116,7 @@ fn check(view: &View, node: &NodeId, board: &str, certified_at: Option<Timestamp
         .ok_or_else(|| unknown(view, node, board, certified_at))?;
     if !known.membership.board.is_empty() && known.membership.board != board {
         return Err(Status::failed_precondition(
-            "another board joined with this card: it was cloned, or moved here; this board needs an identity of its own",
+            "another board joined with this card, which was cloned or moved here: this board needs its own identity",
         ));
     }
     Ok(())
@@ -142,8 +142,8 @@ fn unknown(view: &View, node: &NodeId, board: &str, certified_at: Option<Timesta
             "this node was removed from the cluster: leave it (docker swarm leave) to join again",
         ),
         false => Status::unavailable(
-            "the managers don't know this node, and nobody removed it: they go on from a backup that is older. Its tasks run on. To have it \
-             join again, without its containers, let it leave first (docker swarm leave --force)",
+            "the managers were restored from a backup that predates this node, so they don't know it. Its tasks keep running. To \
+             join again, without its containers, leave first (docker swarm leave --force)",
         ),
     }
 }
@@ -178,7 +178,7 @@ fn others_are_majority(status: &RaftStatus, node: &NodeId) -> bool {
 
 pub(super) fn description(bytes: &[u8]) -> Result<NodeDescription, Status> {
     serde_json::from_slice(bytes)
-        .map_err(|error| Status::invalid_argument(format!("node description: {error}")))
+        .map_err(|error| Status::invalid_argument(format!("invalid node description: {error}")))
 }
 
 /// Notes how far the node's clock is from ours.
@@ -204,7 +204,8 @@ pub(super) fn known(bytes: &[u8]) -> Result<BTreeMap<TaskId, TaskState>, Status>
     if bytes.is_empty() {
         return Ok(BTreeMap::new());
     }
-    serde_json::from_slice(bytes).map_err(|error| Status::invalid_argument(format!("known tasks: {error}")))
+    serde_json::from_slice(bytes)
+        .map_err(|error| Status::invalid_argument(format!("invalid list of known tasks: {error}")))
 }
 
 /// Writes down what changed of the node; mostly nothing.

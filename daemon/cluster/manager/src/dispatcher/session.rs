@@ -32,7 +32,11 @@ pub(super) async fn open(
         Some(FromNode {
             message: Some(from_node::Message::Hello(hello)),
         }) => hello,
-        _ => return Err(Status::invalid_argument("a session begins with hello")),
+        _ => {
+            return Err(Status::invalid_argument(
+                "the first message of a session must be Hello",
+            ));
+        }
     };
     let description = registration::description(&said.description)?;
     let known = registration::known(&said.known)?;
@@ -122,9 +126,9 @@ async fn serve(
         ended = outgoing::run(&manager, &node, (before.known, before.set_back), &out, confirmed.clone()) => ended,
         ended = outgoing::heartbeats(&inner, &node, &out) => ended,
         ended = network_sync::run(&inner, &node, &out, (map_session, before.takes_changes), confirmed) => ended,
-        () = readdressed(&inner, &node, known) => Status::aborted("this board has another address now"),
+        () = readdressed(&inner, &node, known) => Status::aborted("this board's address has changed"),
         ended = handle.ended() => ended,
-        () = inner.epoch_over() => Status::unavailable("this manager no longer leads"),
+        () = inner.epoch_over() => Status::unavailable("this manager is no longer the leader"),
     };
     tracing::info!(why = ended.message(), "session ended");
     // The node may be gone: then nobody reads this.

@@ -57,7 +57,7 @@ impl SessionHandle {
         let reason = ended.wait_for(Option::is_some).await.ok();
         reason
             .and_then(|reason| reason.clone())
-            .unwrap_or_else(|| Status::aborted("another session of this node took its place"))
+            .unwrap_or_else(|| Status::aborted("replaced by a newer session of this node"))
     }
 }
 

@@ -108,7 +108,7 @@ pub(super) fn parse(told: proto::VolumeReports) -> NodeVolumes {
     let parse = |bytes: Bytes| match serde_json::from_slice::<VolumeReport>(&bytes) {
         Ok(report) => Some((report.id.clone(), report)),
         Err(error) => {
-            tracing::warn!(%error, "ignored a report on a volume that can't be read");
+            tracing::warn!(%error, "ignored an unreadable volume report");
             None
         }
     };

@@ -86,7 +86,7 @@ fn described(caller: &Caller, call: &JoinCall) -> Result<Node, Status> {
     let address = listening(&call.listen, caller.address)?;
     if call.board.is_empty() || call.board.len() > 128 || call.hostname.len() > 256 {
         return Err(Status::invalid_argument(
-            "a board says its key (1 to 128 bytes) and its host name",
+            "invalid join request: the key must have 1 to 128 bytes, and the host name at most 256",
         ));
     }
     let mut node = Node::default();
@@ -102,7 +102,7 @@ fn described(caller: &Caller, call: &JoinCall) -> Result<Node, Status> {
 
 fn availability(text: &str) -> Result<Availability, Status> {
     serde_json::from_value(serde_json::Value::from(text))
-        .map_err(|_| Status::invalid_argument("availability is one of active, pause, drain"))
+        .map_err(|_| Status::invalid_argument("invalid availability: expected active, pause or drain"))
 }
 
 /// The public key that the joiner has proven to be its board's, if it sent one.
@@ -117,7 +117,7 @@ fn proven_key(caller: &Caller, call: &JoinCall) -> Result<Option<String>, Status
         &call.board_proof,
     ) {
         return Err(Status::permission_denied(
-            "the board's signature does not fit its public key",
+            "the board's signature does not match its public key",
         ));
     }
     Ok(Some(call.board_public.clone()))
@@ -130,7 +130,7 @@ fn admit(view: &View, proven: Option<&Proven>, call: &JoinCall) -> Result<Admitt
     let keys = keys.ok_or_else(|| Error::Internal("the cluster has no keys".to_owned()))?;
     if let Some(proven) = proven {
         if keys.join_key.as_ref() != Some(&proven.key) {
-            return Err(forbidden("this card's join key was replaced a moment ago"));
+            return Err(forbidden("this card's join key has just been replaced"));
         }
         return Ok(Admitted {
             role: NodeRole::Worker,

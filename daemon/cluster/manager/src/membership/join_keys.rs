@@ -38,7 +38,7 @@ impl StretchedJoinKeys {
         };
         let text = keys.join_key.as_ref().ok_or_else(|| {
             Status::permission_denied(
-                "this cluster was founded by hand: join it with a token (docker swarm join)",
+                "this cluster was founded manually: join it with a token (docker swarm join)",
             )
         })?;
         let context = context(&call.cluster, &call.board);
@@ -61,7 +61,7 @@ impl StretchedJoinKeys {
             }
         }
         Err(Status::permission_denied(
-            "the cluster's name or the join key is not this cluster's",
+            "the cluster name or the join key does not match this cluster",
         ))
     }
 
@@ -102,7 +102,7 @@ mod tests {
         for (key, refusal) in [
             ("new", None),
             ("old", Some("was replaced on 1970-01-01")),
-            ("other", Some("is not this cluster's")),
+            ("other", Some("does not match this cluster")),
         ] {
             let proof = pki::proof(&JoinKey::new(key), &[0; 32], Side::Joiner, &context("home", ""));
             let call = JoinCall {

@@ -102,7 +102,7 @@ impl Membership for Service {
         let context = context(&call.cluster, &call.board);
         if !pki::verify(&key, &caller.exporter, Side::Joiner, &context, &call.proof) {
             return Err(Status::permission_denied(
-                "the join key is not the one on this board's card",
+                "the join key does not match the key on this board's card",
             ));
         }
         let answer = self.promises.promise(&call.cluster, &call.board).await;
@@ -146,7 +146,7 @@ impl Membership for Service {
         let here = self.promises.here();
         if here.node.is_empty() || peer.node_id != here.node {
             return Err(Status::permission_denied(
-                "this is another node than the one that asks",
+                "the caller's certificate belongs to another node",
             ));
         }
         Ok(Response::new(CompareReply {

@@ -31,7 +31,7 @@ impl Inner {
         if jump.abs() < JUMP {
             return;
         }
-        tracing::info!(seconds = jump.as_secs(), "the clock was set");
+        tracing::info!(seconds = jump.as_secs(), "the system clock jumped");
         self.moment = Some((instant, now));
         let reports = Arc::make_mut(&mut self.reports);
         reports.steady_since = now;

@@ -34,7 +34,7 @@ pub async fn hand_over(
     addresses: &[SocketAddr],
 ) -> anyhow::Result<()> {
     let config = pki::tls::client_config(&joined.identity, Expected::AnyManager, trust, &[rpc::ALPN])?;
-    let mut last = Status::unavailable("no manager's address is known");
+    let mut last = Status::unavailable("no manager address is known");
     for address in addresses {
         let mut at = *address;
         for _ in 0..3 {

@@ -102,7 +102,7 @@ impl Parts {
                     .status
                     .explain(Some(Condition::new(ConditionKind::Joining, because.to_string())))
                 {
-                    tracing::info!(%because, "forming");
+                    tracing::info!(%because, "forming a cluster");
                 }
                 // One with another join key would be waited for in vain.
                 if let WaitReason::Candidate { board, .. } = &because
@@ -131,7 +131,7 @@ impl Parts {
                         Err(error) => {
                             let reason = without_manager(&cluster, seen).ok_or(error)?;
                             if self.status.explain(Some(cannot_join(&reason))) {
-                                tracing::warn!(reason, "joining the cluster has to wait");
+                                tracing::warn!(reason, "waiting to join the cluster");
                             }
                             Ok(Done::Wait(RETRY_INTERVAL))
                         }
@@ -149,7 +149,7 @@ impl Parts {
                     tracing::info!(
                         granted,
                         needed,
-                        "too few boards agreed that this one founds the cluster, retrying"
+                        "too few boards accepted this board as the cluster's founder, retrying"
                     );
                     return Ok(Done::Wait(RETRY_INTERVAL));
                 }
@@ -262,13 +262,13 @@ impl Parts {
         for (board, answer) in boards.iter().zip(answers) {
             match answer {
                 Ok(Ok(())) => granted += 1,
-                Ok(Err(other)) => tracing::info!(%board, %other, "a board agreed with another founder"),
+                Ok(Err(other)) => tracing::info!(%board, %other, "a board has accepted another founder"),
                 Err(error) if error.is::<OtherKey>() => {
-                    tracing::warn!(%board, "a board's card has the same cluster, and another join key");
+                    tracing::warn!(%board, "a board's card has the same cluster name but a different join key");
                     asked.note(board, false);
                 }
                 Err(error) => {
-                    tracing::info!(%board, error = format!("{error:#}"), "a board did not answer whether it agrees");
+                    tracing::info!(%board, error = format!("{error:#}"), "asking a board to accept this founder failed");
                 }
             }
         }
@@ -282,8 +282,8 @@ fn refused(cluster: &str, seen: &[Peer], Rejected { at, why }: &Rejected) -> Str
     // A leader to which another manager has sent this board may not be in sight.
     let name = member.map_or_else(|| at.to_string(), |peer| peer.announcement.hostname.clone());
     format!(
-        "{name} does not let this board into the cluster {cluster}: {why}. If the join-keys of the two differ, write the same one on \
-         both cards, and restart the board that had the wrong one"
+        "{name} does not let this board into the cluster {cluster}: {why}. If their join-keys differ, write the same key on both \
+         cards, and restart the board that had the wrong key"
     )
 }
 
@@ -298,8 +298,8 @@ fn without_manager(cluster: &str, seen: &[Peer]) -> Option<String> {
     }
     let names: Vec<String> = members.iter().map(|one| one.hostname.clone()).collect();
     Some(format!(
-        "no manager of the cluster {cluster} is found, only {}: this board joins once a manager is on, and unlocked. If that cluster is gone \
-         for good, docker swarm leave on the boards named here lets the others found a new one",
+        "found no manager of the cluster {cluster}, only {}: this board joins once a manager is running and unlocked. If that \
+         cluster is gone for good, run docker swarm leave on the listed boards so that the others can found a new one",
         first_names(&names)
     ))
 }

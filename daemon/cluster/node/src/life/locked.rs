@@ -20,7 +20,7 @@ pub(super) enum Waited {
 impl Parts {
     /// Waits until a user gives the key.
     pub(super) async fn wait_for_key(&self, commands: &mut mpsc::Receiver<Command>) -> Waited {
-        tracing::info!("this manager is locked: use docker swarm unlock. Its tasks run");
+        tracing::info!("this manager is locked: use docker swarm unlock. Its tasks keep running");
         let locked = |text: &str| {
             Error::Unavailable(format!(
                 "Swarm is encrypted and locked. Please unlock it first {text}"

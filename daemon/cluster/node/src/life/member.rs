@@ -149,7 +149,7 @@ impl Parts {
                     End::Removed
                 }
                 Ended::Cloned(why) => {
-                    tracing::warn!(%why, "another board that is on has this node's identity");
+                    tracing::warn!(%why, "another running board has this node's identity");
                     End::Copied
                 }
             },
@@ -199,7 +199,7 @@ impl Parts {
             };
             let text = obstacle.text();
             if self.status.explain(Some(obstacle)) {
-                tracing::error!(reason = text, "this board's tasks can't be taken up, retrying");
+                tracing::error!(reason = text, "resuming this board's tasks failed, retrying");
             }
             let again = tokio::time::sleep(RETRY_INTERVAL);
             tokio::pin!(again);
@@ -278,7 +278,8 @@ impl Parts {
             return match lost.filter(|_| !force) {
                 None => Ok(()),
                 Some(lost) => Err(Error::Unavailable(format!(
-                    "{lost} Wait until another board has everything (docker volume inspect). Use `--force` to leave at once. "
+                    "{lost} Wait until another board has an up-to-date copy (docker volume inspect). Use `--force` to leave \
+                     immediately. "
                 ))),
             };
         };
@@ -297,7 +298,7 @@ impl Parts {
             let out = tokio::time::timeout(LEAVE_TIMEOUT, self.quorum.ask_out(&self.uplink)).await;
             tracing::info!(
                 in_time = out.is_ok(),
-                "left the quorum, or gave up waiting for that"
+                "finished waiting to be removed from the quorum"
             );
         }
         Ok(())
@@ -318,7 +319,7 @@ impl Parts {
             {
                 tracing::warn!(
                     error = format!("{error:#}"),
-                    "writing the managers' addresses to the disk failed"
+                    "saving the managers' addresses failed"
                 );
             }
             changed(&mut session_state).await;
@@ -330,7 +331,8 @@ impl Parts {
 fn only_copies(volumes: &[String]) -> Option<String> {
     let are_lost = |names: String| {
         format!(
-            "Only this board has all files of volume {names}. If it leaves, the swarm loses them, and they stay in a folder of this board."
+            "Only this board has an up-to-date copy of volume {names}. If the board leaves, the swarm loses these files, which \
+             stay in a folder on the board."
         )
     };
     (!volumes.is_empty()).then(|| are_lost(volumes.join(", ")))
@@ -343,6 +345,6 @@ fn consequence(voters: usize) -> &'static str {
         2 => {
             "Removing this node leaves 1 manager out of 2. Without a Raft quorum your swarm will be inaccessible."
         }
-        _ => "The only way to leave a swarm in good order is to demote this node first (docker node demote).",
+        _ => "The only way to leave a swarm cleanly is to demote this node first (docker node demote).",
     }
 }

@@ -50,7 +50,7 @@ impl Parts {
             if (is_corrected || yields) && self.close_unused_store().await {
                 tracing::info!(
                     is_corrected,
-                    "gave up the unused cluster that this board had founded alone: it joins or founds that of its card anew"
+                    "abandoned this board's unused single-node cluster: joining or founding the cluster on its card again"
                 );
                 return;
             }
@@ -172,21 +172,20 @@ impl Parts {
     fn report_kept_out(&self, names: &[String]) {
         let condition = (!names.is_empty()).then(|| {
             let message = format!(
-                "boards with another join-key than this one want to be in its cluster: {}",
+                "boards with a different join-key than this board want to be in its cluster: {}",
                 first_names(names)
             );
             Condition::new(ConditionKind::JoinKeyMismatch, message)
-                .advise("write the same join-key on all cards, and restart the boards that had the wrong one")
+                .advise("write the same join-key on all cards, and restart the boards that had the wrong key")
         });
         self.node.conditions.set(Source::KeptOut, condition);
     }
 
     /// Adds the condition that there are two clusters, or removes it.
     fn report_two_clusters(&self, two: bool) {
-        const MESSAGE: &str =
-            "there are two clusters with the name and join key of this board's card, and neither gives way";
-        const ADVICE: &str = "docker swarm leave --force on the boards of one of them, then docker swarm join with a token of the \
-                              other, makes them one";
+        const MESSAGE: &str = "two clusters have the name and join key on this board's card, and they can't be merged automatically";
+        const ADVICE: &str = "to merge them, run docker swarm leave --force on the boards of one cluster, then docker swarm join with a token of \
+             the other";
         let condition = two.then(|| Condition::new(ConditionKind::TwoClusters, MESSAGE).advise(ADVICE));
         self.node.conditions.set(Source::Merging, condition);
     }

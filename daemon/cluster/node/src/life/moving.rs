@@ -75,7 +75,7 @@ impl Parts {
         inputs.map_err(failed)?;
         if !brought.is_still(&manager.store().view()) {
             return Err(Error::Unavailable(
-                "containers or networks of this board were changed while it joined: try again".to_owned(),
+                "this board's containers or networks changed while it was joining: try again".to_owned(),
             ));
         }
         let saved = SavedMembership {
@@ -103,13 +103,13 @@ impl Parts {
         self.session.reset();
         self.credentials.set_lock(None);
         self.credentials
-            .show(identity.context("the new certificate is gone")?)
+            .show(identity.context("the new certificate is missing")?)
             .await?;
         self.also.replace(moved.also);
         self.status.enter(LocalNodeState::Active);
         tracing::info!(
             node = self.node.id(),
-            "joined a cluster with all that this board had"
+            "joined a cluster with this board's containers and networks"
         );
         let _ = moved.done.send(Ok(()));
         Ok(())

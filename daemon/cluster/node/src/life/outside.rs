@@ -15,8 +15,8 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 /// The refusal of a container on a board that forms a cluster by itself.
-const FORMING: &str = "This node is not a swarm manager yet: it is looking for the other boards of its cluster (docker info says what it \
-     waits for). Use \"docker swarm leave\" to use it by itself.";
+const FORMING: &str = "This node is not a swarm manager yet: it is looking for the other boards of its cluster (docker info shows what it is \
+     waiting for). Use \"docker swarm leave\" to run it standalone.";
 
 /// An event that ends the wait of a board outside of clusters.
 enum Event {
@@ -52,7 +52,7 @@ impl Parts {
             self.status.enter(state);
             // One that forms a cluster by itself needs all of it in a moment.
             if !forms && let Err(error) = self.engine.networking.tear_down().await {
-                tracing::warn!(%error, "removing the networks of tasks failed, retrying");
+                tracing::warn!(%error, "tearing down the task networks failed, retrying");
             }
             let event = {
                 let mut formed = Box::pin(self.form());

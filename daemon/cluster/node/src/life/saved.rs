@@ -59,9 +59,9 @@ fn load_identity(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<Opti
         let at = pki::identity::key_file(state);
         let at = at.display();
         format!(
-            "{at} has this node's key and certificate, can't be used and has no copy. The daemon does not start: as a new node, this \
-             board would not get its containers. Put the file back from a copy of the card; or type \"mv {at} {at}.damaged\" to make \
-             the board a new node"
+            "{at} holds this node's key and certificate, but is unusable and has no copy. The daemon refuses to start, because \
+             as a new node this board would lose its containers. Restore the file from a copy of the card, or run \"mv {at} \
+             {at}.damaged\" to make the board a new node"
         )
     })?;
     if identity.is_some() {

@@ -94,9 +94,9 @@ impl Parts {
     /// Ends that cluster.
     pub(super) async fn finish_leave(&self, manager: &Manager) {
         match manager.end_swarm().await {
-            Ok(()) => tracing::info!("ended the cluster that this board had left before a restart"),
+            Ok(()) => tracing::info!("finished leaving the cluster after a restart"),
             Err(error) => {
-                tracing::warn!(%error, "ending the cluster that this board has left failed, retrying");
+                tracing::warn!(%error, "cleaning up the cluster that this board has left failed, retrying");
                 tokio::time::sleep(RETRY_INTERVAL).await;
             }
         }

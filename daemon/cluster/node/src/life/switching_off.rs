@@ -15,7 +15,7 @@ impl Parts {
         if !appliance::slots::restart::is_under_way(self.node.installer.paths()).await {
             return;
         }
-        tracing::info!("the board is being switched off: its tasks end");
+        tracing::info!("the board is shutting down: stopping its tasks");
         tasks.switch_off(TASKS_TIMEOUT).await;
         self.engine.replication.switch_off().await;
     }

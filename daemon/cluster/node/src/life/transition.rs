@@ -52,7 +52,7 @@ impl Parts {
         let store = self.quorum.open(manager::FIRST_RAFT_ID, address).await?;
         let standalone = purpose == Purpose::Standalone;
         let first = store.initialize(founded.first).await;
-        let entered = first.context("founding the store").and_then(|_| {
+        let entered = first.context("initializing the store").and_then(|_| {
             self.membership.update(|saved| {
                 saved.member = true;
                 saved.standalone = standalone;
@@ -70,7 +70,7 @@ impl Parts {
             return Err(error);
         }
         self.also.replace(also);
-        tracing::info!(node = %founded.node, %address, standalone, "store founded");
+        tracing::info!(node = %founded.node, %address, standalone, "store initialized");
         self.quorum.start(store, manager::FIRST_RAFT_ID);
         Ok(())
     }
@@ -153,7 +153,7 @@ impl Parts {
         tracing::warn!(
             reason = ?about.reason,
             cluster = about.cluster,
-            "set this node's membership aside: bramble restore lists it and brings it back"
+            "set this node's membership aside: bramble restore lists and restores it"
         );
         block_in_place(|| set_aside::put(&self.node.board.state, &about))
             .context("setting the membership aside")

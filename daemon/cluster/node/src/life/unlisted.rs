@@ -15,11 +15,12 @@ impl Parts {
             let reasons: Vec<String> = unlisted.borrow_and_update().values().flatten().cloned().collect();
             let condition = (!reasons.is_empty()).then(|| {
                 let message = format!(
-                    "docker ps lacks containers of this board, as the managers go on from a backup that is older than these: {}",
+                    "docker ps omits containers of this board, because the managers were restored from a backup that is older \
+                     than these containers: {}",
                     first_names(&reasons)
                 );
                 Condition::new(ConditionKind::UnlistedContainers, message)
-                    .advise("they run on, and are listed again once nothing is in their way")
+                    .advise("they keep running, and are listed again once the cause is fixed")
             });
             self.node.conditions.set(Source::Unlisted, condition);
             changed(&mut unlisted).await;

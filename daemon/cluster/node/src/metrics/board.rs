@@ -25,113 +25,109 @@ enum Reading {
 const METRICS: &[(&str, &str, Reading)] = &[
     (
         "disk_read_bytes",
-        "Read from the data partition's disk since the start",
+        "Bytes read from the data partition's disk since boot",
         Counter(|of| of.disk_read_bytes),
     ),
     (
         "disk_written_bytes",
-        "Written to the data partition's disk since the start",
+        "Bytes written to the data partition's disk since boot",
         Counter(|of| of.disk_written_bytes),
     ),
     (
         "data_lifetime_written_bytes",
-        "Written to the data partition in its life",
+        "Bytes written to the data partition over its lifetime",
         Counter(|of| of.data_lifetime_written_bytes),
     ),
     (
         "card_errors",
-        "Failed commands and damaged transfers of the card since the start",
+        "Failed commands and corrupt transfers of the card since boot",
         Counter(|of| of.card_errors),
     ),
     (
         "temperature_celsius",
-        "Temperature of the processor",
+        "CPU temperature",
         Number(|of| of.temperature_celsius),
     ),
     (
         "hot_from_celsius",
-        "Temperature from which on the board gets no new tasks",
+        "Temperature at or above which the board gets no new tasks",
         Number(|of| of.hot_from_celsius),
     ),
     (
         "under_voltage",
-        "Whether the power supply gives too little",
+        "Whether the supply voltage is too low",
         Flag(|of| of.under_voltage),
     ),
     (
         "under_voltage_since_boot",
-        "Whether the power supply gave too little since the start",
+        "Whether the supply voltage has been too low since boot",
         Flag(|of| of.under_voltage_since_boot),
     ),
     (
         "frequency_capped",
-        "Whether the firmware limits the clock",
+        "Whether the firmware is capping the CPU frequency",
         Flag(|of| of.frequency_capped),
     ),
     (
         "throttled",
-        "Whether the firmware slows the processor down",
+        "Whether the firmware is throttling the CPU",
         Flag(|of| of.throttled),
     ),
     (
         "throttled_since_boot",
-        "Whether the firmware limited the clock or slowed the processor since the start",
+        "Whether the firmware has capped or throttled the CPU since boot",
         Flag(|of| of.throttled_since_boot),
     ),
     (
         "soft_temperature_limit",
-        "Whether the firmware's soft limit of temperature is reached",
+        "Whether the firmware's soft temperature limit is reached",
         Flag(|of| of.soft_temperature_limit),
     ),
     (
         "supply_amperes",
-        "Current that the power supply says it can give",
+        "Maximum current advertised by the power supply",
         Number(|of| of.supply_milliamperes.map(|of| f64::from(of) / 1e3)),
     ),
     (
         "fan_rpm",
-        "Turns of the fan in a minute",
+        "Fan speed in revolutions per minute",
         Number(|of| of.fan_rpm.map(f64::from)),
     ),
     (
         "clock_hertz",
-        "Clock of the processor",
+        "CPU clock frequency",
         Number(|of| of.clock_megahertz.map(|of| f64::from(of) * 1e6)),
     ),
-    (
-        "load1",
-        "Processes that run or wait for a disk, over one minute",
-        Number(|of| of.load1),
-    ),
+    ("load1", "One-minute load average", Number(|of| of.load1)),
     (
         "cpu_pressure_ratio",
-        "Share of the last ten seconds in which a process waited for a processor",
+        "Fraction of the last ten seconds in which a process stalled on CPU",
         Percent(|of| of.cpu_pressure_percent),
     ),
     (
         "memory_pressure_ratio",
-        "Share of the last ten seconds in which a process waited for memory",
+        "Fraction of the last ten seconds in which a process stalled on memory",
         Percent(|of| of.memory_pressure_percent),
     ),
     (
         "io_pressure_ratio",
-        "Share of the last ten seconds in which a process waited for a disk",
+        "Fraction of the last ten seconds in which a process stalled on I/O",
         Percent(|of| of.io_pressure_percent),
     ),
-    ("memory_bytes", "All memory", Count(|of| of.memory_total_bytes)),
+    ("memory_bytes", "Total memory", Count(|of| of.memory_total_bytes)),
     (
         "memory_available_bytes",
-        "Memory that can be had without swapping",
+        "Memory available without swapping",
         Count(|of| of.memory_available_bytes),
     ),
     (
         "uptime_seconds",
-        "Time since the board's start",
+        "Time since boot",
         Number(|of| of.uptime_seconds),
     ),
     (
         "data_read_only",
-        "Whether nothing can be written to the data partition",
+        "Whether the data partition is read-only",
         Flag(|of| of.data_read_only),
     ),
     (
@@ -141,22 +137,22 @@ const METRICS: &[(&str, &str, Reading)] = &[
     ),
     (
         "data_free_bytes",
-        "Free space of the data partition",
+        "Free space on the data partition",
         Count(|of| of.data_free_bytes),
     ),
     (
         "data_file_system_errors",
-        "Faults that the data partition's file system found",
+        "Errors detected by the data partition's file system",
         Count(|of| of.data_errors),
     ),
     (
         "card_life_used_ratio",
-        "Part of the card's life that is used",
+        "Fraction of the card's lifetime used",
         Percent(|of| of.card_life_used_percent.map(|of| of as f64)),
     ),
     (
         "card_spare_level",
-        "Spare blocks of the card: 1 enough, 2 four fifths used, 3 all but used",
+        "Spare blocks of the card: 1 enough, 2 80% used, 3 nearly exhausted",
         Count(|of| of.card_spare_level),
     ),
 ];
@@ -188,7 +184,7 @@ pub(super) fn add(all: &mut Registry, hardware: &Hardware, unfit: bool) {
     flag(
         all,
         "unfit",
-        "Whether the board gets no new tasks because it is not well",
+        "Whether the board gets no new tasks because it is unhealthy",
         unfit,
     );
 }

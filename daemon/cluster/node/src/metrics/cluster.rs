@@ -12,21 +12,21 @@ pub(super) fn add(all: &mut Registry, manager: &Manager) {
     flag(
         all,
         "swarm_manager_leader",
-        "Whether this manager leads",
+        "Whether this manager is the leader",
         standing.is_leader,
     );
     flag(
         all,
         "bramble_raft_quorum",
-        "Whether a majority of managers is there",
+        "Whether a majority of managers is reachable",
         standing.quorum,
     );
     let term = i64::try_from(standing.term).unwrap_or(i64::MAX);
-    all.register("bramble_raft_term", "Term of Raft", ConstGauge::new(term));
+    all.register("bramble_raft_term", "Current Raft term", ConstGauge::new(term));
     let applied = i64::try_from(manager.store().applied()).unwrap_or(i64::MAX);
     all.register(
         "bramble_raft_applied_index",
-        "Last entry of the log that was applied here",
+        "Index of the last Raft log entry applied on this manager",
         ConstGauge::new(applied),
     );
     if standing.is_leader {
@@ -52,7 +52,7 @@ fn of_cluster(all: &mut Registry, manager: &Manager) {
     by_state(
         all,
         "swarm_manager_nodes",
-        "Nodes of the cluster",
+        "Nodes in the cluster",
         states.into_iter(),
     );
     let tasks: Vec<TaskState> = seen
@@ -65,28 +65,28 @@ fn of_cluster(all: &mut Registry, manager: &Manager) {
     by_state(
         all,
         "swarm_manager_tasks_total",
-        "Tasks of the cluster",
+        "Tasks in the cluster",
         states.into_iter(),
     );
     for (name, help, number) in [
         (
             "swarm_manager_services_total",
-            "Services of the cluster",
+            "Services in the cluster",
             seen.view.services().count(),
         ),
         (
             "swarm_manager_networks_total",
-            "Networks of the cluster",
+            "Networks in the cluster",
             seen.view.networks().count(),
         ),
         (
             "swarm_manager_secrets_total",
-            "Secrets of the cluster",
+            "Secrets in the cluster",
             seen.view.secrets().count(),
         ),
         (
             "swarm_manager_configs_total",
-            "Configs of the cluster",
+            "Configs in the cluster",
             seen.view.configs().count(),
         ),
     ] {

@@ -19,12 +19,12 @@ use tokio::task::block_in_place;
 /// After something went wrong.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The explanation for a person until the leader has given a new number.
-const SET_ASIDE: &str = "this manager's store was damaged and set aside (raft.damaged in the state folder); it gets the \
-                         store anew from the other managers once a majority of managers is there";
+const SET_ASIDE: &str = "this manager's store was damaged and set aside (raft.damaged in the state folder); the store is copied from the other \
+     managers once a majority of them is reachable";
 /// The same if this board is the only manager.
-const ONLY_ONE_SET_ASIDE: &str = "the store of this cluster's only manager was damaged and set aside (raft.damaged in the state folder); \
-                                  its tasks run on. To bring the cluster back from a backup: bramble restore --cluster PLACE. To begin anew \
-                                  without containers and services, and keep the volumes: docker swarm leave --force";
+const ONLY_ONE_SET_ASIDE: &str = "the store of this cluster's only manager was damaged and set aside (raft.damaged in the state folder); its tasks keep \
+     running. To restore the cluster from a backup: bramble restore --cluster PLACE. To start over without containers and \
+     services, but keep the volumes: docker swarm leave --force";
 
 impl Quorum {
     /// Takes on each role that the managers give this board.
@@ -43,10 +43,7 @@ impl Quorum {
             if let Err(error) = followed {
                 let text = format!("{error:#}");
                 if last_error.is_news(&text) {
-                    tracing::warn!(
-                        error = text,
-                        "taking on the role that the managers want failed, retrying"
-                    );
+                    tracing::warn!(error = text, "switching to the assigned role failed, retrying");
                 }
                 status.explain(Some(Condition::new(ConditionKind::NotReady, text)));
                 tokio::time::sleep(RETRY_INTERVAL).await;
@@ -133,7 +130,7 @@ impl Quorum {
             Step::GiveUp(raft_id) => {
                 tracing::warn!(
                     raft_id,
-                    "the store on this card is older than this manager's votes: it is replaced by the other managers' store"
+                    "the store on this card is older than this manager's votes: replacing it with the other managers' store"
                 );
                 self.close().await;
                 // The managers answer with a new number.
@@ -184,7 +181,7 @@ impl Quorum {
         let opened = if block_in_place(|| store::exists(&files::dir(state)))? {
             self.open(raft_id, self.node.address()).await
         } else {
-            Err(store::OpenError::Corrupt("its file is not there".to_owned()).into())
+            Err(store::OpenError::Corrupt("the store's file is missing".to_owned()).into())
         };
         if let Err(error) = &opened
             && let Some(store::OpenError::Corrupt(_)) = error.downcast_ref()
@@ -228,7 +225,7 @@ impl Quorum {
             return Ok(());
         }
         tracing::warn!(
-            "another manager went on without this one, whose store is set aside: bramble restore lists it"
+            "another manager forced a new cluster, so this manager's store is set aside: bramble restore lists it"
         );
         self.close().await;
         block_in_place(|| files::set_aside(&self.node.board.state, stores::SUPERSEDED))?;

@@ -19,7 +19,7 @@ impl Quorum {
         let _turn = self.turn().await;
         let Some(old) = self.membership.get().raft_id else {
             return Err(Error::Unavailable(
-                "This node is not a swarm manager: only a manager has what a cluster can go on with."
+                "This node is not a swarm manager: only a manager has the state to force a new cluster from."
                     .to_owned(),
             ));
         };
@@ -29,7 +29,7 @@ impl Quorum {
             Err(error) => {
                 let raft_id = self.membership.get().raft_id.unwrap_or(old);
                 if let Err(error) = self.reopen(raft_id).await {
-                    tracing::warn!(error = format!("{error:#}"), "opening the store again failed");
+                    tracing::warn!(error = format!("{error:#}"), "reopening the store failed");
                 }
                 Err(failed(&error))
             }

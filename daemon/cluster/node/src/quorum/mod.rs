@@ -151,7 +151,7 @@ impl Quorum {
     fn seal(&self) -> anyhow::Result<Arc<dyn store::Seal>> {
         let (state, lock) = (&self.node.board.state, self.credentials.lock());
         let sealer = tokio::task::block_in_place(|| lock::sealer(state, lock.as_ref()));
-        let sealer = sealer.context("the seal's key")?;
+        let sealer = sealer.context("loading the sealing key")?;
         Ok(Arc::new(Seal(sealer)))
     }
 

@@ -60,7 +60,7 @@ fn certificates(path: &Path) -> std::io::Result<Vec<u8>> {
     match found {
         Ok(found) if !found.is_empty() => Ok(pem.to_vec()),
         _ => Err(std::io::Error::other(
-            "it must have certificates as text, each beginning with -----BEGIN CERTIFICATE-----",
+            "expected PEM certificates, each beginning with -----BEGIN CERTIFICATE-----",
         )),
     }
 }

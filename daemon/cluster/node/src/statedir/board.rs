@@ -61,10 +61,10 @@ impl BoardIdentity {
             std::fs::create_dir_all(dir).with_context(|| format!("making {}", dir.display()))?;
         }
         let mut repairs = Vec::from_iter(formats::check(state)?);
-        set_aside::settle(state, Timestamp::now()).context("memberships that are set aside")?;
-        replacement::settle(state).context("a membership that was begun")?;
+        set_aside::settle(state, Timestamp::now()).context("recovering the set-aside memberships")?;
+        replacement::settle(state).context("recovering an interrupted change of membership")?;
         membership::repair(state, &mut repairs)?;
-        membership::settle(state).context("a membership that has ended")?;
+        membership::settle(state).context("cleaning up an ended membership")?;
         let path = state.join("board.json");
         let known = match std::fs::read(&path) {
             Ok(bytes) => serde_json::from_slice::<Note>(&bytes).ok(),
@@ -79,9 +79,12 @@ impl BoardIdentity {
             ..Note::default()
         });
         if let Some(before) = note.record_machine(serial::serial(root), serial::hardware_address(root)) {
-            let now = note.machine.as_deref().unwrap_or("one without a serial number");
+            let now = note
+                .machine
+                .as_deref()
+                .unwrap_or("a board without a serial number");
             if saved.member {
-                tracing::warn!(%before, %now, "this card was moved here from another board: it stays the node that it was");
+                tracing::warn!(%before, %now, "this card was moved here from another board: it keeps its node identity");
             } else {
                 // Nothing is lost, and cards that were copied before they were in a cluster are many boards.
                 note.key = random_id();

@@ -42,7 +42,7 @@ pub fn try_renew(state: &Path, file: &str) {
         tracing::warn!(
             error = format!("{error:#}"),
             removed = removed.is_ok(),
-            "a file of the state folder has no copy for now"
+            "writing the copy of a state file failed"
         );
     }
 }
@@ -78,7 +78,7 @@ pub fn load<T>(
         Ok(_) => "was missing".to_owned(),
     };
     let text = format!(
-        "{} {cause}, and its copy has taken its place: the card may be failing",
+        "{} {cause}, and was restored from its copy: the card may be failing",
         state.join(file).display()
     );
     tracing::error!("{text}");

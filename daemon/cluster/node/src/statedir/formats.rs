@@ -81,7 +81,7 @@ pub fn check(state: &Path) -> anyhow::Result<Option<String>> {
 fn set_aside(state: &Path, why: &anyhow::Error) -> String {
     let aside = format!("{FILE}.damaged");
     let text = match steps::take(state, &[Step::Move(FILE.into(), aside.clone().into())]) {
-        Ok(()) => format!("{why:#}. It is now {aside}, and was written anew: the card may be failing"),
+        Ok(()) => format!("{why:#}. The file was moved to {aside} and rewritten: the card may be failing"),
         Err(error) => format!("{why:#}. Setting it aside failed: {error:#}"),
     };
     tracing::error!("{text}");
@@ -136,7 +136,7 @@ pub fn write_copied(to: &Path) -> anyhow::Result<()> {
 /// # Errors
 /// Names the release that is needed.
 pub fn check_copied(content: &[u8]) -> anyhow::Result<()> {
-    let found: Formats = serde_json::from_slice(content).context("the formats of the copy")?;
+    let found: Formats = serde_json::from_slice(content).context("reading the format list of the copy")?;
     merge(Some(&found), env!("CARGO_PKG_VERSION")).map(drop)
 }
 

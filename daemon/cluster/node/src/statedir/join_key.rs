@@ -109,7 +109,7 @@ impl KeptJoinKey {
             &serde_json::to_vec_pretty(self)?,
             atomicfile::PRIVATE,
         )
-        .context("keeping the join key")
+        .context("saving the join key")
     }
 }
 

@@ -155,7 +155,7 @@ impl Membership {
     pub fn begin(&self) -> anyhow::Result<()> {
         let saved = self.get();
         tokio::task::block_in_place(|| steps::take(&self.state, &beginning(&saved)?))
-            .context("making room for a new membership")
+            .context("preparing a new membership")
     }
 
     /// Ends the membership. `left`: the board stays outside until a person says otherwise.
@@ -206,13 +206,14 @@ pub(super) fn repair(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<
     let (at, aside) = (path.display(), format!("{FILE}.damaged"));
     if PARTS.iter().any(|name| state.join(name).exists()) {
         return Err(error.context(format!(
-            "{at} says which node this board is, can't be read and has no copy. The daemon does not start: as a new node, this board \
-             would not get its containers. Put the file back from a copy of the card; or type \"mv {at} {at}.damaged\" to make the \
-             board a new node"
+            "{at} holds this board's node identity, but is unreadable and has no copy. The daemon refuses to start, because as a \
+             new node this board would lose its containers. Restore the file from a copy of the card, or run \"mv {at} \
+             {at}.damaged\" to make the board a new node"
         )));
     }
     steps::take(state, &[Step::Move(FILE.into(), aside.clone().into())])?;
-    let text = format!("{at} was damaged and is now {aside} ({error:#}): this board is in no cluster");
+    let text =
+        format!("{at} was damaged and has been moved to {aside} ({error:#}): this board is in no cluster");
     tracing::error!("{text}");
     repairs.push(text);
     Ok(())
@@ -227,7 +228,7 @@ pub(super) fn settle(state: &Path) -> anyhow::Result<()> {
     if !is_outside || !PARTS.iter().any(|name| state.join(name).exists()) {
         return Ok(());
     }
-    tracing::info!("removing what is left of a membership that has ended, or had not begun");
+    tracing::info!("removing the leftovers of an ended or incomplete membership");
     steps::take(state, &PARTS.map(|name| Step::Remove(name.into())))
 }
 

@@ -30,7 +30,7 @@ pub fn write(state: &Path, saved: &SavedMembership, identity: &Identity) -> anyh
         if let Err(error) = steps::take(state, &[Step::Remove(READY.into())]) {
             tracing::error!(
                 error = format!("{error:#}"),
-                "removing the files of a failed membership failed"
+                "cleaning up after a failed change of membership failed"
             );
         }
     })

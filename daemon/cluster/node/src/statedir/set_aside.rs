@@ -86,7 +86,7 @@ fn put_without_trimming(state: &Path, about: &SetAsideInfo) -> anyhow::Result<()
 /// # Errors
 /// If the disk can't be read or written.
 pub fn write_copied(state: &Path, to: &Path, now: Timestamp) -> anyhow::Result<()> {
-    let key = std::fs::read(state.join(BOARD)).context("the board's own key")?;
+    let key = std::fs::read(state.join(BOARD)).context("reading the board's key")?;
     let about = serde_json::to_vec_pretty(&about_now(state, Reason::Backup, now))?;
     steps::take(
         to,
@@ -99,8 +99,8 @@ pub fn write_copied(state: &Path, to: &Path, now: Timestamp) -> anyhow::Result<(
 /// # Errors
 /// If it is none, or the disk can't be written.
 pub fn put_restored(state: &Path, from: &Path) -> anyhow::Result<String> {
-    let about = std::fs::read(from.join(ABOUT)).context("the backup has no cluster")?;
-    let about: SetAsideInfo = serde_json::from_slice(&about).context("the backup's cluster")?;
+    let about = std::fs::read(from.join(ABOUT)).context("the backup contains no cluster")?;
+    let about: SetAsideInfo = serde_json::from_slice(&about).context("reading the cluster in the backup")?;
     let day = about.at.strftime("%Y-%m-%d");
     let name = format!("{day}-{}", Reason::Backup.as_str());
     let place = state.join(FOLDER).join(&name);
@@ -149,7 +149,7 @@ pub fn settle(state: &Path, now: Timestamp) -> anyhow::Result<()> {
                 &[Step::Remove(BOARD.into()), Step::Move(wanted, under_way)],
             )?;
         } else {
-            tracing::warn!(name, "nothing of this name is set aside");
+            tracing::warn!(name, "no membership is set aside under this name");
             steps::take(state, &[Step::Remove(RESTORE.into())])?;
         }
     }
@@ -226,7 +226,7 @@ pub fn about_now(state: &Path, reason: Reason, at: Timestamp) -> SetAsideInfo {
 
 fn known(state: &Path, name: &str) -> anyhow::Result<()> {
     if let Some(store) = stores(state).iter().find(|store| store.name == name) {
-        bail!("{name} can't come back: it is {}", store.text);
+        bail!("{name} can't be restored: it is {}", store.text);
     }
     let all = list(state)?;
     if all.iter().any(|aside| aside.name == name) {
@@ -235,7 +235,7 @@ fn known(state: &Path, name: &str) -> anyhow::Result<()> {
     let names: Vec<&str> = all.iter().map(|aside| aside.name.as_str()).collect();
     match names.is_empty() {
         true => bail!("nothing is set aside on this board"),
-        false => bail!("nothing is set aside as {name}; there is {}", names.join(", ")),
+        false => bail!("nothing is set aside as {name}; available: {}", names.join(", ")),
     }
 }
 
@@ -292,7 +292,7 @@ fn trim(state: &Path) -> anyhow::Result<()> {
         let oldest = unused.or_else(|| all.iter().position(|aside| !aside.store));
         let oldest = oldest.unwrap_or_default();
         let gone = all.remove(oldest);
-        tracing::warn!(name = %gone.name, "no more than {MAX_KEPT} are kept aside: the oldest is removed");
+        tracing::warn!(name = %gone.name, "at most {MAX_KEPT} set-aside memberships are kept: removing the oldest");
         remove(state, &gone.name)?;
     }
     Ok(())

@@ -78,7 +78,7 @@ fn a_store_that_was_set_aside_is_listed_and_deleted_but_does_not_come_back() {
         "{said}"
     );
     let refused = request_restore(state, stores::SUPERSEDED).unwrap_err();
-    assert!(refused.to_string().contains("can't come back"), "{refused}");
+    assert!(refused.to_string().contains("can't be restored"), "{refused}");
     remove(state, stores::SUPERSEDED).unwrap();
     assert_eq!(stores(state), []);
     assert!(state.join("raft").exists());

@@ -133,7 +133,7 @@ impl PeerCertificate {
 pub fn expired_text(node: &str, not_after: Timestamp, now: Timestamp) -> String {
     let day = |time: Timestamp| time.strftime("%Y-%m-%d").to_string();
     format!(
-        "the certificate of node {node} expired on {}, as this board's clock says {}: if that clock is wrong, set it",
+        "the certificate of node {node} expired on {}, and this board's clock says {}: correct the clock if it is wrong",
         day(not_after),
         day(now)
     )

@@ -24,17 +24,17 @@ use crate::{Digest, Identity};
 /// A certificate is refused though a root vouches for it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 enum Refusal {
-    #[error("the certificate does not name node, role and cluster")]
+    #[error("the certificate does not specify a node, a role and a cluster")]
     NoNode,
-    #[error("the certificate is of another cluster")]
+    #[error("the certificate belongs to another cluster")]
     OtherCluster,
     #[error("node {0} was removed from the cluster")]
     Barred(String),
     #[error("node {0} is not a manager")]
     NotManager(String),
-    #[error("node {found} answered, not {wanted}")]
+    #[error("expected node {wanted}, but node {found} answered")]
     OtherNode { found: String, wanted: String },
-    #[error("the cluster's root is not the one in the join token")]
+    #[error("the cluster's root certificate does not match the join token")]
     OtherRoot,
     #[error("{0}")]
     Expired(String),

@@ -236,10 +236,10 @@ fn lacks(
 
 fn wait(draft: &mut Draft<'_>, task: &Task, lacking: &NetworkId) {
     let err = match draft.network(lacking) {
-        None => format!("no network {lacking}"),
+        None => format!("network {lacking} not found"),
         Some(network) if network.subnet().is_none() => {
             format!(
-                "no subnet for network {}: the cluster's address pools are used up, or another network has it",
+                "no subnet for network {}: the cluster's address pools are exhausted, or another network uses the requested subnet",
                 network.spec.name
             )
         }

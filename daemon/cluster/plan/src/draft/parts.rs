@@ -109,7 +109,7 @@ fn bounded(change: Change, most: usize) -> Change {
 fn rejected(task: Task, size: usize, most: usize) -> Task {
     let image = task.spec.container_spec.and_then(|spec| spec.image);
     let why = format!(
-        "the task's specification is too large ({} kB, and the cluster's store takes {} kB): put large data into configs or volumes",
+        "the task's specification is too large ({} kB, the limit is {} kB): put large data into configs or volumes",
         size / 1_000,
         most / 1_000
     );

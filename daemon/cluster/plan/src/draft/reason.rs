@@ -131,10 +131,8 @@ impl fmt::Display for Cause {
             Self::Misfit => {
                 out.write_str("leaves its board, which no longer meets its constraints or has lost a device")
             }
-            Self::NoRoom => out.write_str("leaves its board, which no longer has what it reserves"),
-            Self::VolumeUnavailable => {
-                out.write_str("leaves its board, whose copy of its volume can't be used")
-            }
+            Self::NoRoom => out.write_str("leaves its board, which no longer has the reserved resources"),
+            Self::VolumeUnavailable => out.write_str("leaves its board, where the volume's copy is unusable"),
             Self::VolumeMoves => out.write_str("follows its volume to another board"),
         }
     }
@@ -175,8 +173,8 @@ impl fmt::Display for Reason {
                 )
             }
             Self::Stopped { task, cause } => write!(out, "{task} {cause}; not replaced"),
-            Self::ScaledUp { service, by, to } => write!(out, "{service} wants {to}: {by} more"),
-            Self::ScaledDown { service, by, to } => write!(out, "{service} wants {to}: {by} fewer"),
+            Self::ScaledUp { service, by, to } => write!(out, "{service} scales up to {to}: {by} more"),
+            Self::ScaledDown { service, by, to } => write!(out, "{service} scales down to {to}: {by} fewer"),
             Self::NodeJoined { service, node } => write!(out, "{service} gets a task on {node}"),
             Self::NodeLeft { service, node, cause } => write!(out, "{service}.{node} {cause}"),
             Self::ContainerOver {
@@ -184,11 +182,11 @@ impl fmt::Display for Reason {
                 board_gone: true,
             } => write!(out, "container {container} is removed with its board"),
             Self::ContainerOver { container, .. } => {
-                write!(out, "container {container} has ended and is removed")
+                write!(out, "container {container} has exited and is removed")
             }
             Self::ServiceGone { task } => write!(out, "{task} is removed with its service"),
             Self::JobAgain { service, iteration } => {
-                write!(out, "{service} starts over: iteration {iteration}")
+                write!(out, "{service} starts iteration {iteration}")
             }
             Self::Started {
                 task,
@@ -207,8 +205,8 @@ impl fmt::Display for Reason {
             Self::Unplaced { task, err } => write!(out, "{task} is not placed: {err}"),
             Self::Update { service, message } => write!(out, "{service}: {message}"),
             Self::Updated { task, by } => write!(out, "{task} is updated by {by}"),
-            Self::Outlived { task } => write!(out, "{task} stops: its replacement runs"),
-            Self::HandsOver { task } => write!(out, "{task} stops: its replacement waits to start"),
+            Self::Outlived { task } => write!(out, "{task} stops: its replacement is running"),
+            Self::HandsOver { task } => write!(out, "{task} stops: its replacement is waiting to start"),
             Self::Moves { task, from, by } => {
                 write!(out, "{task} moves away from {from}: {by} takes its place")
             }
@@ -225,12 +223,12 @@ impl fmt::Display for Reason {
                 write!(out, "{service} port {target}: no dynamic port is left")
             }
             Self::Network { network, subnet, vni } => {
-                write!(out, "network {network} is {subnet}, number {vni}")
+                write!(out, "network {network} gets subnet {subnet}, VNI {vni}")
             }
             Self::Renumbered { network, from, to } => {
                 write!(
                     out,
-                    "network {network} is {to} now: a board's LAN has addresses of {from}"
+                    "network {network} is renumbered to {to}: a board's LAN overlaps {from}"
                 )
             }
             Self::Volume { volume, message } => write!(out, "volume {volume}: {message}"),
@@ -241,7 +239,7 @@ impl fmt::Display for Reason {
                 write!(out, "{node} is promoted: {managers} managers wanted")
             }
             Self::Demoted { node, managers } => write!(out, "{node} is demoted: {managers} managers wanted"),
-            Self::Unsettled => out.write_str("planning stopped before it was complete"),
+            Self::Unsettled => out.write_str("planning stopped before it converged"),
         }
     }
 }

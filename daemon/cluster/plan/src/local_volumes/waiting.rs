@@ -88,7 +88,7 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
             String::new(),
         ),
         (_, Contents::Missing) => (
-            format!("{title} was on {board}, which has another card now"),
+            format!("{title} was on {board}, which now has another card"),
             String::new(),
         ),
         _ => (
@@ -101,10 +101,13 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     let other = others.find(|node| service.is_some_and(|service| can_hold(draft, service, node)));
     let other = other.map_or("BOARD", |node| &node.description.hostname);
     let with_files = match anchor.volume.is_folder() {
-        true => format!("\"bramble volume use {name} {other}\" goes on with the same folder on {other}"),
-        false => format!("\"bramble restore --volume {name} --board {other}\" goes on with the last backup"),
+        true => format!("\"bramble volume use {name} {other}\" continues with the same folder on {other}"),
+        false => {
+            format!("\"bramble restore --volume {name} --board {other}\" continues from the last backup")
+        }
     };
-    let advice = format!("{first}{with_files}, \"bramble volume start-empty {name}\" without its files");
+    let advice =
+        format!("{first}{with_files}, \"bramble volume start-empty {name}\" continues without the files");
     (message, Some(advice))
 }
 
@@ -115,7 +118,7 @@ fn split(one: &Anchor, other: &Anchor) -> Words {
         (one, other)
     };
     let message = format!(
-        "{} is on {} and {} on {}, and a task needs both on one board",
+        "{} is on {} and {} is on {}, but a task needs both on the same board",
         other.volume.title(),
         other.board,
         one.volume.title(),
@@ -148,6 +151,6 @@ fn displaced(draft: &Draft<'_>, task: &Task, binding: &Binding, anchor: &Anchor)
                 "{back}, or copy the folder to another board and run: bramble volume use {path} BOARD"
             )),
         ),
-        Err(Obstacle::Other(why)) => (stays(why), Some(format!("{back}, or remove that obstacle"))),
+        Err(Obstacle::Other(why)) => (stays(why), Some(format!("{back}, or fix what blocks the move"))),
     })
 }

@@ -30,7 +30,7 @@ impl Displacement {
     pub(crate) fn remedy(self, board: &str) -> String {
         match self {
             Self::Drained => format!("End the drain (docker node update --availability active {board})"),
-            Self::Excluded => format!("Let the service's constraints allow {board}"),
+            Self::Excluded => format!("Change the service's constraints to allow {board}"),
         }
     }
 }
@@ -134,7 +134,9 @@ pub(crate) fn plan_move(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Re
         .first()
         .and_then(|anchor| draft.node(&anchor.node))
     else {
-        return Err(Obstacle::Other("its board is not in the cluster".to_owned()));
+        return Err(Obstacle::Other(
+            "the volume's board is not in the cluster".to_owned(),
+        ));
     };
     if from.spec.labels.contains_key(UPDATING) {
         return Err(Obstacle::Updating);
@@ -165,7 +167,7 @@ pub(crate) fn plan_move(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Re
         if task.is_standalone() {
             let (title, all) = (followers::title(task), spec.volumes.join(" "));
             return Err(Obstacle::Other(format!(
-                "{title} uses it too, and goes along only with bramble volume move {all} BOARD"
+                "{title} also uses the volume, and only moves with bramble volume move {all} BOARD"
             )));
         }
     }
@@ -201,7 +203,7 @@ fn choose_board(draft: &Draft<'_>, mut spec: Move) -> Result<Move, String> {
     });
     let recent: Vec<(&Arc<Operation>, &NodeId)> = recent.collect();
     if recent.iter().any(|(operation, _)| operation.cancel) {
-        return Err("its move was cancelled, and is retried after 10 minutes".to_owned());
+        return Err("the last move was cancelled, and is retried after 10 minutes".to_owned());
     }
     let load = |node: &NodeId| {
         draft
@@ -226,7 +228,7 @@ fn choose_board(draft: &Draft<'_>, mut spec: Move) -> Result<Move, String> {
         }
     }
     match reasons.is_empty() {
-        true => Err("no other board takes tasks".to_owned()),
+        true => Err("no other board accepts tasks".to_owned()),
         false => Err(reasons.join("; ")),
     }
 }
@@ -257,6 +259,6 @@ fn begin(draft: &mut Draft<'_>, spec: Move) {
     let mut operation = Operation::new(draft.new_operation_id(), spec, title.clone(), draft.now);
     operation.is_automatic = true;
     draft.set_operation(operation);
-    let message = "begins, as a service has to leave its board".to_owned();
+    let message = "started because a service has to leave its board".to_owned();
     draft.add_reason(Reason::Operation { title, message });
 }

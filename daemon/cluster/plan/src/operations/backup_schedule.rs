@@ -56,11 +56,11 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
     if schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
         draft.set_backup_label(LAST, Some(&now.to_string()));
         draft.set_backup_label(FAILURES, None);
-        return begin(draft, "begins, as its time has come");
+        return begin(draft, "started on schedule");
     }
     // A leader of an earlier release began it, or one that could not store the operation.
     if draft.backup_label(UNFINISHED).is_some() {
-        return begin(draft, "begins again, as it was interrupted");
+        return begin(draft, "restarted after an interruption");
     }
     if retry_at == Some(None) {
         return begin(draft, "is retried");
@@ -106,9 +106,7 @@ fn begin(draft: &mut Draft<'_>, message: &str) {
 pub(super) fn check_duration(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), String> {
     if operation.is_automatic {
         let end = draft.deadline(operation.meta.created_at, MAX_DURATION);
-        draft.wake(
-            end.ok_or("it had not ended after 23 hours. What it has uploaded counts for the next one")?,
-        );
+        draft.wake(end.ok_or("timed out after 23 hours. The next backup reuses the data uploaded so far")?);
     }
     Ok(())
 }
@@ -129,7 +127,7 @@ pub(super) fn record_failure(draft: &mut Draft<'_>, operation: &Operation) {
     }
     let error = operation.status.error.as_deref();
     let reason: String = error
-        .unwrap_or("a user cancelled it")
+        .unwrap_or("cancelled by a user")
         .chars()
         .take(MAX_REASON)
         .collect();

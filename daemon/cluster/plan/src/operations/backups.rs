@@ -26,7 +26,7 @@ const MAX_FAILURES: usize = 50;
 const MAX_VOLUMES: usize = 256;
 
 pub(super) fn check_set_up(draft: &Draft<'_>) -> Result<(), String> {
-    let none = "no backups are set up: bramble backup init names the disk for them, and makes their key";
+    let none = "no backups are set up: run bramble backup init to choose their location and create their key";
     draft.backup_secret().map(drop).ok_or_else(|| none.to_owned())
 }
 
@@ -54,7 +54,9 @@ pub fn volumes_saved_by<'a>(
 pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> {
     check_set_up(draft)?;
     if spec.volumes.len() > MAX_VOLUMES {
-        return Err(format!("name at most {MAX_VOLUMES} volumes, or none to save all"));
+        return Err(format!(
+            "specify at most {MAX_VOLUMES} volumes, or none to save all"
+        ));
     }
     spec.volumes
         .iter()
@@ -85,7 +87,7 @@ pub(super) fn next_of_check(
     match output.failures.is_empty() {
         true => Ok(Next::Finish(Vec::new())),
         false => Err(format!(
-            "the repository is damaged. bramble backup saves again what the volumes still have:\n  {}",
+            "the repository is damaged. Run bramble backup to save the volumes' current files again:\n  {}",
             output.failures.join("\n  ")
         )),
     }
@@ -98,7 +100,7 @@ fn record_damage(draft: &mut Draft<'_>, checked: &BackupOutput) {
     let summary = match damaged.is_empty() {
         true => checked.failures.first().cloned(),
         false => Some(format!(
-            "files are lost in the last backup of {}",
+            "files are missing from the last backup of {}",
             first_names(&damaged)
         )),
     };
@@ -136,7 +138,7 @@ pub(super) fn next(
     }
     let failures = operation.status.backup.take().unwrap_or_default().failures;
     if !failures.is_empty() {
-        return Err(format!("not everything was saved:\n  {}", failures.join("\n  ")));
+        return Err(format!("the backup is incomplete:\n  {}", failures.join("\n  ")));
     }
     if spec.volumes.is_empty() {
         backup_schedule::record_success(draft, operation);
@@ -376,7 +378,7 @@ fn report_untrusted(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup)
         }
         let text = match names.is_empty() {
             true if is_named => continue,
-            true => format!("left out: {}", node.backup_refusal()),
+            true => format!("skipped: {}", node.backup_refusal()),
             false => format!("not saved: {}. {}", first_names(&names), node.backup_refusal()),
         };
         match is_named && names.iter().any(|name| unsaved.contains(name)) {
@@ -404,12 +406,12 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
         ),
         _ if has(Contents::Device) || has(Contents::Remote) => (
             format!(
-                "volume {name} has its files elsewhere (docker volume inspect {name}), and backups leave those out"
+                "volume {name} stores its files externally (docker volume inspect {name}), so backups skip it"
             ),
             false,
         ),
         Some(node) if draft.node(&node).is_none() || has(Contents::Missing) => (
-            format!("{name} was not saved: its files are lost. Its last backup stays"),
+            format!("{name} was not saved: its files are lost. Its last backup is kept"),
             false,
         ),
         Some(node) if present(draft, &node).is_err() => (

@@ -83,7 +83,7 @@ pub(super) fn check_folders(task: &Task, to: &str, same_folders: bool) -> Result
     match spec::data_mounts(task).find(|mount| mount.is_folder() && !same_folders) {
         None => Ok(()),
         Some(folder) => Err(format!(
-            "{} uses the folder {} of its board: copy it to the same place on {to}, and add --same-folders",
+            "{} uses the folder {} on its board: copy the folder to the same path on {to}, and add --same-folders",
             title(task),
             folder.name
         )),

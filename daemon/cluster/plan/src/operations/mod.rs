@@ -93,9 +93,7 @@ pub fn check_operation(
         OperationSpec::MoveReplicated(spec) => replicated_moves::check(&draft, spec),
         OperationSpec::Replicate(spec) => replicate::check(&draft, spec),
         OperationSpec::Backup(spec) => backups::check(&draft, spec),
-        OperationSpec::CheckBackups => {
-            backups::check_set_up(&draft).map(|()| "check of the backups".to_owned())
-        }
+        OperationSpec::CheckBackups => backups::check_set_up(&draft).map(|()| "backup check".to_owned()),
         OperationSpec::Restore(spec) => restores::check(&draft, spec),
     }
 }
@@ -244,7 +242,7 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
         let name = &task.origin.service_name;
         add_note(
             &mut operation.status,
-            format!("service {name} does not run yet: see docker service ps {name}"),
+            format!("service {name} is not running yet: see docker service ps {name}"),
         );
     }
     operation.status.state = OperationState::Done;

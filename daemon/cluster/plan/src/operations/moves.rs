@@ -30,11 +30,11 @@ pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> 
     let (from, to) = (capable(draft, &spec.from)?, capable(draft, &spec.to)?);
     let board = draft.node_name(&to.id);
     if from.id == to.id {
-        return Err(format!("the volumes are on {board} already"));
+        return Err(format!("the volumes are already on {board}"));
     }
     if !draft::takes_tasks(to) && !followers::on_board(draft, &spec.volumes, &from.id).is_empty() {
         return Err(format!(
-            "{board} takes no tasks now (docker node update --availability active {board})"
+            "{board} does not accept tasks (docker node update --availability active {board})"
         ));
     }
     let mut tasks = followers::on_board(draft, &spec.volumes, &from.id);
@@ -57,7 +57,7 @@ fn check_copies(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<()
         });
         if matches!(contents(&spec.from), Some(Contents::Device | Contents::Remote)) {
             return Err(format!(
-                "volume {name} has its files elsewhere: create it on the other board with the same options"
+                "volume {name} stores its files externally: create it on the other board with the same options"
             ));
         }
         // A superseded copy may be gone by now. The board refuses a user's move if it is not.
@@ -66,7 +66,7 @@ fn check_copies(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<()
             .filter(|copy| is_automatic || !copy.is_superseded);
         if twin.is_some_and(|twin| !matches!(twin.contents, Contents::Empty | Contents::Missing)) {
             return Err(format!(
-                "{board} has another volume {name}, which has files or is in use: see docker volume inspect {board}/{name}"
+                "{board} already has a volume {name} that contains files or is in use: see docker volume inspect {board}/{name}"
             ));
         }
     }
@@ -84,30 +84,31 @@ fn check_follower(draft: &Draft<'_>, task: &Task, spec: &Move) -> Result<(), Str
         || siblings.any(|other| is_elsewhere(other) && followers::mounts_any(other, &spec.volumes))
     {
         return Err(format!(
-            "{title} has tasks on several boards, each with a volume of its own: let it run on one board first"
+            "{title} has tasks on several boards, each with its own volume: restrict it to one board first"
         ));
     }
     if task.is_job() && followers::is_on(task, &spec.from) {
         return Err(format!(
-            "the job {} uses the volume: try again when it is done",
+            "job {} uses the volume: try again when the job has completed",
             task.origin.service_name
         ));
     }
     if let Some(other) = shared_container(task) {
         return Err(format!(
-            "{title} shares something of the container {other}, which stays: it can't go to another board alone"
+            "{title} shares resources with container {other}, which is not moving, so it can't move to another board"
         ));
     }
     if let Some(other) = left_behind(draft, task, spec).next() {
         let all = spec.volumes.join(" ");
         return Err(format!(
-            "{title} uses volume {other} too, and can only have volumes of its own board: move them together (bramble volume move {all} {other} {to})"
+            "{title} uses volume {other} too, and needs all its volumes on one board: move them together (bramble volume move \
+             {all} {other} {to})"
         ));
     }
     let mut replicated = task.spec.volumes().filter_map(|name| draft.volume_named(name));
     if let Some(volume) = replicated.find(|volume| !volume.is_in_step_on(&spec.to)) {
         return Err(format!(
-            "{title} uses the replicated volume {} too, and {to} has no current copy of that",
+            "{title} uses the replicated volume {} too, which has no current copy on {to}",
             volume.spec.name
         ));
     }

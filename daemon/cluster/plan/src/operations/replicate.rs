@@ -45,7 +45,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, Strin
     let board = &node.description.hostname;
     volume_spec(name, spec, 0, Labels::new())?;
     if draft.volume_named(name).is_some() {
-        return Err(format!("{name} is a replicated volume already"));
+        return Err(format!("{name} is already a replicated volume"));
     }
     let mut copies = draft
         .local_volume(name)
@@ -54,13 +54,15 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, Strin
     if let Some(other) = copies.find(|copy| copy.node != spec.node && draft.node(&copy.node).is_some()) {
         let other = &other.board;
         return Err(format!(
-            "{other} has a volume {name} too, and the name of a replicated volume counts on all boards: remove that one (docker volume rm {other}/{name})"
+            "{other} has a volume {name} too, but a replicated volume's name must be unique in the cluster: remove that volume \
+             (docker volume rm {other}/{name})"
         ));
     }
     if !node.description.replicates_volumes() {
         return Err(format!(
-            "{name} is on {board}, which can't hold replicated volumes: it needs the kernel's module drbd and the package drbd-utils, \
-             which Bramble's image has. Move the volume to a board that can: bramble volume move {name} BOARD"
+            "{name} is on {board}, which can't hold replicated volumes: they require the kernel module drbd and the package \
+             drbd-utils, both included in Bramble's image. Move the volume to a board that has them: bramble volume move {name} \
+             BOARD"
         ));
     }
     let users = followers::users(draft, std::slice::from_ref(name));
@@ -69,7 +71,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, Strin
     };
     if let Some(task) = users.iter().find(is_elsewhere) {
         return Err(format!(
-            "{} has tasks on several boards, each with a volume of its own: let it run on one board first",
+            "{} has tasks on several boards, each with its own volume: restrict it to one board first",
             followers::title(task)
         ));
     }
@@ -151,8 +153,8 @@ fn wait_for_device(
     let error = volumes::report(draft, &volume, &spec.node).and_then(|report| report.error.as_deref());
     let board = draft.node_name(&spec.node);
     Err(format!(
-        "{board} does not {verb} the new volume: {}",
-        error.unwrap_or("see its log")
+        "{board} failed to {verb} the new volume: {}",
+        error.unwrap_or("see that board's log")
     ))
 }
 
@@ -190,7 +192,7 @@ fn commit(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Res
     }
     if draft.volume_named(&spec.volume).is_some() {
         return Err(format!(
-            "another replicated volume got the name {} meanwhile",
+            "another replicated volume has taken the name {} in the meantime",
             spec.volume
         ));
     }

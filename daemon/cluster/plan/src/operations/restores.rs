@@ -14,12 +14,12 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String>
     backups::check_set_up(draft)?;
     model::check_volume_name(&spec.source)?;
     if spec.snapshot.len() != 64 || !spec.snapshot.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return Err("the id of a snapshot has 64 hexadecimal digits".to_owned());
+        return Err("a snapshot ID must have 64 hexadecimal digits".to_owned());
     }
     let node = present(draft, &spec.node)?;
     if !backups::is_trusted(draft, node) {
         return Err(format!(
-            "{} can't be restored there, name another board (--board): {}",
+            "{} can't be restored on that board, choose another (--board): {}",
             spec.volume,
             node.backup_refusal()
         ));
@@ -27,9 +27,9 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String>
     let (name, board) = (&spec.volume, draft.node_name(&node.id));
     // Whether a volume is in the way is up to the board: the store may still list one that was just removed.
     match draft.volume_named(name) {
-        Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => {
-            Err(format!("{name} is a replicated volume, and not open on {board}"))
-        }
+        Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => Err(format!(
+            "{name} is a replicated volume and is not open on {board}"
+        )),
         _ => Ok(format!("restore {name} on {board}")),
     }
 }
@@ -54,7 +54,10 @@ pub(super) fn next(
     };
     if !output.failures.is_empty() {
         // The operation takes effect all the same.
-        operation.status.error = Some(format!("{} lacks files, as its backup is damaged", spec.volume));
+        operation.status.error = Some(format!(
+            "{} is missing files because its backup is damaged",
+            spec.volume
+        ));
     }
     if draft.volume_named(&spec.volume).is_none() {
         let from = replaced_copy(draft, spec).map(|copy| copy.node.clone());

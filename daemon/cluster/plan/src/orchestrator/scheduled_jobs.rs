@@ -57,7 +57,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &
     match run {
         Run::Going => {
             let message = format!(
-                "the run of {} is left out: the one before still goes on",
+                "skipped the run of {}: the previous run is still active",
                 shown(due)
             );
             if known.message.as_ref() != Some(&message) {
@@ -66,7 +66,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &
         }
         Run::Over(end) if *end >= due => {
             let message = format!(
-                "{} from {} on left out: the one before went on until {}",
+                "skipped {} starting at {}: the previous run lasted until {}",
                 runs(schedule, due, *end),
                 shown(due),
                 shown(*end)
@@ -77,7 +77,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &
             let late = after(due, ON_TIME) < draft.now;
             let message = late.then(|| {
                 format!(
-                    "{} from {} on missed, since nobody led the cluster: replaced by one run at {}",
+                    "missed {} starting at {} while the cluster had no leader: replaced by one run at {}",
                     runs(schedule, due, draft.now),
                     shown(due),
                     shown(draft.now)

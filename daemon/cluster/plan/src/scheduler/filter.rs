@@ -176,7 +176,7 @@ pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requireme
         Rejection::Constraints => format!("scheduling constraints not satisfied on {nodes}"),
         Rejection::Devices => format!("device not found on {nodes}"),
         Rejection::Encryption => format!("no WireGuard for encrypted networks on {nodes}"),
-        Rejection::PortRanges => format!("release too old for ranges of ports on {nodes}"),
+        Rejection::PortRanges => format!("release too old for port ranges on {nodes}"),
         Rejection::Platform => format!("unsupported platform on {nodes}"),
         Rejection::VolumeInUse(at) => {
             let (name, board) = volume(at);
@@ -202,7 +202,7 @@ fn condition(ailment: Ailment) -> &'static str {
         Ailment::Clock => "clock is wrong",
         Ailment::UnderVoltage => "power supply is too weak",
         Ailment::Hot => "board is hot",
-        Ailment::Other => "board is not well",
+        Ailment::Other => "board is unhealthy",
     }
 }
 

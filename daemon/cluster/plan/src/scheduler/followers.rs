@@ -77,7 +77,7 @@ fn bound_together(
         let name = &volume.spec.name;
         if last_writer::wait(draft, &volume).is_some_and(|wait| wait.copy == *target) {
             return Err(format!(
-                "the copy of volume {name} on {board} may lack the last writes"
+                "the copy of volume {name} on {board} may be missing the latest writes"
             ));
         }
         if !volume.is_in_step_on(target) {
@@ -102,7 +102,9 @@ fn bound_together(
                 }
                 if other.move_to.as_ref() != Some(target) {
                     let (task, other) = (slots::name(draft, task), &other.spec.name);
-                    return Err(format!("{task} uses volume {other} too: move that one as well"));
+                    return Err(format!(
+                        "{task} uses volume {other} too: move that volume as well"
+                    ));
                 }
                 volumes.push(other.clone());
             }
@@ -122,15 +124,15 @@ fn check(draft: &Draft<'_>, tasks: &Tasks, target: &NodeId) -> Result<(), String
         if task.is_standalone() {
             let name = &task.origin.service_name;
             return Err(format!(
-                "container {name} uses it, and stays on its board: remove the container, and run it again afterwards"
+                "container {name} uses the volume and can't move: remove the container, and run it again after the move"
             ));
         }
         if task.slot.is_none() {
-            return Err(format!("{name} uses it, and is a task of a global service"));
+            return Err(format!("{name} uses the volume and belongs to a global service"));
         }
         if task.is_job() || !policy::should_restart(task, &[]) {
             return Err(format!(
-                "{name} uses it, and would not be started again: wait until it has ended"
+                "{name} uses the volume and would not be restarted: wait until it has finished"
             ));
         }
         let service = draft.service(&task.service_id);

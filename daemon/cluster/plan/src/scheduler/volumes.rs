@@ -79,7 +79,7 @@ impl MountedVolume {
     pub(crate) fn explain_copies(&self) -> String {
         if let Some((copy, writer)) = &self.waiting {
             return format!(
-                "volume {} waits some minutes for {writer}: the copy on {copy} may lack the last writes after a power cut",
+                "volume {} waits a few minutes for {writer}: the copy on {copy} may be missing the latest writes after a power cut",
                 self.name
             );
         }
@@ -91,7 +91,7 @@ impl MountedVolume {
                 self.name
             ),
             true => format!(
-                "no board can take volume {0}: see docker volume inspect {0}",
+                "no board can hold volume {0}: see docker volume inspect {0}",
                 self.name
             ),
         }

@@ -151,7 +151,7 @@ pub(crate) fn put(draft: &mut Draft<'_>, old: &ReplicatedVolume, mut new: Replic
 fn news(draft: &Draft<'_>, old: &ReplicatedVolume, new: &ReplicatedVolume) -> Vec<String> {
     let mut news = Vec::new();
     for copy in old.copies.iter().filter(|copy| new.copy_on(&copy.node).is_none()) {
-        news.push(format!("no copy on {} any more", draft.node_name(&copy.node)));
+        news.push(format!("no longer has a copy on {}", draft.node_name(&copy.node)));
     }
     for copy in &new.copies {
         let node = draft.node_name(&copy.node);
@@ -166,7 +166,7 @@ fn news(draft: &Draft<'_>, old: &ReplicatedVolume, new: &ReplicatedVolume) -> Ve
         let node = draft.node_name(target);
         news.push(match new.is_in_step_on(target) {
             true => format!("has moved to {node}"),
-            false => format!("does not move to {node} any more"),
+            false => format!("no longer moves to {node}"),
         });
     }
     if new.writer != old.writer {

@@ -4,15 +4,15 @@ create app replicas=1 image=ok mount=db mount=uploads
 create cron replicas=1 image=ok mount=uploads
 pass 10s
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: app wants 1: 1 more
-  0 s: cron wants 1: 1 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: app scales up to 1: 1 more
+  0 s: cron scales up to 1: 1 more
   0 s: app.1 ID is assigned to board-1
   0 s: cron.1 ID is assigned to board-1
 drain 1
 pass 30s
 why
-  10 s: move db, uploads from board-1 to board-2: begins, as a service has to leave its board
+  10 s: move db, uploads from board-1 to board-2: started because a service has to leave its board
   10 s: move db, uploads from board-1 to board-2: measuring
   11 s: move db, uploads from board-1 to board-2: pulling
   12 s: move db, uploads from board-1 to board-2: copying
@@ -54,7 +54,7 @@ show app
   app.1 ok on n1: shutdown, is shutdown
   app.1 ok on n2: shutdown, is shutdown
   app.1 ok on n3: shutdown, is shutdown
-  app.1 ok on nowhere: running, is pending (volume db is on board-3, which is drained, and can't move: n1 has no room; n2 has no room. End the drain (docker node update --availability active board-3), or remove that obstacle)
+  app.1 ok on nowhere: running, is pending (volume db is on board-3, which is drained, and can't move: n1 has no room; n2 has no room. End the drain (docker node update --availability active board-3), or fix what blocks the move)
 roomy 2
 pass 11m
 show app

@@ -8,7 +8,7 @@ down 1
 pass 48h
 show postgres
   postgres.1 ok on n1: shutdown, is running
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble restore --volume db --board board-2" goes on with the last backup, "bramble volume start-empty db" without its files)
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-1, which is down. Switch board-1 on. If it is lost: "bramble restore --volume db --board board-2" continues from the last backup, "bramble volume start-empty db" continues without the files)
 empty db
 pass 20s
 show postgres
@@ -24,7 +24,7 @@ pass 30s
 show postgres
   update updating: update in progress
   postgres.1 ok on n2: running, is running
-  postgres.1 ok on nowhere: ready, is pending (volume db is on board-2, which does not meet the service's constraints, and can't move: board-1 has another volume db, which has files or is in use: see docker volume inspect board-1/db; postgres.1 can't run on board-3: scheduling constraints not satisfied on 1 node; postgres.1 can't run on board-4: scheduling constraints not satisfied on 1 node. Let the service's constraints allow board-2, or remove that obstacle)
+  postgres.1 ok on nowhere: ready, is pending (volume db is on board-2, which does not meet the service's constraints, and can't move: board-1 already has a volume db that contains files or is in use: see docker volume inspect board-1/db; postgres.1 can't run on board-3: scheduling constraints not satisfied on 1 node; postgres.1 can't run on board-4: scheduling constraints not satisfied on 1 node. Change the service's constraints to allow board-2, or fix what blocks the move)
 
 # A user goes back to them.
 use db 1
@@ -42,4 +42,4 @@ leave 3
 pass 20s
 show redis
   redis.1 ok on n3: shutdown, is running
-  redis.1 ok on nowhere: running, is pending (volume cache was on board-3, which was removed from the cluster. "bramble restore --volume cache --board board-1" goes on with the last backup, "bramble volume start-empty cache" without its files)
+  redis.1 ok on nowhere: running, is pending (volume cache was on board-3, which was removed from the cluster. "bramble restore --volume cache --board board-1" continues from the last backup, "bramble volume start-empty cache" continues without the files)

@@ -26,7 +26,7 @@ show editor
 create both replicas=1 image=ok mount=files mount=pages
 pass 10s
 show both
-  both.1 ok on nowhere: running, is pending (volume pages is on board-2 and volume files on board-1, and a task needs both on one board. Move the volume: bramble volume move pages board-1)
+  both.1 ok on nowhere: running, is pending (volume pages is on board-2 and volume files is on board-1, but a task needs both on the same board. Move the volume: bramble volume move pages board-1)
 start move pages 2 1
 pass 30s
 show both

@@ -3,8 +3,8 @@ boards 2
 create web replicas=1 image=ok
 pass 10s
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: web wants 1: 1 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: web scales up to 1: 1 more
   0 s: web.1 ID is assigned to board-1
 update web image=new
 pass 20s
@@ -12,7 +12,7 @@ why
   10 s: web: update in progress
   10 s: web.1 is updated by ID
   10 s: web.1 ID is assigned to board-1
-  13 s: web.1 stops: its replacement waits to start
+  13 s: web.1 stops: its replacement is waiting to start
   14 s: web.1 may start
   20 s: web: update completed
 # A slow pull is no downtime, and the next update replaces the task that is still pulling.

@@ -7,7 +7,7 @@ pass 20s
 run tool image=ok mount=db mount=scratch constraint=node.id==n1
 pass 10s
 start move db 1 2
-  refused: container tool uses volume scratch too, and can only have volumes of its own board: move them together (bramble volume move db scratch board-2)
+  refused: container tool uses volume scratch too, and needs all its volumes on one board: move them together (bramble volume move db scratch board-2)
 start move db,scratch 1 2
 start move db 1 3
   refused: volume db is in use by the operation "move db, scratch from board-1 to board-2": wait for it (bramble operation follow ID), or cancel it
@@ -44,4 +44,4 @@ show postgres
   postgres.1 ok on n2: shutdown, is shutdown
   postgres.1 ok on n2: shutdown, is shutdown
   postgres.1 ok on n2: shutdown, is shutdown
-  postgres.1 ok on nowhere: running, is pending (volume db is on board-2, which is drained, and can't move: container tool uses it too, and goes along only with bramble volume move db scratch BOARD. End the drain (docker node update --availability active board-2), or remove that obstacle)
+  postgres.1 ok on nowhere: running, is pending (volume db is on board-2, which is drained, and can't move: container tool also uses the volume, and only moves with bramble volume move db scratch BOARD. End the drain (docker node update --availability active board-2), or fix what blocks the move)

@@ -3,8 +3,8 @@ boards 3
 create postgres replicas=1 image=ok mount=db
 pass 10s
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: postgres wants 1: 1 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: postgres scales up to 1: 1 more
   0 s: postgres.1 ID is assigned to board-1
 start replicate db 1
 pass 30s

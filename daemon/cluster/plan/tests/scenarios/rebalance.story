@@ -8,9 +8,9 @@ pass 1m
 up 3
 pass 20s
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: other wants 3: 3 more
-  0 s: web wants 6: 6 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: other scales up to 3: 3 more
+  0 s: web scales up to 6: 6 more
   0 s: other.1 ID is assigned to board-1
   0 s: other.2 ID is assigned to board-2
   0 s: other.3 ID is assigned to board-3

@@ -4,8 +4,8 @@ create web replicas=4 image=ok order=start-first label:bramble.rebalance=true
 pass 1m
 join 3
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: web wants 4: 4 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: web scales up to 4: 4 more
   0 s: web.1 ID is assigned to board-1
   0 s: web.2 ID is assigned to board-2
   0 s: web.3 ID is assigned to board-1

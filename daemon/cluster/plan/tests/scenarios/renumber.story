@@ -9,10 +9,10 @@ show addresses
   mine 10.0.7.0/24: n1 10.0.7.130, n2 10.0.7.131, web 10.0.7.211/24, web.1 10.0.7.2/24, web.2 10.0.7.3/24
   net 10.0.1.0/24: n1 10.0.1.5, n2 10.0.1.6, web 10.0.1.2/24, web.1 10.0.1.3/24, web.2 10.0.1.4/24
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: network mine is 10.0.7.0/24, number 3355732
-  0 s: network net is 10.0.1.0/24, number 113054
-  0 s: web wants 2: 2 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: network mine gets subnet 10.0.7.0/24, VNI 3355732
+  0 s: network net gets subnet 10.0.1.0/24, VNI 113054
+  0 s: web scales up to 2: 2 more
   0 s: web.1 ID is assigned to board-1
   0 s: web.2 ID is assigned to board-2
 # One that is there for a moment only changes nothing.
@@ -26,8 +26,8 @@ lan 1 10.0.0.0/16 10.0.0.1/32
 lan 2 10.0.0.0/16 10.0.0.1/32
 pass 20s
 why
-  33 s: network ingress is 10.1.0.0/24 now: a board's LAN has addresses of 10.0.0.0/24
-  33 s: network net is 10.1.1.0/24 now: a board's LAN has addresses of 10.0.1.0/24
+  33 s: network ingress is renumbered to 10.1.0.0/24: a board's LAN overlaps 10.0.0.0/24
+  33 s: network net is renumbered to 10.1.1.0/24: a board's LAN overlaps 10.0.1.0/24
 show addresses
   ingress 10.1.0.0/24: n1 10.1.0.2, n2 10.1.0.3, n3 10.1.0.4
   mine 10.0.7.0/24: n1 10.0.7.130, n2 10.0.7.131, web 10.0.7.211/24, web.1 10.0.7.2/24, web.2 10.0.7.3/24
@@ -43,7 +43,7 @@ lan 1 10.0.0.0/24
 lan 2 10.0.0.0/24
 pass 20s
 why
-  53 s: network ingress is 10.0.2.0/24 now: a board's LAN has addresses of 10.1.0.0/24
+  53 s: network ingress is renumbered to 10.0.2.0/24: a board's LAN overlaps 10.1.0.0/24
 show addresses
   ingress 10.0.2.0/24: n1 10.0.2.2, n2 10.0.2.3, n3 10.0.2.4
   mine 10.0.7.0/24: n1 10.0.7.130, n2 10.0.7.131, web 10.0.7.211/24, web.1 10.0.7.2/24, web.2 10.0.7.3/24
@@ -51,4 +51,4 @@ show addresses
 lan 1 10.1.1.0/24 10.1.2.0/24
 pass 60s
 why
-  148 s: network net is 10.0.3.0/24 now: a board's LAN has addresses of 10.1.1.0/24
+  148 s: network net is renumbered to 10.0.3.0/24: a board's LAN overlaps 10.1.1.0/24

@@ -5,13 +5,13 @@ pass 20s
 memory 1 500
 pass 20s
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
-  0 s: web wants 4: 4 more
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
+  0 s: web scales up to 4: 4 more
   0 s: web.1 ID is assigned to board-1
   0 s: web.2 ID is assigned to board-2
   0 s: web.3 ID is assigned to board-1
   0 s: web.4 ID is assigned to board-2
-  20 s: web.1 leaves its board, which no longer has what it reserves; replaced by ID
+  20 s: web.1 leaves its board, which no longer has the reserved resources; replaced by ID
   20 s: web.1 is not placed: no suitable node (insufficient resources on 2 nodes)
   21 s: web.1 may start
 show web

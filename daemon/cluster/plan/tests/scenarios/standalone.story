@@ -31,7 +31,7 @@ pass 5s
 show keeps
   no service keeps
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
   0 s: fails.1 ID is assigned to board-1
   0 s: goes.1 ID is assigned to board-2
   0 s: keeps.1 ID is assigned to board-3

@@ -22,10 +22,10 @@ pass 10s
 show volumes
   db: open on n2; n1 in step, n2 in step
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
   1 s: volume db: gets a copy on board-1
   1 s: volume db: gets a copy on board-2
-  1 s: postgres wants 1: 1 more
+  1 s: postgres scales up to 1: 1 more
   1 s: postgres.1 ID is assigned to board-1
   1 s: volume db: is opened on board-1
   11 s: postgres.1 lost its board, which is down; replaced by ID

@@ -5,9 +5,9 @@ pass 1s
 create postgres replicas=1 image=ok mount=db
 pass 10s
 why
-  0 s: network ingress is 10.0.0.0/24, number 4096
+  0 s: network ingress gets subnet 10.0.0.0/24, VNI 4096
   1 s: volume db: gets a copy on board-1
-  1 s: postgres wants 1: 1 more
+  1 s: postgres scales up to 1: 1 more
   1 s: postgres.1 ID is assigned to board-1
   1 s: volume db: is opened on board-1
 move db 3
@@ -20,7 +20,7 @@ why
   13 s: postgres.1 may start
   13 s: volume db: is closed on board-1
   14 s: volume db: is opened on board-3
-  15 s: volume db: no copy on board-1 any more
+  15 s: volume db: no longer has a copy on board-1
   15 s: volume db: has moved to board-3
 show postgres
   postgres.1 ok on n1: shutdown, is shutdown

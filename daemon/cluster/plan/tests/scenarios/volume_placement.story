@@ -36,4 +36,4 @@ show volumes
   mail: open on n2; n2 in step
   web: closed; n2 in step, n3 in step
 show cinema
-  cinema.1 ok on nowhere: running, is pending (no suitable node (no board can take volume films: see docker volume inspect films))
+  cinema.1 ok on nowhere: running, is pending (no suitable node (no board can hold volume films: see docker volume inspect films))

@@ -13,7 +13,7 @@ show volumes
   db: open on n1; n1 in step, n2 in step
 show postgres
   postgres.1 ok on n1: shutdown, is running
-  postgres.1 ok on nowhere: running, is pending (no suitable node (volume db waits some minutes for board-1: the copy on board-2 may lack the last writes after a power cut; 1 node not available for new tasks))
+  postgres.1 ok on nowhere: running, is pending (no suitable node (volume db waits a few minutes for board-1: the copy on board-2 may be missing the latest writes after a power cut; 1 node not available for new tasks))
 up 1
 pass 10s
 show volumes

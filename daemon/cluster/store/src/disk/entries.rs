@@ -35,7 +35,7 @@ impl Disk {
         let held = self.held()?;
         if self.purged()? > held {
             return Err(Failure::Damaged(
-                "entries after its snapshot are missing".to_owned(),
+                "log entries after the snapshot are missing".to_owned(),
             ));
         }
         let mut next = held.map_or(0, |held| held.index + 1);
@@ -45,7 +45,7 @@ impl Disk {
             let (index, sealed) = found.map_err(failed)?;
             let entry = self.opened(&index.value().to_be_bytes(), sealed.value())?;
             if index.value() > next {
-                return Err(Failure::Damaged(format!("entry {next} of its log is missing")));
+                return Err(Failure::Damaged(format!("log entry {next} is missing")));
             }
             next = next.max(index.value() + 1);
             self.log_bytes.fetch_add(sealed.value().len() as u64, Relaxed);
@@ -192,7 +192,7 @@ mod tests {
         assert_eq!(
             disk.read_entries(drop),
             Err(Failure::Damaged(
-                "entries after its snapshot are missing".to_owned()
+                "log entries after the snapshot are missing".to_owned()
             ))
         );
     }
@@ -213,7 +213,7 @@ mod tests {
         append(1);
         disk.read_entries(drop).unwrap();
         append(3);
-        let missing = Failure::Damaged("entry 2 of its log is missing".to_owned());
+        let missing = Failure::Damaged("log entry 2 is missing".to_owned());
         assert_eq!(disk.read_entries(drop), Err(missing));
     }
 

@@ -65,7 +65,7 @@ impl DiskThread {
         let done = self.note_hang(done).await;
         let gone = || {
             Err(Failure::Disk(DiskFault::Failing(
-                "its thread has ended".to_owned(),
+                "the store's disk thread has exited".to_owned(),
             )))
         };
         done.unwrap_or_else(gone).inspect_err(|error| self.note(error))
@@ -79,10 +79,13 @@ impl DiskThread {
                 Ok(done) => break done,
                 // Noted each time: other work that the disk has done meanwhile has withdrawn it.
                 Err(_) => {
-                    let text = format!("a write takes longer than {} seconds", MAX_PAUSE.as_secs());
+                    let text = format!(
+                        "a write has been blocked for more than {} seconds",
+                        MAX_PAUSE.as_secs()
+                    );
                     let fault = DiskFault::Failing(text);
                     if self.hang.send_if_modified(|hang| hang.replace(fault).is_none()) {
-                        tracing::error!("the store's disk hangs: a write neither ends nor fails");
+                        tracing::error!("the store's disk is not responding: a write is blocked");
                     }
                 }
             }

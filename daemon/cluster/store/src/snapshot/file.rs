@@ -69,7 +69,7 @@ impl Files {
     pub fn open(&self, id: u64, size: u64) -> Result<SnapshotFile> {
         let file = File::open(self.path(id)).map_err(|error| match error.kind() {
             // The database beside it is there.
-            ErrorKind::NotFound => damaged("the snapshot's file is missing"),
+            ErrorKind::NotFound => damaged("the snapshot file is missing"),
             _ => error,
         })?;
         Ok(SnapshotFile {
@@ -103,7 +103,7 @@ fn remove(path: &Path) {
     if let Err(error) = std::fs::remove_file(path)
         && error.kind() != ErrorKind::NotFound
     {
-        tracing::warn!(%error, path = %path.display(), "removing an old snapshot failed; it is tried again when the store is opened");
+        tracing::warn!(%error, path = %path.display(), "removing an old snapshot failed, retrying when the store is next opened");
     }
 }
 
@@ -183,7 +183,7 @@ impl Writer {
         let SnapshotFile { file, seal, .. } = &self.draft.data;
         let sealed = seal
             .seal(&self.draft.data.place(self.pieces), &self.piece)
-            .ok_or_else(|| Error::other("the kernel gave no random bytes"))?;
+            .ok_or_else(|| Error::other("reading random bytes from the kernel failed"))?;
         let length = u32::try_from(sealed.len()).map_err(Error::other)?.to_be_bytes();
         let body = self.end + length.len() as u64;
         self.files.reserve.with_half(|| {
@@ -244,7 +244,7 @@ impl Reader {
         file.read_exact_at(&mut length, self.at)?;
         let length = usize::try_from(u32::from_be_bytes(length)).unwrap_or(usize::MAX);
         if length > PIECE_SIZE + SEAL_OVERHEAD {
-            return Err(damaged("a piece of the snapshot has an impossible length"));
+            return Err(damaged("a snapshot chunk has an invalid length"));
         }
         let mut sealed = vec![0; length];
         file.read_exact_at(&mut sealed, self.at + 4)?;

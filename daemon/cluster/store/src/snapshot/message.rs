@@ -36,10 +36,12 @@ impl Piece {
 
     /// Reads what [`Piece::encode`] wrote.
     pub fn decode(mut body: Bytes) -> Result<Self, Unreadable> {
-        let short = |_| Unreadable::Malformed("it is cut short".to_owned());
+        let short = |_| Unreadable::Malformed("truncated snapshot chunk".to_owned());
         let length = usize::try_from(body.try_get_u32().map_err(short)?).unwrap_or(usize::MAX);
         if length > body.len() {
-            return Err(Unreadable::Malformed("its head is cut short".to_owned()));
+            return Err(Unreadable::Malformed(
+                "truncated snapshot chunk header".to_owned(),
+            ));
         }
         let head = codec::decode(&body.split_to(length))?;
         Ok(Self { head, data: body })

@@ -103,7 +103,7 @@ impl BuildContent {
         let length = end.saturating_sub(from);
         if length > MAX_ANSWER {
             return Err(Error::Fatal(format!(
-                "{length} bytes are too many for one answer"
+                "a read of {length} bytes exceeds the response size limit"
             )));
         }
         match part {
@@ -147,7 +147,10 @@ impl BuildContent {
 async fn layer(client: &Client, chain: String, diff: String) -> Result<(Descriptor, Part), Error> {
     let Some(description) = archives::description(client, &chain).await? else {
         let kept = archives::kept(client, &chain).await?.ok_or_else(|| {
-            Error::Fatal("a layer of the image can't be packed again as it was: build with --pull".to_owned())
+            Error::Fatal(
+                "a layer of the image can't be repacked with its original digest: build with --pull"
+                    .to_owned(),
+            )
         })?;
         let size = u64::try_from(kept.size).unwrap_or(0);
         return Ok((kept, Part::Layer { chain: None, size }));
@@ -172,7 +175,7 @@ impl Reading {
             if self.rest.is_empty() {
                 let next = self.data.next().await;
                 self.rest =
-                    next.unwrap_or_else(|| Err(Error::Temporary("a layer ended early".to_owned())))?;
+                    next.unwrap_or_else(|| Err(Error::Temporary("a layer is truncated".to_owned())))?;
                 continue;
             }
             let left = usize::try_from(end - self.at).unwrap_or(usize::MAX);

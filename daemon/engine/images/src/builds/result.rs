@@ -83,7 +83,7 @@ impl BuildContent {
             .diff_ids;
         if diffs.len() != manifest.layers().len() {
             return Err(Error::Fatal(
-                "layers and config of the image do not fit".to_owned(),
+                "the image's layers do not match its config".to_owned(),
             ));
         }
         let mut parent = String::new();
@@ -134,8 +134,11 @@ impl BuildContent {
             Some(known) => archives::restore(client, &known.chain, diff).await?,
             None => None,
         };
-        restored
-            .ok_or_else(|| Error::Temporary(format!("the layer {digest} was removed meanwhile: build again")))
+        restored.ok_or_else(|| {
+            Error::Temporary(format!(
+                "layer {digest} was removed during the build: build again"
+            ))
+        })
     }
 
     /// The manifest that a digest stands for; of an index, the image that runs here, or else the first one.
@@ -163,13 +166,13 @@ impl BuildContent {
                     let chosen = candidates(&index, &self.images.platform).into_iter().next();
                     let chosen =
                         chosen.or_else(|| index.manifests().iter().find(|entry| is_image(entry)).cloned());
-                    let missing = || Error::Fatal("there is no image in what was built".to_owned());
+                    let missing = || Error::Fatal("the build result contains no image".to_owned());
                     digest = chosen.ok_or_else(missing)?.digest().to_string();
                 }
             }
         }
         Err(Error::Fatal(
-            "an index within an index is no image that was built".to_owned(),
+            "nested indexes in a build result are not supported".to_owned(),
         ))
     }
 

@@ -44,9 +44,7 @@ pub(crate) async fn write(
     let digest = content.digest;
     match write_checked(client, content, data).await? {
         true => Ok(()),
-        false => Err(Error::Fatal(format!(
-            "the data that came for {digest} is damaged"
-        ))),
+        false => Err(Error::Fatal(format!("the data received for {digest} is corrupt"))),
     }
 }
 
@@ -135,7 +133,7 @@ async fn send(
 ) -> (Result<i64, Error>, Result<String, Status>) {
     let (out, requests) = mpsc::channel::<WriteContentRequest>(4);
     let send = async {
-        let broken = || Error::Temporary("containerd broke off a write".to_owned());
+        let broken = || Error::Temporary("containerd aborted a write".to_owned());
         let mut offset = i64::try_from(from).unwrap_or(0);
         while let Some(piece) = data.next().await {
             let mut piece = piece?;
@@ -152,7 +150,9 @@ async fn send(
                 offset += length;
                 if !request.expected.is_empty() && offset > request.total {
                     let digest = &request.expected;
-                    return Err(Error::Fatal(format!("{digest} is longer than its manifest says")));
+                    return Err(Error::Fatal(format!(
+                        "{digest} is larger than the size in its manifest"
+                    )));
                 }
             }
         }

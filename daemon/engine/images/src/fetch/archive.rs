@@ -121,7 +121,7 @@ impl Fetch<'_> {
             let Some(pause) = pauses.next() else {
                 return Err(error);
             };
-            tracing::info!(image = %self.reference, %error, have = now, of = layer.descriptor.size(), "resuming a layer");
+            tracing::info!(image = %self.reference, %error, have = now, of = layer.descriptor.size(), "resuming a layer download");
             sleep(pause).await;
         }
     }
@@ -191,7 +191,7 @@ impl Fetch<'_> {
                 Ok(tried) => return Ok(tried),
                 // Its own source may have failed: other boards have as much of the layer.
                 Err(Error::Temporary(error)) if !choice.is_whole => {
-                    tracing::info!(image = %self.reference, error, "a board broke off a layer that it was getting itself");
+                    tracing::info!(image = %self.reference, error, "a peer aborted a layer that it was still downloading");
                     return Ok(Tried::Busy);
                 }
                 Err(error @ Error::Temporary(_)) => {
@@ -229,10 +229,10 @@ impl Fetch<'_> {
             return false;
         };
         let digest: &str = layer.digest().as_ref();
-        tracing::info!(digest, "boards give a layer slowly: its registry is asked for it");
+        tracing::info!(digest, "peers send the layer too slowly, trying its registry");
         let downloaded = self.download(registry, layer, part).await;
         if let Err(error) = &downloaded {
-            tracing::info!(digest, %error, "the registry does not give the layer: boards may be slow");
+            tracing::info!(digest, %error, "downloading the layer from the registry failed, accepting slow peers");
         }
         downloaded.is_ok()
     }

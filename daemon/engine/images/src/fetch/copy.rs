@@ -60,7 +60,7 @@ impl Fetch<'_> {
             let counted = if choice.is_whole { now - from } else { size };
             gave_up = !may_be_slow && is_slow(counted, begin.elapsed());
             match gave_up || is_left.load(Relaxed) {
-                true => Err(Error::Temporary("it comes too slowly".to_owned())),
+                true => Err(Error::Temporary("the transfer is too slow".to_owned())),
                 false => piece,
             }
         });

@@ -34,7 +34,7 @@ impl Fetch<'_> {
                 tracing::warn!(
                     board = board.name(),
                     digest,
-                    "a board passed on a damaged layer, which it may have been given so: it is taken from elsewhere"
+                    "a peer relayed a corrupt layer, possibly as received; trying another source"
                 );
                 self.sources.leave_out(&board);
             }
@@ -43,13 +43,11 @@ impl Fetch<'_> {
                 tracing::warn!(
                     boards = names.join(", "),
                     digest,
-                    "a layer that came in parts is damaged: it is fetched anew, all of it from one source"
+                    "a layer assembled from several sources is corrupt, fetching it again from a single source"
                 );
             }
             Verdict::GiveUp => {
-                return Err(Error::Fatal(format!(
-                    "the data that came for {digest} is damaged"
-                )));
+                return Err(Error::Fatal(format!("the data received for {digest} is corrupt")));
             }
         }
         Ok(())

@@ -104,8 +104,8 @@ impl Fetch<'_> {
         if snapshot::hold(self.client, layer.chain).await? {
             return Ok(());
         }
-        let archive =
-            archive.ok_or_else(|| Error::Temporary("a layer was removed while it was fetched".to_owned()))?;
+        let archive = archive
+            .ok_or_else(|| Error::Temporary("a layer was removed while it was being fetched".to_owned()))?;
         unpack(self.client, &archive, layer.below, Some(layer.diff))
             .await
             .map(drop)

@@ -63,7 +63,7 @@ impl Fetch<'_> {
         match digest_of(&bytes) == digest {
             true => Ok(bytes),
             false => Err(Error::Fatal(format!(
-                "the registry's answer has another digest than {digest}"
+                "the registry's response does not match the digest {digest}"
             ))),
         }
     }
@@ -72,7 +72,7 @@ impl Fetch<'_> {
     pub(super) fn nobody_has(&self, digest: &str) -> Error {
         let image = self.reference.familiar_name();
         Error::Temporary(format!(
-            "no board that is up has all of {image} ({digest} is missing): start a board that has it, or load it again"
+            "no running board has all of {image} ({digest} is missing): start a board that has the image, or load it again"
         ))
     }
 }

@@ -76,7 +76,7 @@ impl Files {
     /// A file's content in the store.
     pub fn get(&self, path: &str) -> Result<&Descriptor, Error> {
         let path = normal(path);
-        let missing = || Error::Fatal(format!("{path} is missing in the archive"));
+        let missing = || Error::Fatal(format!("{path} is missing from the archive"));
         self.0.get(&path).ok_or_else(missing)
     }
 
@@ -84,7 +84,9 @@ impl Files {
     pub async fn read(&self, client: &Client, path: &str) -> Result<Vec<u8>, Error> {
         let file = self.get(path)?;
         if file.size > MAX_JSON {
-            return Err(Error::Fatal(format!("{path} is too large for JSON of an image")));
+            return Err(Error::Fatal(format!(
+                "{path} exceeds the size limit for image metadata"
+            )));
         }
         content::read(client, &file.digest).await
     }

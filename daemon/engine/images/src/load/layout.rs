@@ -155,7 +155,7 @@ async fn choose(
         }
     }
     Err(Error::Fatal(
-        "no image in the archive runs on this board".to_owned(),
+        "no image in the archive matches this board's platform".to_owned(),
     ))
 }
 

@@ -78,7 +78,7 @@ impl Sources {
         tracing::warn!(
             board = board.name(),
             digest,
-            "a board has a damaged copy of an image: it is taken from elsewhere"
+            "a board has a damaged copy of an image, trying another source"
         );
         self.leave_out(board);
     }
@@ -100,7 +100,7 @@ impl Sources {
         if turn.is_err() {
             tracing::info!(
                 digest,
-                "another board fetches this and takes long: the registry is asked from here as well"
+                "timed out waiting for another board to fetch this content, fetching it from the registry too"
             );
         }
         let turn = turn.ok().flatten();
@@ -206,7 +206,7 @@ async fn read_whole(board: &dyn Neighbour, wanted: &ContentRef) -> Result<Option
     while let Some(piece) = content.data.next().await {
         bytes.extend_from_slice(&piece?);
         if bytes.len() > MAX_MANIFEST {
-            return Err(Error::Fatal("it is longer than a manifest may be".to_owned()));
+            return Err(Error::Fatal("the manifest exceeds the size limit".to_owned()));
         }
     }
     Ok(Some(bytes))

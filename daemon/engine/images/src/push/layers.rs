@@ -90,7 +90,8 @@ impl Push<'_> {
         let archive = descriptor(layer);
         if !content::has(self.client, &archive.digest).await? {
             return Err(Error::Fatal(
-                "a layer of the image can't be packed again as it was: docker save it, docker load that, and push it then"
+                "a layer of the image can't be repacked with its original digest: run docker save and docker load on the image, \
+                 then push it again"
                     .to_owned(),
             ));
         }

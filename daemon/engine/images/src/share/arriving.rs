@@ -51,14 +51,16 @@ impl Follower {
             let is_written = self.arrival.strong_count() > 0;
             let (file, at) = (self.file.clone(), self.at);
             let piece = run_blocking(move || read(&file, at)).await?;
-            let piece = piece.map_err(|error| Error::Temporary(format!("a layer on its way: {error}")))?;
+            let piece = piece.map_err(|error| {
+                Error::Temporary(format!("reading a partially downloaded layer: {error}"))
+            })?;
             if !piece.is_empty() {
                 self.at += piece.len() as u64;
                 return Ok(Some((piece, self)));
             }
             if !is_written {
                 return Err(Error::Temporary(
-                    "the layer does not come to this board any more".to_owned(),
+                    "this board is no longer downloading the layer".to_owned(),
                 ));
             }
             sleep(INTERVAL).await;

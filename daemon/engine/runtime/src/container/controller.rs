@@ -81,7 +81,7 @@ impl Controller for Container {
                     // Whatever is left of its network is freed all the same.
                     self.clean_up().await?;
                     Err(Error::Fatal(
-                        "the container is gone: it was ended from outside, or the board lost power"
+                        "the container is gone: it was removed externally, or the board lost power"
                             .to_owned(),
                     ))
                 }
@@ -137,7 +137,7 @@ impl Controller for Container {
             Ok(ended) => ended?,
             Err(_) => {
                 return Err(Error::Temporary(
-                    "a killed process does not go away: waiting for the kernel".to_owned(),
+                    "a killed process has not exited yet: waiting for the kernel".to_owned(),
                 ));
             }
         }

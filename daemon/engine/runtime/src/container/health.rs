@@ -33,7 +33,7 @@ impl Container {
                 Ok(Some(check)) => break check,
                 Ok(None) => return std::future::pending().await,
                 Err(error) if last_error.is_news(&error.to_string()) => {
-                    tracing::warn!(container = %self.id, %error, "not checking a container's health yet, retrying");
+                    tracing::warn!(container = %self.id, %error, "loading a container's health check failed, retrying");
                 }
                 Err(_) => {}
             }
@@ -90,7 +90,7 @@ impl Container {
         }
         tokio::select! {
             ended = self.record_exit() => result(&ended?).and(Err(Error::Fatal(
-                "the container ended before it was healthy".to_owned(),
+                "the container exited before it became healthy".to_owned(),
             ))),
             outcome = self.check(false) => match outcome {
                 Error::Cancelled => Ok(()),

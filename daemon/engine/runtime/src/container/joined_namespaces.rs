@@ -39,7 +39,7 @@ impl Container {
                 let size = self.options.shm_size.unwrap_or(SHM_SIZE);
                 let folder = self.shm_folder();
                 let made = run_blocking(move || mount_shm(&folder, size)).await?;
-                made.map_err(|error| Error::Temporary(format!("making shared memory: {error}")))?;
+                made.map_err(|error| Error::Temporary(format!("creating shared memory: {error}")))?;
                 joined.shm = Some(self.shm_folder());
             }
             NamespaceMode::Container(id) => {

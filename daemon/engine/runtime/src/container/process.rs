@@ -83,7 +83,7 @@ impl Container {
         match run_blocking(move || note.remove(&ids)).await {
             Ok(Ok(was_noted)) => was_noted,
             Ok(Err(error)) => {
-                tracing::warn!(container = %self.id, %error, "noting that a container is not paused for a backup any more failed");
+                tracing::warn!(container = %self.id, %error, "clearing a container's paused-for-backup marker failed");
                 false
             }
             Err(_) => false,
@@ -151,7 +151,7 @@ impl Container {
         let publish = PublishEnd(self, &ended);
         let (kept, folder) = (ended.clone(), self.folder());
         if let Err(error) = run_blocking(move || kept.save(&folder)).await? {
-            let text = format!("keeping the exit code: {error}");
+            let text = format!("saving the exit code: {error}");
             if self.task.is_standalone() {
                 return Err(Error::Temporary(text));
             }
@@ -181,7 +181,7 @@ impl Container {
     pub async fn clean_up(&self) -> Result<(), Error> {
         let (folder, shm) = (self.files_folder(), self.shm_folder());
         let files = run_blocking(move || secrets::unmount(&folder).and(secrets::unmount(&shm))).await?;
-        let files = files.map_err(|error| Error::Temporary(format!("taking secrets away: {error}")));
+        let files = files.map_err(|error| Error::Temporary(format!("unmounting secrets: {error}")));
         let cleared = self.delete_process().await;
         cleared.and(files).and(self.unmount_volumes().await)
     }
@@ -219,7 +219,7 @@ impl Container {
 fn known(process: Option<Process>) -> Result<Option<(State, u32)>, Error> {
     match process.map(|process| (process.status(), process.pid)) {
         Some((State::Unknown, _)) => Err(Error::Temporary(
-            "containerd does not know whether the container runs: its shim did not answer in time".to_owned(),
+            "the container's state is unknown: its containerd shim timed out".to_owned(),
         )),
         known => Ok(known),
     }

@@ -33,7 +33,7 @@ impl Container {
             }
         }
         Err(Error::Temporary(format!(
-            "image {name} is removed again after each pull"
+            "image {name} keeps being removed right after it is pulled"
         )))
     }
 

@@ -32,7 +32,7 @@ impl Container {
     pub async fn forget_hold(&self) {
         let folder = self.folder();
         if let Ok(Err(error)) = run_blocking(move || holds::forget_note(&folder)).await {
-            tracing::warn!(container = %self.id, %error, "a container is still noted as held");
+            tracing::warn!(container = %self.id, %error, "clearing a container's hold marker failed");
         }
     }
 

@@ -57,12 +57,12 @@ impl Execs for Local {
             || all.into_iter().any(|word| word.contains('\0'))
         {
             return Err(errdefs::Error::Invalid(
-                "the command is too long, or has a zero byte in it".to_owned(),
+                "the command is too long, or contains a NUL byte".to_owned(),
             ));
         }
         let mut random = [0; 20];
         ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut random)
-            .map_err(|_| errdefs::Error::Internal("no random numbers".to_owned()))?;
+            .map_err(|_| errdefs::Error::Internal("generating a random exec ID failed".to_owned()))?;
         let kin = container.id.chars().take(model::EXEC_KIN);
         let id: String = kin.collect::<String>()
             + &random

@@ -37,7 +37,7 @@ impl Local {
         let folder = container.folders.0.clone();
         // Only a daemon that starts in the middle needs it.
         if let Ok(Err(error)) = run_blocking(move || holds::note(&folder)).await {
-            tracing::warn!(container = %container.id, %error, "noting that a container is held failed");
+            tracing::warn!(container = %container.id, %error, "recording a container's hold marker failed");
         }
         let ended = async {
             if let Some(hold) = &mut hold {
@@ -107,7 +107,7 @@ impl Held {
             None => Ok(()),
         };
         if let Err(error) = released {
-            tracing::warn!(container = %self.container.id, %error, again, "letting a container go after work on its volume failed: if it is to run, it is tried again");
+            tracing::warn!(container = %self.container.id, %error, again, "releasing a container after a volume operation failed; retrying if it should be running");
         }
         drop(restarting);
     }

@@ -180,7 +180,7 @@ async fn feed(lock: &ContainerLock, pipe: &Path, mut written: mpsc::Receiver<Byt
     let mut pipe = match OpenOptions::new().read_write(true).open_sender(pipe) {
         Ok(pipe) => pipe,
         Err(error) => {
-            tracing::warn!(%error, "opening the input of a container failed");
+            tracing::warn!(%error, "opening a container's stdin failed");
             return false;
         }
     };

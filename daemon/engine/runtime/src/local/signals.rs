@@ -71,7 +71,7 @@ impl Local {
     pub async fn start(&self, container: &LocalContainer) -> Result<(), errdefs::Error> {
         let Some(process) = self.standalone(container) else {
             return Err(errdefs::Error::Conflict(format!(
-                "container {} is a service's",
+                "container {} belongs to a service",
                 container.id
             )));
         };
@@ -145,7 +145,8 @@ impl Local {
         self.ask_to_end(container, SIGKILL).await?;
         let killed = tokio::time::timeout(KILL_TIMEOUT, ended).await;
         let name = container.task.name();
-        killed.map_err(|_| errdefs::Error::Internal(format!("container {name} does not end")))?
+        killed
+            .map_err(|_| errdefs::Error::Internal(format!("container {name} did not exit after SIGKILL")))?
     }
 
     /// Asks it to end and kills it after a while: the service's grace period unless `grace` says another one.

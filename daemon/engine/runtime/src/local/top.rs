@@ -106,9 +106,11 @@ pub(super) async fn from_ps(args: &str, pids: &BTreeSet<u32>) -> Result<LocalPro
         .stdin(std::process::Stdio::null())
         .output();
     let ran = tokio::time::timeout(TIMEOUT, ran).await;
-    let ran = ran.map_err(|_| errdefs::Error::Internal("ps does not answer".to_owned()))?;
+    let ran = ran.map_err(|_| errdefs::Error::Internal("ps timed out".to_owned()))?;
     let ran = ran.map_err(|error| {
-        errdefs::Error::Unimplemented(format!("this board has no ps for \"{args}\": {error}"))
+        errdefs::Error::Unimplemented(format!(
+            "running ps with \"{args}\" on this board failed: {error}"
+        ))
     })?;
     if !ran.status.success() {
         let said = String::from_utf8_lossy(&ran.stderr).trim().to_owned();

@@ -56,7 +56,7 @@ impl Output {
     ) -> Result<Arc<Self>, Error> {
         let failed = |what: &str, error: std::io::Error| Error::Temporary(format!("logs: {what}: {error}"));
         // In memory, as all that goes with a reboot.
-        std::fs::create_dir_all(fifos).map_err(|error| failed("making their folder", error))?;
+        std::fs::create_dir_all(fifos).map_err(|error| failed("creating the fifo folder", error))?;
         let file = || LogFile::new(folder, fifos.join("log-open"), limits);
         let output = Arc::new(Self {
             log: (limits.file_size > 0).then(|| Arc::new(OpenLog::new(file()))),
@@ -155,7 +155,7 @@ async fn read(receiver: Receiver, source: Source, output: Arc<Output>, mut stopp
             }
             Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {}
             Err(error) => {
-                tracing::warn!(%error, "reading a container's output failed: the rest of it is lost");
+                tracing::warn!(%error, "reading a container's output failed: the remaining output is lost");
                 break;
             }
         }

@@ -212,7 +212,7 @@ pub fn repair(folder: &Path) -> io::Result<()> {
         whole = end;
     }
     if whole < size {
-        tracing::info!(bytes = size - whole, "a log's damaged end is cut off");
+        tracing::info!(bytes = size - whole, "truncating the damaged end of a log");
         file.set_len(whole)?;
     }
     Ok(())

@@ -82,7 +82,7 @@ impl Writer {
     pub async fn reserve(&self) -> Option<Permit<'_>> {
         let permit = self.0.reserve().await.ok().map(Permit);
         if permit.is_none() {
-            tracing::error!("the output of a container is lost: the thread that writes logs has ended");
+            tracing::error!("container output is being dropped: the log writer thread has exited");
         }
         permit
     }

@@ -9,13 +9,13 @@ use model::Task;
 /// # Errors
 /// [`Error::Fatal`] with what can't be done.
 pub fn check(task: &Task) -> Result<(), Error> {
-    let refuse = |what: &str| Err(Error::Fatal(format!("{what} can't be done on this board yet")));
+    let refuse = |what: &str| Err(Error::Fatal(format!("{what} is not supported on this board")));
     let Some(container) = &task.spec.container_spec else {
         return refuse("a task without a container");
     };
     let privileges = container.privileges.clone().unwrap_or_default();
     if privileges.credential_spec.is_some() {
-        return refuse("a credential spec (of Windows)");
+        return refuse("a Windows credential spec");
     }
     // Boards have no SELinux, so without labels is how everything runs.
     if privileges

@@ -112,7 +112,7 @@ fn add(device: &Device, depth: usize, nodes: &mut Vec<Node>) -> Result<(), Error
     let kind = match facts.file_type() {
         kind if kind.is_char_device() => 'c',
         kind if kind.is_block_device() => 'b',
-        _ => return Err(Error::Fatal(format!("{} is no device", device.path))),
+        _ => return Err(Error::Fatal(format!("{} is not a device", device.path))),
     };
     if nodes.iter().all(|known| known.target != device.target) {
         nodes.push(Node {

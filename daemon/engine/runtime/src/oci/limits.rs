@@ -119,8 +119,7 @@ fn memory(
     if let Some(swappiness) = swappiness.filter(|_| !(is_standalone && sysinfo.cgroup_v2)) {
         if sysinfo.cgroup_v2 {
             return Err(Error::Fatal(
-                "memory swappiness can't be set on this board: control groups of version 2 have no such setting"
-                    .to_owned(),
+                "memory swappiness can't be set on this board: cgroup v2 does not support it".to_owned(),
             ));
         }
         memory.set_swappiness(Some(swappiness));

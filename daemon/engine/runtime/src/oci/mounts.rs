@@ -174,7 +174,7 @@ fn one(parts: &Parts<'_>, mount: &Mount, target: &str) -> Result<spec::Mount, Er
             Ok(mount)
         }
         other => Err(Error::Fatal(format!(
-            "mounts of type '{}' can't be used here",
+            "mount type '{}' is not supported",
             other.unwrap_or_default()
         ))),
     }
@@ -206,7 +206,7 @@ fn bound(
             read = "rro";
         } else if options.read_only_force_recursive.unwrap_or(false) {
             return Err(invalid(
-                "this board's kernel can't make mounts recursively read-only: 5.12 or later is needed",
+                "this board's kernel can't make mounts recursively read-only: Linux 5.12 or later is required",
             ));
         }
     }

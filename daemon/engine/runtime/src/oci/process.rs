@@ -26,7 +26,7 @@ pub(super) fn process(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Pr
     let args = arguments(parts.image, container, cleared);
     if args.is_empty() {
         return Err(Error::Fatal(
-            "no command specified: neither the image nor the service names one".to_owned(),
+            "no command specified: neither the image nor the service defines one".to_owned(),
         ));
     }
     let args = match init(parts, container)? {

@@ -26,7 +26,7 @@ pub(crate) struct Process {
 }
 
 pub(super) fn disk(error: std::io::Error) -> Error {
-    Error::Temporary(format!("keeping a container's state: {error}"))
+    Error::Temporary(format!("saving a container's state: {error}"))
 }
 
 impl Process {
@@ -230,7 +230,7 @@ impl Process {
             self.container().shutdown().await?;
         }
         if let Err(error) = self.clone().start_again().await {
-            tracing::warn!(%error, "restarting a container with the one whose network it shares failed");
+            tracing::warn!(%error, "restarting a container that shares a restarted container's network failed");
         }
         Ok(())
     }

@@ -104,10 +104,10 @@ impl BoardNetwork {
         let (loopback, own) = self.at_loopback_only(own).await;
         self.desired.set_loopback_ports(loopback);
         for (protocol, port) in self.desired.set_program_ports(own) {
-            tracing::warn!(%protocol, port, "a program of this board has this port: the mesh does not answer there");
+            tracing::warn!(%protocol, port, "a host process uses this port: the routing mesh does not serve it on this board");
         }
         for (address, protocol, port) in self.desired.set_bound_program_ports(bound) {
-            tracing::warn!(%address, %protocol, port, "a program of this board has this port: no container answers there");
+            tracing::warn!(%address, %protocol, port, "a host process uses this port: it is not forwarded to a container");
         }
         let left_bound = &had_bound - self.desired.bound_program_ports();
         let mut left = &had - self.desired.program_ports();

@@ -249,7 +249,7 @@ impl BoardNetwork {
                 match self.remove_task_rules(&one.id).await {
                     Ok(()) => drop(self.applied_task_rules.remove(&one.id)),
                     Err(error) => {
-                        tracing::warn!(task = %one.id, %error, "removing a network's rules in a task failed")
+                        tracing::warn!(task = %one.id, %error, "removing a network's rules from a task failed")
                     }
                 }
             }

@@ -51,7 +51,7 @@ impl BoardNetwork {
             self.udp_ports = udp_ports;
         }
         for error in std::iter::once(board).chain(inside).filter_map(Result::err) {
-            tracing::warn!(%error, "cutting connections to tasks that are gone failed");
+            tracing::warn!(%error, "closing connections to removed tasks failed");
         }
     }
 

@@ -59,7 +59,7 @@ impl BoardNetwork {
                     tracing::warn!(
                         network = one.name,
                         %subnet,
-                        "the board's LAN has addresses of this network: the board does not reach the network"
+                        "the board's LAN overlaps this network: the network is unreachable from the board"
                     );
                 }
                 left.insert(one.vni);

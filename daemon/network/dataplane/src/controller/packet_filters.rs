@@ -26,9 +26,7 @@ impl BoardNetwork {
     /// `nftables.conf` does. Without the table no published port answers, and containers don't reach the world.
     pub(super) async fn restore_filter(&mut self) -> Result<(), Error> {
         if self.applied.is_some() && !nftables::has_table(rules::BOARD_TABLE).await? {
-            tracing::warn!(
-                "another program has removed the board's packet filter rules: they are applied again"
-            );
+            tracing::warn!("another program removed the board's packet filter rules: reapplying them");
             self.applied = None;
         }
         self.filter().await

@@ -33,9 +33,7 @@ impl BoardNetwork {
         self.forwarding_was_off = true;
         self.save_attachments().await;
         bridge::set_forwarding(true).await?;
-        tracing::warn!(
-            "another program has switched off the board's forwarding, which containers need: it is on again"
-        );
+        tracing::warn!("another program disabled IP forwarding, which containers need: enabled it again");
         Ok(())
     }
 
@@ -44,9 +42,7 @@ impl BoardNetwork {
         let is_bridge = |link: &Link| link.up && link.index == self.bridge && link.name == self.config.bridge;
         if !links.iter().any(is_bridge) {
             self.bridge = bridge::ensure(&self.links, &self.config.bridge, self.config.subnet).await?;
-            tracing::warn!(
-                "another program has removed the board's bridge, or switched it off: it is there again"
-            );
+            tracing::warn!("another program removed the board's bridge or set it down: restored it");
         }
         let mut broken = self.off_the_bridge(&links);
         broken.extend(self.without_lan_links().await);

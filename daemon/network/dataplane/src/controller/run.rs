@@ -40,7 +40,7 @@ impl BoardNetwork {
             }
             while !waiting.is_empty() {
                 if let Err(error) = self.links.reopen_if_ended() {
-                    tracing::warn!(%error, "connecting to the kernel again failed, retrying with the next change of the board's network");
+                    tracing::warn!(%error, "reconnecting to netlink failed, retrying at the next network change");
                 }
                 let mut work = batch::next(&mut waiting);
                 match work.pop() {

@@ -43,7 +43,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
     let links = Links::open()?;
     let wireguard = Wireguard::open().await?;
     if wireguard.is_none() {
-        tracing::info!("the kernel has no WireGuard: this board can't be in encrypted networks");
+        tracing::info!("the kernel has no WireGuard: this board can't join encrypted networks");
     }
     let seen = look(&links, &config.netns_dir, &saved_state).await?;
     let leftovers = recover::recover(&mut desired, &saved_state, &seen);

@@ -205,7 +205,9 @@ impl ConntrackTable {
         while let Some(answer) = answers.next().await {
             match answer.payload {
                 NetlinkPayload::Error(error) if ![0, -libc::ENOENT].contains(&error.raw_code()) => {
-                    return Err(Error::kernel("forgetting a connection to", entry.server)(error));
+                    return Err(Error::kernel("deleting the conntrack entry for", entry.server)(
+                        error,
+                    ));
                 }
                 _ => {}
             }

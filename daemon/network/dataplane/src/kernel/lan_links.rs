@@ -29,7 +29,7 @@ pub async fn check_interfaces(
         let was_there = before.is_some_and(|before| before.lans.contains(lan));
         if !was_there && board.find(&lan.link.parent).await?.is_none() {
             return Err(refused(
-                "attaching to the LAN by",
+                "attaching to the LAN through",
                 &lan.link.parent,
                 "this board has no such interface",
             ));
@@ -104,7 +104,8 @@ async fn make_link(
         .add_lan(&first_name, parent, lan.link.mode, mac, task.fd())
         .await?;
     let link = task.links.find(&first_name).await?;
-    let link = link.ok_or_else(|| refused("attaching to the LAN by", name, "the new link is missing"))?;
+    let link =
+        link.ok_or_else(|| refused("attaching to the LAN through", name, "the new link is missing"))?;
     task.links.rename(link.index, name).await?;
     Ok(link)
 }

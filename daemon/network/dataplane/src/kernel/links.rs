@@ -35,7 +35,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 pub type Addresses = BTreeMap<u32, Vec<(Ipv4Addr, u8)>>;
 
 /// The reason why a request for one object has failed.
-pub(super) const NO_ANSWER: &str = "the kernel's answer can't be read";
+pub(super) const NO_ANSWER: &str = "the kernel's reply is malformed";
 
 /// A namespace's links, and what reads from the socket. The socket belongs to the namespace of the thread that opened it, for good.
 pub struct Links(pub(super) Handle, JoinHandle<()>);
@@ -180,7 +180,7 @@ impl Links {
             LanMode::IpvlanL3s => ipvlan(IpVlanMode::L3S),
         };
         let made = self.0.link().add(message).execute().await;
-        made.map_err(Error::kernel("making a link on the LAN", name))
+        made.map_err(Error::kernel("creating a link on the LAN", name))
     }
 
     /// Gives a link that is off another name.
@@ -204,7 +204,7 @@ impl Links {
             }
             switched = switch().await;
         }
-        switched.map_err(Error::kernel("switching on link", index))
+        switched.map_err(Error::kernel("bringing up link", index))
     }
 
     /// Makes a link a port of a bridge, switches it on, and takes it out of the group of those that go.

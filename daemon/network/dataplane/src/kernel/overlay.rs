@@ -220,8 +220,7 @@ impl Links {
     /// Gives a link its largest packet, in bytes.
     pub(super) async fn set_mtu(&self, index: u32, mtu: u32) -> Result<(), Error> {
         let message = LinkUnspec::new_with_index(index).mtu(mtu).build();
-        self.change(message, "setting the largest packet of link", index)
-            .await
+        self.change(message, "setting the MTU of link", index).await
     }
 }
 

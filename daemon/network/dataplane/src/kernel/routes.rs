@@ -137,7 +137,8 @@ impl Links {
 
     async fn set_policy_route(&self, table: Ipv4Addr, route: &Route) -> Result<(), Error> {
         let link = self.find(&route.link).await?;
-        let link = link.ok_or_else(|| refused("adding a route by", &route.link, "there is no such link"))?;
+        let link =
+            link.ok_or_else(|| refused("adding a route through", &route.link, "there is no such link"))?;
         let mut message = RouteMessageBuilder::<Ipv4Addr>::new()
             .table_id(table.into())
             .gateway(route.gateway)

@@ -201,11 +201,7 @@ async fn family() -> Result<Option<u16>, Error> {
             _ => {}
         }
     }
-    Err(refused(
-        "asking",
-        "the kernel for WireGuard",
-        "it does not answer",
-    ))
+    Err(refused("asking", "the kernel for WireGuard", "no reply"))
 }
 
 async fn ensure_link(board: &Links) -> Result<Link, Error> {

@@ -189,12 +189,12 @@ impl DesiredState {
         };
         if !(1..=30).contains(&local_endpoint.prefix) {
             return refuse(format!(
-                "{}/{} is no place in a network",
+                "{}/{} is not a valid endpoint address",
                 local_endpoint.address, local_endpoint.prefix
             ));
         }
         if own.iter().any(|other| other.vni == local_endpoint.vni) {
-            return refuse("two places in one network".to_owned());
+            return refuse("two endpoints in the same network".to_owned());
         }
         let has = |other: &Attachment| {
             let same =

@@ -55,6 +55,6 @@ fn send(socket: &Socket, batch: &[u8]) -> io::Result<()> {
     if done {
         Ok(())
     } else {
-        Err(io::Error::other("the kernel did not confirm it"))
+        Err(io::Error::other("the kernel did not acknowledge the change"))
     }
 }

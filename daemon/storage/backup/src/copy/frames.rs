@@ -92,8 +92,9 @@ pub(super) fn read(input: &mut impl Read) -> Result<(Kind, Vec<u8>)> {
     let [kind, length @ ..] = head;
     let length = usize::try_from(u32::from_le_bytes(length)).map_err(Error::other)?;
     let kind = KINDS.get(usize::from(kind)).filter(|_| length <= MAX_FRAME);
-    let kind =
-        kind.ok_or_else(|| invalid("the other board sends something else: do both have the same release?"))?;
+    let kind = kind.ok_or_else(|| {
+        invalid("the other board sent an invalid frame: check that both boards run the same release")
+    })?;
     let mut body = vec![0; length];
     input.read_exact(&mut body)?;
     Ok((*kind, body))
@@ -103,7 +104,7 @@ pub(super) fn read(input: &mut impl Read) -> Result<(Kind, Vec<u8>)> {
 pub(super) fn number(body: &[u8]) -> Result<(u64, &[u8])> {
     match body.split_first_chunk() {
         Some((number, rest)) => Ok((u64::from_le_bytes(*number), rest)),
-        None => Err(invalid("a number is missing")),
+        None => Err(invalid("truncated frame: a number is missing")),
     }
 }
 

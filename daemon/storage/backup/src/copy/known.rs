@@ -41,7 +41,7 @@ impl Known {
     /// Adds a file with these hashes of blocks.
     pub(super) fn add(&mut self, key: u64, stamp: u64, blocks: Vec<u64>) -> Result<()> {
         if self.files.len() >= MAX_FILES {
-            let text = format!("it has more than {MAX_FILES} files, the most that can be copied");
+            let text = format!("the volume exceeds the limit of {MAX_FILES} files for a copy");
             return Err(Error::new(ErrorKind::QuotaExceeded, text));
         }
         let mut blocks = blocks.into_iter();

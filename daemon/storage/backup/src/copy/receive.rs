@@ -54,7 +54,7 @@ pub fn receive(
         done: Received::default(),
     };
     let broken = |error: io::Error| match error.kind() {
-        ErrorKind::UnexpectedEof => Error::Failed("the connection to the other board broke".to_owned()),
+        ErrorKind::UnexpectedEof => Error::Failed("the connection to the other board was lost".to_owned()),
         _ => Error::Failed(error.to_string()),
     };
     loop {
@@ -71,7 +71,7 @@ pub fn receive(
             }
             Kind::Done => break,
             Kind::Failed => return Err(Error::Failed(String::from_utf8_lossy(&body).into_owned())),
-            _ => return Err(broken(invalid("the other board sends something unexpected"))),
+            _ => return Err(broken(invalid("the other board sent an unexpected frame"))),
         }
     }
     receiver.remove_gone().map_err(failed)?;
@@ -79,7 +79,7 @@ pub fn receive(
     for (path, meta) in receiver.folders.iter().rev() {
         let target = Target::of(&receiver.root, path).map_err(failed)?;
         if !fs::symlink_metadata(&target.path).map_err(failed)?.is_dir() {
-            return Err(failed(invalid("another entry has taken a folder's place")));
+            return Err(failed(invalid("a folder was replaced by another entry")));
         }
         metadata::set(&target, meta, false, &receiver.problems).map_err(failed)?;
     }
@@ -109,7 +109,7 @@ impl Receiver<'_> {
         let place = target.path.as_path();
         let (kind, body) = frames::read(input)?;
         if kind != Kind::Entry {
-            return Err(invalid("an entry is missing"));
+            return Err(invalid("expected an entry frame"));
         }
         let Entry {
             node,
@@ -149,7 +149,7 @@ impl Receiver<'_> {
     fn link(&mut self, place: &Path, input: &mut impl Read) -> io::Result<()> {
         let (kind, body) = frames::read(input)?;
         if kind != Kind::Link {
-            return Err(invalid("the path of a link is missing"));
+            return Err(invalid("expected a link frame"));
         }
         let first = Target::of(&self.root, Path::new(std::ffi::OsStr::from_bytes(&body)))?;
         first.check_regular()?;
@@ -188,7 +188,7 @@ impl Receiver<'_> {
                     self.done.changed += u64::from(changed);
                     return Ok(hashes);
                 }
-                _ => return Err(invalid("a block is missing")),
+                _ => return Err(invalid("expected a block frame")),
             }
             changed |= kind != Kind::Same;
             hashes.push(value);

@@ -116,7 +116,7 @@ fn a_copy_that_breaks_off_says_so() {
     for length in [0, 20, stream.len() / 2, stream.len() - 1] {
         let refused = receive(&to, &mut pair.known, &mut &stream[..length], &Report::default());
         let refused = refused.unwrap_err().to_string();
-        assert_eq!(refused, "the connection to the other board broke");
+        assert_eq!(refused, "the connection to the other board was lost");
     }
     let mut stream = Vec::new();
     let nowhere = pair.folder.path().join("nowhere");
@@ -135,7 +135,7 @@ fn nothing_is_written_outside_of_the_copy() {
         frames::write(&mut stream, frames::Kind::Path, &[path.as_bytes()]).unwrap();
         let refused = receive(&to, &mut pair.known, &mut &stream[..], &Report::default());
         let refused = refused.unwrap_err().to_string();
-        assert!(refused.contains("outside of the volume"), "{refused}");
+        assert!(refused.contains("outside the volume"), "{refused}");
     }
 }
 

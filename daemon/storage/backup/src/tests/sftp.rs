@@ -161,7 +161,7 @@ fn a_server_that_refuses_is_explained() {
     let text = refused("another", SERVER);
     assert!(
         text.contains(
-            "Add this line to .ssh/authorized_keys of the user there: ssh-ed25519 AAAA bramble-backup"
+            "Add this line to the user's .ssh/authorized_keys on the server: ssh-ed25519 AAAA bramble-backup"
         ),
         "{text}"
     );
@@ -170,7 +170,7 @@ fn a_server_that_refuses_is_explained() {
     fs::create_dir_all(server.folder()).unwrap();
     fs::write(server.folder().join("photo.jpg"), "x").unwrap();
     let text = server.create().err().unwrap().to_string();
-    assert!(text.contains("photo.jpg is in it"), "{text}");
+    assert!(text.contains("photo.jpg: use an empty"), "{text}");
 }
 
 #[test]

@@ -25,7 +25,7 @@ impl Driver {
         let copy = self.copy.clone();
         let noted = run_blocking(move || copy.save_assigned((generation, true))).await;
         if let Ok(Err(error)) = noted {
-            tracing::warn!(volume = self.known.name, %error, "noting that a copy has more than others failed");
+            tracing::warn!(volume = self.known.name, %error, "recording that a copy is ahead of the others failed");
         }
     }
 

@@ -21,7 +21,7 @@ impl Driver {
     pub(super) async fn give_up(&mut self) -> Result<(), Error> {
         tracing::warn!(
             volume = self.known.name,
-            "another board has this volume: its containers here are killed, their last writes were not acknowledged"
+            "another board has taken over this volume: killing its local containers, whose last writes were not acknowledged"
         );
         self.ready = false;
         // Else those with a restart policy would start again with what is left of it.
@@ -31,7 +31,9 @@ impl Driver {
         let (seen, _) = self.look(None).await?;
         let alone = |device: &Device| device.connection == Connection::StandAlone;
         if !seen.device.as_ref().is_some_and(alone) {
-            return Err(Error::Temporary("its connection does not end".to_owned()));
+            return Err(Error::Temporary(
+                "disconnecting from the other copy failed".to_owned(),
+            ));
         }
         self.drbd.detach().await?;
         // One may have been about to start when the others were killed.
@@ -42,7 +44,7 @@ impl Driver {
     async fn kill_holders(&self) -> Result<(), Error> {
         let number = self.known.number;
         let killed = run_blocking(move || holders::kill_all(number)).await?;
-        killed.map_err(|error| Error::Temporary(format!("ending containers of a lost volume: {error}")))
+        killed.map_err(|error| Error::Temporary(format!("killing the containers of a lost volume: {error}")))
     }
 
     /// The copy as it is to be, when it is to be gone.

@@ -19,7 +19,7 @@ impl Driver {
         let is_over = |wanted: &DesiredCopy| !matches!(wanted, DesiredCopy::Keep { assignment, .. } if assignment.writer);
         tokio::select! {
             mounted = self.check_and_mount(want) => mounted,
-            _ = wanted.wait_for(is_over) => Err(Error::Temporary("this board is not to open it any more".to_owned())),
+            _ = wanted.wait_for(is_over) => Err(Error::Temporary("the volume is no longer assigned to this board".to_owned())),
         }
     }
 
@@ -38,7 +38,7 @@ impl Driver {
         }
         if self.damaged.is_some() {
             return Err(Error::Temporary(format!(
-                "its file system has errors that are not repaired by themselves: {}",
+                "its file system has errors that need manual repair: {}",
                 file_system::repair_advice(number, &place)
             )));
         }

@@ -90,7 +90,7 @@ pub(super) async fn by_websocket(
         (options.stdin, options.stdout, options.stderr) = (true, true, true);
     }
     let Some(upgrade) = hijack::upgrade(&mut request).await else {
-        let text = "this is for WebSockets: others attach by POST /containers/{id}/attach";
+        let text = "this endpoint requires a WebSocket: otherwise use POST /containers/{id}/attach";
         return Err(Error::Invalid(text.to_owned()).into());
     };
     let (session, _) = state.local.attach(&id, options).await?;

@@ -85,7 +85,7 @@ pub(super) async fn on_untrusted(state: &ApiState, node: &Node, request: Request
     let id = made["Id"].as_str().filter(is_id);
     let id = id.ok_or_else(|| {
         Error::Internal(format!(
-            "{} did not name the new image",
+            "{} did not return the new image's ID",
             node.description.hostname
         ))
     })?;

@@ -17,7 +17,7 @@ pub(super) async fn remove(
     query: Query,
 ) -> Result<StatusCode, HttpError> {
     if query.flag("link") {
-        let text = "a link can't be removed here: remove its container, and make it anew without";
+        let text = "removing a link is not supported: recreate the container without the link";
         return Err(Error::Unimplemented(text.to_owned()).into());
     }
     let container = state.local.find_standalone(&id, "removed").await?;

@@ -161,7 +161,7 @@ async fn events_of(
             Source::Leader => {
                 let path = format!("{path}&{OF_CLUSTER}=1");
                 let answer = ask_leader(&*state.backend, "GET", &path, Bytes::new()).await?;
-                answer.ok_or_else(|| Error::Unavailable("this board leads now".to_owned()))?
+                answer.ok_or_else(|| Error::Unavailable("this board is now the leader".to_owned()))?
             }
         };
         let mut lines = lines(answer);

@@ -218,8 +218,8 @@ async fn update() -> HttpError {
 
 fn no_cluster_volumes() -> Error {
     Error::Unimplemented(
-        "cluster volumes (CSI) are not supported, and volumes can't be updated. For files on two boards: docker volume create \
-         --driver replicated --opt size=4g NAME. The same with another size makes the volume larger"
+        "cluster volumes (CSI) are not supported, and volumes can't be updated. To keep files on two boards: docker volume \
+         create --driver replicated --opt size=4g NAME. Repeat the command with a larger size to grow the volume"
             .to_owned(),
     )
 }

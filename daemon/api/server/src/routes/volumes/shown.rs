@@ -44,14 +44,14 @@ fn lines(name: &str, status: &VolumeStatus) -> Vec<String> {
     if status.full {
         let size = doubled(status.size.unwrap_or_default());
         lines.push(format!(
-            "Full: make it larger by docker volume create --driver replicated --opt size={size} {name}"
+            "Full: enlarge it with docker volume create --driver replicated --opt size={size} {name}"
         ));
     }
     let reason = status.missing_copy.iter();
     lines.extend(reason.map(|reason| format!("Missing copy: {reason}")));
     if let Some(board) = &status.moves_to {
         let waits = status.move_obstacle.iter();
-        let waits: String = waits.map(|reason| format!(", and waits: {reason}")).collect();
+        let waits: String = waits.map(|reason| format!(", blocked: {reason}")).collect();
         lines.push(format!("Moves to: {board}{waits}"));
     }
     lines
@@ -76,7 +76,7 @@ fn copy(copy: &VolumeCopyStatus) -> String {
         line += &format!(", {percent} %");
     }
     if copy.mixed {
-        line += ", with files of different times";
+        line += ", with files from different points in time";
     }
     if let Some(error) = &copy.error {
         line += &format!(", {error}");
@@ -136,9 +136,9 @@ mod tests {
         };
         let expected = [
             "Size: 805306368",
-            "Full: make it larger by docker volume create --driver replicated --opt size=1536m db",
+            "Full: enlarge it with docker volume create --driver replicated --opt size=1536m db",
             "Missing copy: the cluster has no other board",
-            "Moves to: home-3, and waits: home-3 does not answer",
+            "Moves to: home-3, blocked: home-3 does not answer",
         ];
         assert_eq!(lines("db", &status), expected);
         assert_eq!(doubled(4 << 30), "8g");

@@ -171,24 +171,24 @@ fn ipv6_subnets_are_checked_like_others() {
             "fd00:8::/121 has fewer addresses",
         ),
         (["fd00:8::/64", "fd00:9::/120", ""], "not in subnet"),
-        (["fd00:8::/64", "", "fd00:9::1"], "no address in subnet"),
-        (["fd00:8::/64", "", "fd00:8::"], "no address in subnet"),
-        (["", "", "fd00:8::1"], "is in no subnet"),
+        (["fd00:8::/64", "", "fd00:9::1"], "not a host address in subnet"),
+        (["fd00:8::/64", "", "fd00:8::"], "not a host address in subnet"),
+        (["", "", "fd00:8::1"], "is not in any subnet"),
         (["fd00:8::", "", ""], "an IPv6 network such as"),
-        (["fe80:1::/64", "", ""], "not for networks of one's own"),
-        (["8000::/1", "", ""], "not for networks of one's own"),
-        (["::/0", "", ""], "not for networks of one's own"),
+        (["fe80:1::/64", "", ""], "is reserved"),
+        (["8000::/1", "", ""], "is reserved"),
+        (["::/0", "", ""], "is reserved"),
     ] {
         let said = text(with_ipv6("two", &[config]));
         assert!(said.contains(says), "{said}");
     }
     let said = text(with_config("two", "fd00:8::/64", "", ""));
-    assert!(said.contains("fd00:8::/64: it is of IPv6, which"), "{said}");
+    assert!(said.contains("fd00:8::/64: an IPv6 subnet requires"), "{said}");
     let said = text(with_ipv6(
         "two",
         &[["fd00:8::/64", "", ""], ["fd00:9::/64", "", ""]],
     ));
-    assert!(said.contains("has one subnet here, and one of IPv6"), "{said}");
+    assert!(said.contains("one IPv4 subnet and one IPv6 subnet"), "{said}");
     for good in [
         &[][..],
         &[["fd00:8::/64", "", ""]],
@@ -335,7 +335,7 @@ fn names_in_specs_become_ids() {
     assert_eq!(refused(&["nosuch"], &[]), "network nosuch not found");
     assert!(refused(&["none"], &[]).contains("network none cannot be used with services."));
     assert!(refused(&["ingress"], &[]).contains("explicitly attached to the ingress network \"ingress\""));
-    assert!(refused(&["net", &id], &[]).contains("named twice"));
+    assert!(refused(&["net", &id], &[]).contains("specified twice"));
     assert!(refused(&["host", "net"], &[]).contains("host"));
     assert!(refused(&["host"], &[(80, PublishMode::Ingress)]).contains("use mode=host"));
     assert!(

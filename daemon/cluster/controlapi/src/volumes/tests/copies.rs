@@ -89,12 +89,12 @@ fn an_outdated_copy_is_accepted_only_while_nobody_else_has_everything() {
         (
             NodeState::Unknown,
             "board-2",
-            "board board-1 has everything of volume db and is not down",
+            "board board-1 has an up-to-date copy of volume db and is not down",
         ),
         (
             NodeState::Down,
             "board-1",
-            "the copy of volume db on board board-1 has everything",
+            "the copy of volume db on board board-1 is up to date",
         ),
         (NodeState::Down, "board-3", "a copy of volume db on board board-3"),
     ] {
@@ -222,12 +222,12 @@ fn a_volume_says_why_its_second_copy_is_missing() {
     assert_eq!(missing(&view, "size=3g copies=1"), "");
     assert_eq!(
         missing(&view, "size=3g"),
-        "no other board has room for 3.0 GiB: the most is 2.0 GiB on board-2"
+        "no other board has room for 3.0 GiB: the largest available space is 2.0 GiB on board-2"
     );
     let drained = edited(&view, "n2", |node| {
         node.spec.availability = model::Availability::Drain
     });
-    assert!(missing(&drained, "size=2g").starts_with("no other board that can hold one is there"));
+    assert!(missing(&drained, "size=2g").starts_with("no other board that can hold a copy is up"));
     let bare = edited(&view, "n2", |node| node.description.engine.plugins = None);
     assert_eq!(
         missing(&bare, "size=2g"),
@@ -240,7 +240,7 @@ fn a_volume_says_why_its_second_copy_is_missing() {
     });
     assert_eq!(
         missing_by(&hot, &view, "size=2g"),
-        "board-2 is not well (hot: 82 °C; no new tasks)"
+        "board-2 is unhealthy (hot: 82 °C; no new tasks)"
     );
 }
 
@@ -305,10 +305,10 @@ fn a_volume_is_moved_only_where_it_can_be_with_all_that_uses_it() {
     let drained = edited(&view, "n2", |node| {
         node.spec.availability = model::Availability::Drain
     });
-    refused(&drained, "board-2 takes no tasks now");
+    refused(&drained, "board-2 does not accept tasks");
     let mut task = task(TaskState::New);
     task.origin.service_name = "web".to_owned();
     task.origin.standalone = Some(model::Standalone::default());
     let used = view.apply(view.index() + 1, Transaction::new().create(task));
-    refused(&used.unwrap(), "container web uses it, and stays on its board");
+    refused(&used.unwrap(), "container web uses the volume and can't move");
 }

@@ -41,12 +41,12 @@ impl Reason {
     /// An explanation for a person.
     pub fn text(self) -> &'static str {
         match self {
-            Self::Copy => "this card was a copy of a card in another board, which was on",
+            Self::Copy => "this card was a clone of the card in another running board",
             Self::Removed => "the managers had removed this node (docker node rm)",
             Self::Replaced => "another one was brought back in its place",
             Self::Unusable => "its certificate was missing",
             Self::Merged => {
-                "an unused cluster of this board alone, which now is in the cluster of the other boards"
+                "an unused single-node cluster of this board, which has since joined the other boards' cluster"
             }
             Self::Backup => "it came from a backup of the cluster",
             Self::Other => "a newer release set it aside",

@@ -17,7 +17,7 @@ pub fn listed(all: &[SetAside], stores: &[StoreAside]) -> String {
     } in all
     {
         let cluster = match about.cluster.as_str() {
-            "" => "a cluster that was joined by hand".to_owned(),
+            "" => "a manually joined cluster".to_owned(),
             name => format!("cluster {name}"),
         };
         let store = if *store { ", with a manager's store" } else { "" };
@@ -32,13 +32,13 @@ pub fn listed(all: &[SetAside], stores: &[StoreAside]) -> String {
     if !all.is_empty() {
         let _ = writeln!(
             text,
-            "\nbramble restore NAME brings one back. No more than {MAX_KEPT} are kept: the oldest goes first."
+            "\nbramble restore NAME restores a membership. At most {MAX_KEPT} are kept: the oldest is removed first."
         );
     }
     for StoreAside { name, text: what } in stores {
         let _ = writeln!(
             text,
-            "\n{name}   can't come back, only be deleted: bramble restore --delete {name}\n    {what}"
+            "\n{name}   can't be restored, only deleted: bramble restore --delete {name}\n    {what}"
         );
     }
     text
@@ -67,6 +67,6 @@ mod tests {
             text.starts_with("2026-12-21-copy   1 MB   node n1 of cluster home, with a manager's store\n"),
             "{text}"
         );
-        assert!(text.contains("was a copy of a card in another board"), "{text}");
+        assert!(text.contains("was a clone of the card in another"), "{text}");
     }
 }

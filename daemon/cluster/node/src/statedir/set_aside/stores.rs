@@ -22,17 +22,17 @@ pub struct StoreAside {
 const ALL: [StoreAside; 3] = [
     StoreAside {
         name: DAMAGED,
-        text: "a manager's store that was damaged. The other managers had all of it; if there was none, a backup has it (bramble restore \
-               --cluster)",
+        text: "a manager's store that was damaged. The other managers had all of its data; if this was the only manager, restore a \
+             backup (bramble restore --cluster)",
     },
     StoreAside {
         name: SET_BACK,
-        text: "the store of an older copy of this card. The other managers had all of it, and more",
+        text: "the store from an older clone of this card. The other managers had all of its data, and newer changes",
     },
     StoreAside {
         name: SUPERSEDED,
-        text: "a manager's store from before another manager went on alone (docker swarm init --force-new-cluster). The cluster has what \
-               that one had; what it lacked may be in a backup (bramble backup ls)",
+        text: "a manager's store from before another manager forced a new cluster (docker swarm init --force-new-cluster). The \
+             cluster continued from that manager's data; anything missing may be in a backup (bramble backup ls)",
     },
 ];
 

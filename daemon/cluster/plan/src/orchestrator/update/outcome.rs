@@ -181,8 +181,7 @@ fn why(draft: &Draft<'_>, settings: &Settings, id: &TaskId) -> Option<String> {
     let task = draft.task(id)?;
     let (state, err) = (task.status.state, task.status.err.clone());
     if state.is_final() {
-        return err
-            .or_else(|| (state == TaskState::Complete).then(|| "it ended, with exit code 0".to_owned()));
+        return err.or_else(|| (state == TaskState::Complete).then(|| "it exited with code 0".to_owned()));
     }
     let limit = in_words(settings.start_limit);
     let err = err.map(|err| format!(": {err}")).unwrap_or_default();

@@ -194,7 +194,7 @@ impl ContainerFiles for Local {
         })?;
         let found = found
             .await
-            .map_err(|_| errdefs::Error::Internal("the files can't be read".to_owned()))?;
+            .map_err(|_| errdefs::Error::Internal("reading the container's files failed".to_owned()))?;
         let found = found.map_err(missing(container, path))?;
         self.publish_event(container, "archive-path", &[]);
         Ok((found, archive))
@@ -300,7 +300,7 @@ fn missing<'a>(container: &'a LocalContainer, path: &'a str) -> impl Fn(Error) -
 
 fn look(root: &Root, path: &str) -> Result<LocalPath> {
     if path.is_empty() || path.contains('\0') {
-        return Err(invalid("a path is needed".to_owned()));
+        return Err(invalid("a valid path is required".to_owned()));
     }
     let path = path::absolute(path);
     let (meta, link) = match path::means_folder(&path) {

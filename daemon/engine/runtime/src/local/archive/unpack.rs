@@ -85,7 +85,7 @@ fn inside(path: &Path) -> Result<PathBuf> {
         match part {
             Component::Normal(name) => inside.push(name),
             Component::ParentDir if !inside.pop() => {
-                return Err(invalid(format!("{} leads out of the archive", path.display())));
+                return Err(invalid(format!("{} points outside the archive", path.display())));
             }
             _ => {}
         }
@@ -202,7 +202,7 @@ impl Unpack<'_> {
 
 fn target(entry: &Entry<'_, impl Read>) -> Result<PathBuf> {
     let target = entry.link_name()?;
-    let target = target.ok_or_else(|| invalid("a link without a target".to_owned()))?;
+    let target = target.ok_or_else(|| invalid("a link in the archive has no target".to_owned()))?;
     Ok(target.into_owned())
 }
 

@@ -77,7 +77,7 @@ impl LogFile {
                 Err(error) => {
                     self.disk = None;
                     if self.lost == 0 {
-                        tracing::warn!(log = %self.path.display(), %error, "a container's output is lost until its log can be written again");
+                        tracing::warn!(log = %self.path.display(), %error, "dropping a container's output until its log is writable again");
                     }
                     while let Some(end) = next(records, 0) {
                         self.lost += 1;
@@ -88,7 +88,7 @@ impl LogFile {
             }
         }
         if self.lost > 0 {
-            tracing::info!(log = %self.path.display(), lines = self.lost, "a container's log is written again; lines of it were lost");
+            tracing::info!(log = %self.path.display(), lines = self.lost, "a container's log is writable again; some lines were dropped");
             self.lost = 0;
         }
     }

@@ -79,15 +79,15 @@ pub(super) fn convert(
         .decode(profile)
         .map_err(|error| error.to_string())?;
     let profile: Profile = serde_json::from_slice(&bytes).map_err(|error| error.to_string())?;
-    let default_action = profile.default_action.ok_or("it has no defaultAction")?;
+    let default_action = profile.default_action.ok_or("defaultAction is missing")?;
     if profile.listener_path.is_some_and(|path| !path.is_empty()) {
-        return Err("a listener is not supported".to_owned());
+        return Err("listenerPath is not supported".to_owned());
     }
     let (own, architecture) = match std::env::consts::ARCH {
         "aarch64" => ("SCMP_ARCH_AARCH64", "arm64"),
         "arm" => ("SCMP_ARCH_ARM", "arm"),
         "x86_64" => ("SCMP_ARCH_X86_64", "amd64"),
-        other => return Err(format!("not known on {other}")),
+        other => return Err(format!("not supported on {other}")),
     };
     let facts = Facts {
         architecture,
