@@ -11,7 +11,7 @@ use tokio_stream::wrappers::BroadcastStream;
 
 /// Past events that a board keeps (Docker's number).
 const OF_BOARD: usize = 256;
-/// Bytes of text in them: each event of a container has all its labels, and that of a command the whole command; both may be large.
+/// The limit on the events' total text size: container events carry all labels, and exec events the whole command.
 const MAX_PAST_BYTES: usize = 2 << 20;
 
 /// The last events, and their subscribers.
@@ -31,14 +31,14 @@ impl Default for EventLog {
 
 /// The last events, and the bytes of their text.
 struct PastEvents {
-    /// The most events.
+    /// The maximum number of events.
     limit: usize,
     events: VecDeque<Arc<Event>>,
     bytes: usize,
 }
 
 impl PastEvents {
-    /// Adds an event, which stays whatever its size, and drops the oldest ones that are too many.
+    /// Adds an event, whatever its size, and evicts the oldest events that exceed the limits.
     fn add(&mut self, event: Arc<Event>) {
         self.bytes += text_bytes(&event);
         self.events.push_back(event);
@@ -84,12 +84,12 @@ impl EventLog {
         let _ = self.subscribers.send(sent);
     }
 
-    /// Keeps events for [`Self::publish_deferred`], in place of those kept before: what a container leaves when its process ends.
+    /// Stores the events of a container's exit for [`Self::publish_deferred`], replacing any stored earlier.
     pub fn defer(&self, container: &str, events: Vec<Event>) {
         lock(&self.deferred).insert(container.to_owned(), events);
     }
 
-    /// Publishes a container's deferred events once, with the time of now.
+    /// Publishes a container's deferred events once, with the current time.
     pub fn publish_deferred(&self, container: &str) {
         let events = lock(&self.deferred).remove(container);
         for event in events.into_iter().flatten() {
@@ -105,7 +105,7 @@ impl EventLog {
         lock(&self.deferred).remove(container);
     }
 
-    /// Returns the events that are kept, and a receiver of those to come. One that is no longer kept when it is read was missed.
+    /// Returns the retained events, and a receiver for new ones. An event that is evicted before it is read is lost.
     pub fn subscribe(&self) -> (Vec<Arc<Event>>, broadcast::Receiver<Weak<Event>>) {
         let past = lock(&self.past);
         (
@@ -114,8 +114,7 @@ impl EventLog {
         )
     }
 
-    /// Returns the events since then, as far as they are kept, and a stream of those to come. A slow reader misses some, which the
-    /// stream reports.
+    /// Returns the retained events since a time, and a stream of new ones. The stream reports when a slow reader has missed events.
     pub fn since(&self, since: Option<Timestamp>) -> (Vec<Event>, BoxStream<'static, Result<Event, String>>) {
         let (past, live) = self.subscribe();
         let past = past

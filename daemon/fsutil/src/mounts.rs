@@ -21,7 +21,7 @@ impl Mounts {
     /// Reads what is mounted for this process.
     ///
     /// # Errors
-    /// If that is not known: whoever asks must not take it for nothing.
+    /// If the table can't be read. Callers must not treat that as an empty table.
     pub fn read() -> Result<Self> {
         Self::read_from("/proc/self/mountinfo")
     }
@@ -33,7 +33,7 @@ impl Mounts {
     pub fn of_all() -> Result<impl Iterator<Item = (i32, Self)>> {
         let entries = std::fs::read_dir("/proc")?.flatten();
         let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-        // One that has ended meanwhile has none.
+        // A process that has exited in the meantime has no mounts.
         let mounts = |id: i32| Self::read_from(&format!("/proc/{id}/mountinfo")).ok();
         Ok(ids.filter_map(move |id| Some((id, mounts(id)?))))
     }
@@ -44,7 +44,7 @@ impl Mounts {
             .map_err(|error| Error::new(error.kind(), format!("{path}: {error}")))
     }
 
-    /// Makes one of a table's text.
+    /// Parses the text of a table.
     pub fn parse(text: &str) -> Self {
         Self(text.to_owned())
     }
@@ -100,7 +100,7 @@ impl Mounts {
     }
 }
 
-/// A folder as all mount namespaces name it.
+/// A folder's location, independent of mount namespaces.
 struct Location {
     /// `major:minor`
     device: String,
@@ -122,10 +122,10 @@ impl Location {
     }
 }
 
-/// True if a container has a folder, or a part of it: then that is mounted for its processes.
+/// True if a folder, or a part of it, is mounted in a container.
 ///
 /// # Errors
-/// If that is not known.
+/// If the mounts can't be read.
 pub fn is_in_container(folder: &Path) -> Result<bool> {
     let folder = Location::of(folder)?;
     Ok(Mounts::of_all()?.any(|(_, mounts)| mounts.has_part_of(&folder)))

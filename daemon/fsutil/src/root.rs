@@ -1,8 +1,7 @@
-//! A container's root file system, never left: whatever links a stranger's files hold, the kernel resolves every path as if
-//! the container's root were the only one (openat2 with RESOLVE_IN_ROOT).
+//! Path resolution confined to a container's root file system: whatever links untrusted files contain, the kernel resolves every path
+//! inside that root (openat2 with RESOLVE_IN_ROOT).
 //!
-//! No crate does more of it: `cap-std` refuses absolute links, which images are full of, and `pathrs` would replace two short functions
-//! of these.
+//! No crate fits: `cap-std` rejects absolute links, which are common in images, and `pathrs` would replace only two short functions.
 
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
 use std::ffi::OsString;
@@ -12,9 +11,9 @@ use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
-/// So many links are followed on the way to one place.
+/// The maximum number of links followed while resolving one path.
 const MAX_LINKS: usize = 255;
-/// File systems of the kernel's own: there is nothing in them to copy.
+/// The kernel's pseudo file systems, which contain nothing to copy.
 const KERNELS: [u32; 6] = [0x9fa0, 0x6265_6572, 0x27_e0eb, 0x6367_7270, 0x1cd1, 0x1980_0202];
 
 /// A root file system.
@@ -34,7 +33,7 @@ impl Folder {
         format!("/proc/self/fd/{}", self.0.as_raw_fd()).into()
     }
 
-    /// True of a file system of the kernel's own.
+    /// True for a pseudo file system of the kernel.
     pub fn is_kernels(&self) -> bool {
         let kind = nix::sys::statfs::fstatfs(&self.0).map(|stat| stat.filesystem_type());
         kind.is_ok_and(|kind| {
@@ -94,10 +93,10 @@ impl Root {
         }
     }
 
-    /// The path that a path leads to once all links in it are followed. What is not there stays as it is written.
+    /// Resolves all links in a path. Components that don't exist are kept as written.
     ///
     /// # Errors
-    /// For links that lead to each other.
+    /// On a loop of links.
     pub fn follow(&self, path: &Path) -> Result<PathBuf> {
         follow(path, |at| self.look(at).ok()?.1)
     }
@@ -138,10 +137,10 @@ impl Root {
     }
 }
 
-/// The path that a path leads to once all links in it are followed. `link_at` gives the target of a link, and nothing for anything else.
+/// Resolves all links in a path. `link_at` returns the target of a link, and `None` for anything else.
 ///
 /// # Errors
-/// For links that lead to each other.
+/// On a loop of links.
 pub fn follow(path: &Path, link_at: impl Fn(&Path) -> Option<PathBuf>) -> Result<PathBuf> {
     let parts = |path: &Path| -> Vec<OsString> {
         let parts = path.components().rev();
@@ -198,8 +197,7 @@ pub fn go_mode(meta: &Metadata) -> u32 {
         | bit(mode & 0o1000 != 0, 20)
 }
 
-/// Sets the permissions of what is at a path. A container that runs may have put a link there meanwhile: what that leads to, which
-/// may be a file of the board's, keeps its own.
+/// Sets permissions without following links: a running container may have swapped in a link to a file of the board.
 pub fn set_mode(at: &Path, mode: u32) -> Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
     let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
@@ -208,7 +206,7 @@ pub fn set_mode(at: &Path, mode: u32) -> Result<()> {
     std::fs::set_permissions(there, std::fs::Permissions::from_mode(mode & 0o7777))
 }
 
-/// An error of a path that holds what it may not.
+/// The error for an invalid path.
 pub fn invalid(text: String) -> Error {
     Error::new(ErrorKind::InvalidInput, text)
 }

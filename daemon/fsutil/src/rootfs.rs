@@ -1,7 +1,7 @@
-//! The root file system of a container while no process has it: its layers put together, with volumes and folders mounted inside.
+//! The root file system of a stopped container: its merged layers, with volumes and folders mounted inside.
 //!
-//! It is mounted in a mount namespace that only the calling thread has, so nothing is left of it when that thread ends, also if the
-//! daemon is killed. Hence it is opened in threads of their own only ([`crate::threads::Permit`]).
+//! It is mounted in a mount namespace private to the calling thread, so it disappears with that thread, even if the daemon is killed.
+//! Open it only on a dedicated thread ([`crate::threads::Permit`]).
 
 use crate::root::Root;
 use crate::subpath::Subpath;
@@ -14,7 +14,7 @@ use std::io::{Error, ErrorKind, Result};
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 
-/// The kernel takes so many bytes of options for a mount: a page without its last byte.
+/// The kernel's limit on mount options: one page minus the terminating byte.
 const MAX_OPTIONS: usize = 4095;
 
 /// Layers of a root file system, and mounts in it.
@@ -49,7 +49,7 @@ pub enum Source {
 }
 
 impl RootFs {
-    /// Mounts it for the calling thread, which must be one of its own.
+    /// Mounts the root file system for the calling thread, which must be a dedicated one.
     ///
     /// # Errors
     /// If the kernel can't mount it, or something that is mounted inside is gone.
@@ -64,13 +64,13 @@ impl RootFs {
             nothing,
         )?;
         let LocalLayers { lower, upper, work } = &self.layers;
-        // The place of the upper layer is as good as any: nobody else sees what is mounted there.
+        // Any mount point will do, as no other thread sees this namespace: use the upper layer's folder.
         match (lower.is_empty(), self.writable) {
             (true, _) => {}
             (false, true) => overlay(lower, Some((upper, work)), upper)?,
             (false, false) => {
                 let all: Vec<String> = [upper].into_iter().chain(lower).cloned().collect();
-                // Places for what is mounted in it may have to be made: not in the container's own layer, which its process may have soon.
+                // Mount points may have to be created. Keep them out of the container's own layer, which its process may use soon.
                 match self.inside.is_empty() {
                     true => overlay(&all, None, upper)?,
                     false => overlay_in_memory(&all, work, upper)?,
@@ -113,7 +113,7 @@ fn overlay(lower: &[String], upper: Option<(&str, &str)>, at: &str) -> Result<()
             lower.len()
         )));
     }
-    // The thread has a working directory of its own, as it has mounts.
+    // The thread has a private working directory, like its mounts.
     nix::unistd::chdir(&parent)?;
     let mounted = mount(
         Some("overlay"),
@@ -126,7 +126,7 @@ fn overlay(lower: &[String], upper: Option<(&str, &str)>, at: &str) -> Result<()
     Ok(mounted?)
 }
 
-/// The folder that all of these are below, and their paths from there, with colons between them.
+/// The common parent of the folders, and their relative paths joined by colons.
 fn shorten(folders: &[String]) -> (PathBuf, String) {
     let mut parent = folders
         .first()
@@ -149,7 +149,7 @@ fn shorten(folders: &[String]) -> (PathBuf, String) {
     (parent.to_owned(), names.join(":"))
 }
 
-/// The way to something that is held open.
+/// A path to an open file descriptor.
 fn way(held: &OwnedFd) -> PathBuf {
     format!("/proc/self/fd/{}", held.as_raw_fd()).into()
 }
@@ -157,7 +157,7 @@ fn way(held: &OwnedFd) -> PathBuf {
 impl InnerMount {
     fn mount(&self, root: &Root, may_create: bool) -> Result<()> {
         let source = match &self.source {
-            // Whoever shares the volume may have put links into it.
+            // Other users of the volume may have planted links in it.
             Source::Volume(volume) => volume.open().map_err(|error| Error::other(error.to_string()))?,
             Source::Folder(path) => {
                 let flags = OFlag::O_PATH | OFlag::O_CLOEXEC;
@@ -187,7 +187,7 @@ impl InnerMount {
 
     /// Makes the place where it is mounted, as runc does.
     fn create(&self, root: &Root, folder: bool) -> Result<()> {
-        // An image's link may lead to what is not there, as /etc/localtime does without time zones.
+        // A link in the image may dangle, as /etc/localtime does without time zone data.
         let target = root.follow(&self.target)?;
         if folder {
             return root.make_folders(&target);

@@ -1,8 +1,8 @@
 //! Folders and files inside volumes, as mounts of containers (`volume-subpath`).
 //!
-//! Containers that share a volume can exchange what is in it at any moment, also for a link to the board's root. So the kernel
-//! resolves a path once and never leaves the volume; what it found is held open and mounted at a place of the board's own, and
-//! runc mounts it from there.
+//! A container that shares the volume can replace any entry at any moment, for example with a link to the board's root. To avoid that
+//! race, the kernel resolves the path once, confined to the volume. The result is held open and bind-mounted at a path that only the
+//! board controls, and runc mounts it from there.
 
 use exec::Error;
 use nix::errno::Errno;
@@ -13,7 +13,7 @@ use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 
-/// The kernel gives up where others rename folders meanwhile: it is asked again, but not for ever.
+/// Resolution fails if folders are renamed concurrently: retry this many times.
 const TRIES: usize = 100;
 
 /// Something inside a volume that a container mounts.
@@ -27,7 +27,7 @@ pub struct Subpath {
     pub place: PathBuf,
 }
 
-/// Parts of volumes that are mounted for runc, until it is dropped.
+/// Volume subpaths that stay mounted for runc until this value is dropped.
 #[derive(Debug, Default)]
 pub struct Mounted(Vec<PathBuf>);
 
@@ -104,14 +104,14 @@ impl Subpath {
 pub fn mount_all(wanted: &[Subpath]) -> Result<Mounted, Error> {
     let mut mounted = Mounted::default();
     for one in wanted {
-        // Noted first: what is half done is cleared away, too.
+        // Recorded first, so that a half-finished mount is cleaned up too.
         mounted.0.push(one.place.clone());
         one.mount()?;
     }
     Ok(mounted)
 }
 
-/// Unmounts what a daemon that was killed left mounted. Never removes more than an empty place: below it are a volume's files.
+/// Unmounts what a killed daemon left mounted. Only removes an empty mount point, never recursively: a volume's files may be below it.
 fn clear(place: &Path) -> io::Result<()> {
     while umount2(place, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW).is_ok() {}
     let removed = match std::fs::symlink_metadata(place) {

@@ -1,8 +1,7 @@
-//! Threads for work that blocks.
+//! Threads for blocking work.
 //!
-//! Work with the board's card ends by itself: [`run_blocking`] gives it to tokio's threads, which all parts of the daemon share.
-//! Work that a client or a server elsewhere can hold up for ever has a [`ThreadPool`] of its own kind: clients that take all of its
-//! threads delay only others of that kind.
+//! I/O on the board's card always finishes: [`run_blocking`] runs it on tokio's shared blocking threads. Work that a client or a remote
+//! server can stall indefinitely gets a [`ThreadPool`] per kind, so that exhausting a pool delays only work of that kind.
 
 use exec::Error;
 use futures::{Stream, StreamExt as _};
@@ -11,10 +10,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// A client that moves nothing for so long gives way to others that wait.
+/// A client that transfers nothing for this long loses its thread if the pool is exhausted.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Does what takes as long as the board's card.
+/// Runs blocking work that depends only on the board's card.
 ///
 /// # Errors
 /// [`Error::Temporary`] if the daemon ends meanwhile.
@@ -40,7 +39,7 @@ pub struct Permit {
 }
 
 impl ThreadPool {
-    /// A pool of so many threads, which are made when they are needed. `name` says what they do, for errors.
+    /// A pool of `all` threads, spawned on demand. `name` describes their work, for error messages.
     pub fn new(name: &'static str, all: usize) -> Self {
         Self {
             name,
@@ -49,7 +48,7 @@ impl ThreadPool {
         }
     }
 
-    /// Waits for a thread that is free, but not for ever.
+    /// Waits for a free thread, with a timeout.
     ///
     /// # Errors
     /// [`Error::Temporary`] that says how many are in use.
@@ -66,7 +65,7 @@ impl ThreadPool {
         }
     }
 
-    /// Waits for a client as long as it takes; if it moves nothing while no thread is free, it has to give way.
+    /// Waits for a client indefinitely, but fails if the client stalls while the pool is exhausted.
     ///
     /// # Errors
     /// [`io::ErrorKind::TimedOut`]
@@ -111,7 +110,7 @@ impl Permit {
     /// Begins the work in a thread of its own; the receiver gets its result.
     ///
     /// # Errors
-    /// [`Error::Temporary`] if there is no thread to be had.
+    /// [`Error::Temporary`] if spawning the thread fails.
     pub fn spawn<T: Send + 'static>(
         self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -122,7 +121,7 @@ impl Permit {
         let begun = thread.spawn(move || {
             let result = work();
             drop(permit);
-            // Nobody may wait for it any more.
+            // The receiver may have been dropped.
             let _ = done.send(result);
         });
         match begun {
@@ -133,7 +132,7 @@ impl Permit {
         }
     }
 
-    /// Does the work in a thread of its own. Whoever does not wait for it any more leaves it to end by itself.
+    /// Runs the work on a dedicated thread. Dropping the future does not cancel the work.
     ///
     /// # Errors
     /// As [`Self::spawn`].

@@ -1,4 +1,4 @@
-//! Faults of a disk that can't be written, by what a person can do about them.
+//! Write failures of the data partition, classified by what the user can do about them.
 
 use crate::{Condition, ConditionKind};
 use std::io::ErrorKind;
@@ -9,7 +9,7 @@ pub enum DiskFault {
     /// No space is left.
     #[error("the data partition is full: free some space, for example with docker system prune")]
     Full,
-    /// The kernel lets nobody write: ext4 does so after an error.
+    /// The file system is read-only: ext4 remounts it that way after an error.
     #[error("the data partition is read-only: restart the board, and replace the card if that does not help")]
     ReadOnly,
     /// Any other failure.

@@ -1,4 +1,4 @@
-//! Files that tasks may read, neither in their image nor on a volume: secrets, configs, registry credentials.
+//! Files that tasks read from outside their image and volumes: secrets, configs and registry credentials.
 
 use crate::{ConfigId, SecretId, ServiceId, Task};
 
@@ -14,7 +14,7 @@ pub enum FileKey {
 }
 
 impl FileKey {
-    /// All that a task needs.
+    /// The keys of all files that a task needs.
     pub fn of(task: &Task) -> impl Iterator<Item = Self> + '_ {
         let container = task.spec.container_spec.iter();
         let secrets = container.clone().flat_map(|spec| spec.secrets.iter().flatten());

@@ -1,42 +1,42 @@
-//! IPv4 subnets, as networks are given them.
+//! IPv4 subnets of networks.
 
 use ipnet::Ipv4Net;
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::str::FromStr;
 
-/// The subnet of the default network, which is behind every board's bridge. No overlay network may lie in there.
+/// The subnet of the default network, behind every board's bridge. No overlay network may overlap it.
 pub const BOARD_SUBNET: Subnet = Subnet(Ipv4Net::new_assert(Ipv4Addr::new(172, 30, 0, 0), 16));
 
-/// The address of the name server that each container with a network of its own asks: it is in the container's network namespace.
+/// The DNS server's address inside the network namespace of each container that has its own.
 pub const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
 
-/// An IPv4 subnet. Bits behind its prefix are 0.
+/// An IPv4 subnet. Its host bits are zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subnet(Ipv4Net);
 
-/// A text that is no subnet.
+/// The text is not a valid subnet.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid subnet {0}: expected an IPv4 network such as 10.0.1.0/24")]
 pub struct SubnetError(String);
 
 impl Subnet {
-    /// The subnet of `prefix` bits (at most 32) that an address is in.
+    /// The subnet with `prefix` bits (at most 32) that contains an address.
     pub fn around(address: Ipv4Addr, prefix: u8) -> Self {
         Self(Ipv4Net::new(address, prefix.min(32)).unwrap_or_default().trunc())
     }
 
-    /// Its first address, which names it.
+    /// The network address.
     pub fn first(self) -> Ipv4Addr {
         self.0.network()
     }
 
-    /// Its last address, which reaches all in it.
+    /// The broadcast address.
     pub fn last(self) -> Ipv4Addr {
         self.0.broadcast()
     }
 
-    /// Leading bits that all its addresses share.
+    /// The prefix length.
     pub fn prefix(self) -> u8 {
         self.0.prefix_len()
     }
@@ -65,7 +65,7 @@ impl Subnet {
 impl FromStr for Subnet {
     type Err = SubnetError;
 
-    /// Reads `10.0.1.0/24`; bits behind the prefix are cleared, as Docker does.
+    /// Parses `10.0.1.0/24`; host bits are cleared, as in Docker.
     fn from_str(text: &str) -> Result<Self, SubnetError> {
         let parse = || {
             let (address, prefix) = text.split_once('/')?;

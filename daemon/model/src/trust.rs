@@ -1,4 +1,4 @@
-//! Workers that managers answer as they answer each other: the cluster's setting, and its meaning for one node.
+//! Trusted workers, whose requests managers serve like a manager's: the cluster's setting, and its effect on a node.
 
 use crate::{Cluster, ClusterSpec, Node, NodeRole};
 use std::fmt;
@@ -6,12 +6,12 @@ use std::fmt;
 /// The label of the cluster's spec that holds the setting. It is a label so that managers of older releases keep it.
 pub const TRUSTED_WORKERS: &str = "bramble.trusted_workers";
 
-/// The workers that may ask managers for all that the Engine API offers.
+/// The workers that may use the whole Engine API through managers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TrustedWorkers {
     /// All of them, also those that joined with a worker token.
     All,
-    /// Those that joined by the join key: whoever holds it can become a manager anyway.
+    /// Workers that joined with the join key, whose holder can become a manager anyway.
     #[default]
     JoinKey,
     /// None: Swarm's rule.
@@ -29,7 +29,7 @@ impl TrustedWorkers {
             .find(|one| one.as_str() == text)
     }
 
-    /// As it is written.
+    /// The value as written in the label.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::All => "all",
@@ -38,13 +38,13 @@ impl TrustedWorkers {
         }
     }
 
-    /// The setting in a cluster's spec; the usual one if there is none.
+    /// The setting in a cluster's spec, or the default.
     pub fn of(spec: &ClusterSpec) -> Self {
         let label = spec
             .labels
             .as_ref()
             .and_then(|labels| labels.get(TRUSTED_WORKERS));
-        // What can't be read is not taken for trust.
+        // An invalid value grants no trust.
         label.map_or(Self::JoinKey, |text| Self::parse(text).unwrap_or(Self::None))
     }
 }
@@ -56,7 +56,7 @@ impl fmt::Display for TrustedWorkers {
 }
 
 impl Cluster {
-    /// True if this worker may ask managers for all that the Engine API offers.
+    /// True if this worker may use the whole Engine API through managers.
     pub fn trusts(&self, worker: &Node) -> bool {
         match TrustedWorkers::of(&self.spec) {
             TrustedWorkers::All => true,
@@ -70,7 +70,7 @@ impl Cluster {
 }
 
 impl Node {
-    /// True of managers and trusted workers. Only these get the key of backups, and decide which image a name means.
+    /// True for managers and trusted workers. Only they get the backup key, and decide which image a name refers to.
     pub fn is_trusted_by(&self, cluster: Option<&Cluster>) -> bool {
         self.membership.role == NodeRole::Manager || cluster.is_some_and(|cluster| cluster.trusts(self))
     }
@@ -91,7 +91,7 @@ impl Node {
         )
     }
 
-    /// The reason why a worker that is not trusted takes no part in backups and restores.
+    /// The error message for an untrusted worker, which takes no part in backups and restores.
     pub fn backup_refusal(&self) -> String {
         format!(
             "{} is a worker that the cluster does not trust, so it does not get the backup key; {}",

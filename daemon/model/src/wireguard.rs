@@ -10,7 +10,7 @@ use std::str::FromStr;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, SerializeDisplay, DeserializeFromStr)]
 pub struct WireguardKey(pub [u8; 32]);
 
-/// The text is no key: 32 bytes in base 64.
+/// The text is not 32 bytes in base64.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid WireGuard key {0:?}: expected 32 bytes in base64")]
 pub struct NoWireguardKey(pub String);

@@ -1,4 +1,4 @@
-//! Services that the role `deploy` has defined, and the volumes that their tasks don't get.
+//! Services defined by the role `deploy`, and the volumes that their tasks are denied.
 //!
 //! The leader refuses such a service if it names a reserved volume (`swarmapi/src/confinement.rs`). A task's board has the last word
 //! (`runtime/src/container/reserved_volumes.rs`): names may be templates, and volumes may be created later.
@@ -30,8 +30,8 @@ pub fn capability_name(written: &str) -> String {
     written.to_ascii_uppercase().trim_start_matches("CAP_").to_owned()
 }
 
-/// True if a container is as good as root on its board. An ordinary folder or device doesn't count: a container that copies a volume to a
-/// folder must not take the volume from its service.
+/// True if a container effectively has root on its board. An ordinary bind mount or device doesn't count: a container that copies a
+/// volume to a folder must not lock the volume's service out.
 pub fn is_privileged(spec: &TaskSpec, labels: &Labels) -> bool {
     let options = LabelOptions::checked(labels).host;
     let container = spec.container_spec.iter();
@@ -62,12 +62,12 @@ pub enum ReservedVolume {
 }
 
 impl ReservedVolume {
-    /// Decides on a volume by its name, its options and a privileged user; none if the role `deploy` may have it.
+    /// Classifies a volume by its name, its options and its privileged user; `None` if the role `deploy` may mount it.
     pub fn of(name: &str, options: Option<&Labels>, privileged_user: Option<&str>) -> Option<Self> {
         if options.is_some_and(has_local_options) {
             return Some(Self::Device);
         }
-        // Also before the first build, which would find what a service has left there.
+        // Reserved even before the first build, which would otherwise use whatever a service left there.
         if name.starts_with(BUILDKIT) {
             return Some(Self::BuildCache);
         }

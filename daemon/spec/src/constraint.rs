@@ -1,14 +1,13 @@
 //! Placement constraints: `node.labels.ssd==true`, `node.hostname!=board-1`.
 //!
-//! With a `~` behind the operator a constraint is soft: `node.labels.ssd ==~ true` prefers boards with an SSD and excludes
-//! none (as the Swarm before swarm mode had it).
+//! A `~` after the operator makes a constraint soft: `node.labels.ssd ==~ true` prefers boards with an SSD and excludes none (as in
+//! classic Swarm).
 
 use ipnet::IpNet;
 use model::{Node, NodeRole};
 use std::net::IpAddr;
 
-/// One condition on a board. Keys of labels are taken as written, values are compared without
-/// regard to case.
+/// One condition on a board. Label keys are case-sensitive, values are not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Constraint {
     key: Key,
@@ -35,13 +34,13 @@ pub enum ConstraintError {
     /// No `==` or `!=`, or nothing on one side.
     #[error("constraint expected one operator from ==, != (or ==~, !=~ to prefer boards): '{0}'")]
     Operator(String),
-    /// A key that no board has.
+    /// An unknown key.
     #[error(
         "unknown constraint key '{0}': use node.id, node.hostname, node.ip, node.role, node.platform.os, node.platform.arch, \
          node.labels.NAME or engine.labels.NAME"
     )]
     Key(String),
-    /// A value that can't be.
+    /// A value with invalid characters.
     #[error("value '{0}' is invalid: only letters, digits and -_.:/*()?+[]\\^$| are allowed")]
     Value(String),
 }
@@ -74,7 +73,7 @@ impl Constraint {
         })
     }
 
-    /// True if boards that don't satisfy it are only liked less.
+    /// True if the constraint is only a preference.
     pub fn is_soft(&self) -> bool {
         self.soft
     }

@@ -1,4 +1,4 @@
-//! `--change` of `docker import` and `docker commit`: instructions of a Dockerfile that say something of an image's config.
+//! `--change` of `docker import` and `docker commit`: Dockerfile instructions that modify an image's config.
 
 use crate::timestamp::duration;
 use model::errdefs::Error;
@@ -19,7 +19,7 @@ struct ImageChange {
 /// Gives the value of an environment variable; empty if there is none.
 type Variables<'a> = &'a dyn Fn(&str) -> String;
 
-/// Those that are understood.
+/// The supported instructions.
 const KNOWN: [&str; 11] = [
     "CMD",
     "ENTRYPOINT",
@@ -42,7 +42,7 @@ impl ImageChanges {
     pub fn read<'a>(texts: impl Iterator<Item = &'a str>) -> Result<Self, Error> {
         let mut all = Vec::new();
         for text in texts {
-            // A line goes on behind a backslash at its end.
+            // A trailing backslash continues the line.
             let text = text.replace("\\\n", "");
             let lines = text.lines().map(str::trim);
             for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -52,12 +52,12 @@ impl ImageChanges {
         Ok(Self(all))
     }
 
-    /// Puts them into a config.
+    /// Applies the changes to a config.
     pub fn apply(self, config: &mut Value) {
         let mut has_command = false;
         for change in self.0 {
             has_command |= change.verb == "CMD";
-            // The arguments that are there were meant for another entry point.
+            // The existing arguments were meant for the previous entry point.
             if change.verb == "ENTRYPOINT"
                 && !has_command
                 && let Some(fields) = config.as_object_mut()
@@ -90,7 +90,7 @@ impl ImageChange {
         Ok(Self { verb, rest })
     }
 
-    /// Puts it into a config. Variables in it are those of the config.
+    /// Applies the change to a config, expanding variables from the config's environment.
     fn apply(self, config: &mut Value) {
         let (rest, env) = (self.rest, config["Env"].clone());
         let variables = |name: &str| variable(&env, name);
@@ -147,7 +147,7 @@ fn words_or_split(text: &str) -> Vec<String> {
     serde_json::from_str(text).unwrap_or_else(|_| text.split_whitespace().map(str::to_owned).collect())
 }
 
-/// `a=b "c d"=e`, or one `name value`. None for what is neither.
+/// Parses `a=b "c d"=e`, or a single `name value`; `None` for anything else.
 fn pairs(text: &str, variables: Variables<'_>) -> Option<Vec<(String, String)>> {
     let words = unquoted(text, true, variables);
     if !words.first()?.contains('=') {
@@ -161,12 +161,12 @@ fn pairs(text: &str, variables: Variables<'_>) -> Option<Vec<(String, String)>> 
     words.iter().map(pair).collect()
 }
 
-/// A text without its quotation marks, with values in the place of variables.
+/// Removes quotes and expands variables.
 fn expanded(text: &str, variables: Variables<'_>) -> String {
     unquoted(text, false, variables).concat()
 }
 
-/// Removes quotation marks from a text, and puts values in the place of variables. `splits`: true if spaces end a word.
+/// Removes quotes and expands variables. With `splits`, spaces separate words.
 fn unquoted(text: &str, splits: bool, variables: Variables<'_>) -> Vec<String> {
     let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
     let mut rest = text.chars().peekable();
@@ -188,7 +188,7 @@ fn unquoted(text: &str, splits: bool, variables: Variables<'_>) -> Vec<String> {
     words
 }
 
-/// The value that stands for what follows a dollar sign: `NAME`, `{NAME}`, `{NAME:-other}` or `{NAME:+other}`.
+/// Expands what follows a dollar sign: `NAME`, `{NAME}`, `{NAME:-other}` or `{NAME:+other}`.
 fn substituted(rest: &mut Peekable<Chars<'_>>, variables: Variables<'_>) -> String {
     if rest.next_if_eq(&'{').is_none() {
         let letter = |c: &char| c.is_ascii_alphanumeric() || *c == '_';
@@ -215,7 +215,7 @@ fn variable(env: &Value, name: &str) -> String {
     value.unwrap_or_default()
 }
 
-/// `NONE`, or `--interval=30s CMD …`. None for what is neither.
+/// Parses `NONE` or `--interval=30s CMD …`; `None` for anything else.
 fn health_check(text: &str) -> Option<Value> {
     let (mut check, mut rest) = (json!({}), text);
     while let Some(options) = rest.strip_prefix("--") {

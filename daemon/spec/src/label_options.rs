@@ -14,13 +14,13 @@ use crate::{HostOptions, NamespaceMode, Schedule, bytes};
 use jiff::SignedDuration;
 use model::{Labels, NodeDescription, ServiceSpec};
 
-/// The beginning of all of them.
+/// The prefix of all option labels.
 const PREFIX: &str = "bramble.";
-/// All that are known.
+/// The valid labels, for error messages.
 const KNOWN: &str = "bramble.devices, bramble.privileged, bramble.shm_size, bramble.pid, bramble.ipc, \
      bramble.depends_on, bramble.strategy, bramble.rebalance, bramble.volume_affinity, bramble.start_limit, \
      bramble.schedule and bramble.page";
-/// Most services that one may wait for.
+/// The maximum number of dependencies of a service.
 const MAX_DEPENDENCIES: usize = 64;
 
 /// A service's options, parsed from its labels.
@@ -40,8 +40,7 @@ pub struct LabelOptions {
     pub volume_affinity: Option<bool>,
     /// `bramble.start_limit`: how long a task of an update may take until it runs.
     pub start_limit: Option<SignedDuration>,
-    /// `bramble.schedule`: when a job runs, to be read by [`Schedule::parse`]: labels are looked at often, and that takes a
-    /// while.
+    /// `bramble.schedule`: when a job runs. Kept as text because labels are read often and [`Schedule::parse`] is slow.
     pub schedule: Option<String>,
     /// `bramble.page`: the address of the service's own page.
     pub page: Option<ServicePage>,
@@ -50,16 +49,16 @@ pub struct LabelOptions {
 /// The rule by which the best of the suitable boards is chosen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Strategy {
-    /// The one with fewest of the service's tasks, then with fewest of all.
+    /// The board with the fewest tasks of the service, then with the fewest tasks in total.
     #[default]
     Spread,
-    /// The one of which most is reserved, then with most tasks.
+    /// The board with the most reserved resources, then with the most tasks.
     Binpack,
-    /// Any.
+    /// A random board.
     Random,
 }
 
-/// A label that can't be read, that is not known, or that has no meaning for such a service.
+/// A label that is malformed, unknown, or not applicable to this kind of service.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("label {label}: {problem}")]
 pub struct LabelOptionError {
@@ -71,8 +70,8 @@ impl LabelOptions {
     /// Reads a service's labels.
     ///
     /// # Errors
-    /// [`LabelOptionError`] for what is not known or can't be (of schedules see [`Self::of_service`]), so that a slip of the pen
-    /// is not left out in silence.
+    /// [`LabelOptionError`] for an unknown label or an invalid value (for schedules see [`Self::of_service`]), so that typos are not
+    /// silently ignored.
     pub fn of(labels: &Labels) -> Result<Self, LabelOptionError> {
         let mut options = Self::default();
         for (label, value) in labels {
@@ -88,7 +87,7 @@ impl LabelOptions {
         Ok(options)
     }
 
-    /// Reads a service's labels and looks whether they make sense for such a service.
+    /// Parses a service's labels and checks that they apply to its kind of service.
     ///
     /// # Errors
     /// [`LabelOptionError`] as for [`Self::of`], and for an option that would have no effect.
@@ -176,7 +175,7 @@ impl LabelOptions {
         Self::of(labels).unwrap_or_default()
     }
 
-    /// True if a board has all that is asked for.
+    /// True if a board has everything that the options require.
     pub fn met_by(&self, board: &NodeDescription) -> bool {
         self.host.devices.iter().all(|wanted| {
             let there = board.devices.iter().flatten();

@@ -7,15 +7,15 @@ const SIZE: &str = "size";
 const COPIES: &str = "copies";
 const SPREAD: &str = "spread";
 
-/// Options that only a board's own volumes have.
+/// Options that only local volumes have.
 const LOCAL_OPTIONS: [&str; 3] = ["type", "o", "device"];
 
-/// The size of a volume for which none was given.
+/// The default size of a volume.
 const USUAL_SIZE: &str = "1g";
-/// Below that a file system and what is kept about the copies leave hardly any room.
+/// Below this size, the file system and the replication metadata leave almost no usable space.
 const SMALLEST: u64 = 64 << 20;
 
-/// True if a volume with these options is a board's own, though its driver was not named.
+/// True if these options make a volume local even though no driver was specified.
 pub fn has_local_options(options: &Labels) -> bool {
     LOCAL_OPTIONS.iter().any(|key| options.contains_key(*key))
 }
@@ -68,7 +68,7 @@ pub fn replicated_volume(
     })
 }
 
-/// The new specification of a replicated volume that is created again: options that are given this time count, the others stay.
+/// The specification of an existing replicated volume that is created again: the given options override, the others are kept.
 ///
 /// # Errors
 /// If an option is wrong; the text says how. A volume never gets smaller.
@@ -91,8 +91,8 @@ pub fn changed_volume(
     Ok(new)
 }
 
-/// The new specification of a replicated volume for which a service now names a larger size; none if it names none. Its other options count only
-/// when the volume is created.
+/// The specification of a replicated volume for which a service now specifies a larger size; `None` if it does not. The mount's other
+/// options only apply at creation.
 pub fn grown_volume(old: &ReplicatedVolumeSpec, options: &Labels) -> Option<ReplicatedVolumeSpec> {
     let size = (SIZE.to_owned(), options.get(SIZE)?.clone());
     let new = changed_volume(old, None, &Labels::from([size])).ok()?;

@@ -1,8 +1,7 @@
-//! Times at which a job runs: the five fields of cron (`0 3 * * *`), with seconds before them if there are six, or `@hourly` and
-//! its like; in UTC, or in the zone named before it (`CRON_TZ=Europe/Berlin 0 3 * * *`).
+//! Job schedules: the five fields of cron (`0 3 * * *`), optionally preceded by seconds, or a shorthand such as `@hourly`. Times are in
+//! UTC unless a zone precedes them (`CRON_TZ=Europe/Berlin 0 3 * * *`).
 //!
-//! If clocks are set forward, a fixed time that is left out comes right after the gap; if they are set back, it
-//! comes once.
+//! At daylight saving transitions, a skipped time fires right after the gap, and a repeated time fires once.
 
 use croner::Cron;
 use croner::errors::CronError;
@@ -15,7 +14,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::time::Duration;
 
-/// Longest text that is read.
+/// The maximum length of a schedule.
 const MAX_LENGTH: usize = 256;
 
 /// Times at which a job runs.
@@ -44,7 +43,7 @@ impl Schedule {
     /// Reads a schedule.
     ///
     /// # Errors
-    /// [`ScheduleError`] if it can't be read or never comes.
+    /// [`ScheduleError`] if the text is malformed or never matches a date.
     pub fn parse(text: &str) -> Result<Self, ScheduleError> {
         let text = text.trim();
         let syntax =
@@ -79,17 +78,17 @@ impl Schedule {
         Ok(schedule)
     }
 
-    /// The first time after `time`; none if there is none before the end of time.
+    /// The first occurrence after `time`, if any.
     pub fn after(&self, time: Timestamp) -> Option<Timestamp> {
         let from = Moment(time.to_zoned_datetime(self.zone.clone()));
         let next = self.cron.find_next_occurrence(&from, false).ok()?.0.timestamp();
-        // Civil times know no parts of a second: what lies within this one is past.
+        // Civil times have no fractions of a second: an occurrence within the current second is already past.
         let whole = Timestamp::from_second(next.as_second()).ok()?;
         if whole > time { Some(whole) } else { None }
     }
 
-    /// True if one of its times has come since `last`: when it was last acted on, or else when it was set. If `last` is in the future, a clock
-    /// was ahead; then only times within `watched` before now count.
+    /// True if an occurrence has passed since `last`, the last run or else the time the schedule was set. A `last` in the future comes
+    /// from clock skew; then only occurrences within `watched` before now count.
     pub fn is_due(&self, last: Timestamp, now: Timestamp, watched: Duration) -> bool {
         let soon = now.checked_add(watched).unwrap_or(now);
         let since = match last <= soon {
@@ -119,7 +118,7 @@ impl fmt::Display for Schedule {
     }
 }
 
-/// A moment in a time zone, as croner walks over them.
+/// A zoned time, in the form that croner iterates over.
 #[derive(Clone)]
 struct Moment(ZonedDateTime);
 

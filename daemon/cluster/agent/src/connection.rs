@@ -59,8 +59,8 @@ pub async fn run(
             Ok(channel) => tokio::select! {
                 ended = session(&worker, &me, channel, session_state) => ended,
                 () = uplink.led_anew() => Status::unavailable("the leader has changed"),
-                // The session would go on from the old address, as that of Wi-Fi beside a new cable. But other boards take packets of the
-                // cluster's networks only from the address that the leader sees it at.
+                // The session would continue from the old address, such as Wi-Fi after a cable is plugged in. But other boards only
+                // accept overlay packets from the address at which the leader sees this board.
                 Ok(()) = address.changed() => Status::unavailable("this board's address has changed"),
             },
             Err(error) => Status::unavailable(error),

@@ -1,7 +1,7 @@
-//! Notes of tasks that a power cut has interrupted, until they are made again.
+//! Markers for tasks that a power cut has interrupted, kept until the tasks are recreated.
 //!
-//! A daemon that is started again before that would take them for ended ones. Managers would then start others in their place, perhaps on boards
-//! that don't have their volumes. The notes are on a file system that the next power cut empties: an empty file for each task.
+//! Without them, a daemon that restarts before then would consider the tasks finished, and managers would replace them, possibly on
+//! boards without their volumes. Each marker is an empty file on a file system that the next power cut clears.
 
 use model::{Task, TaskId, container_id};
 use std::fs::File;

@@ -1,4 +1,4 @@
-//! Lines of this node's logs, published to the leader.
+//! Publishes this node's container logs to the leader.
 
 use exec::Executor;
 use futures::StreamExt as _;
@@ -14,7 +14,7 @@ const MAX_REQUESTS: usize = 64;
 const MAX_LINES: usize = 128;
 const MAX_BYTES: usize = 64 << 10;
 
-/// Queries that are being answered; all end with it.
+/// The running log requests, which are aborted on drop.
 pub(crate) struct LogPublisher {
     executor: Arc<dyn Executor>,
     out: mpsc::Sender<FromNode>,

@@ -1,5 +1,5 @@
-//! The node's part of the cluster's networks: the newest map that managers sent is applied, again and again until that succeeds. A part of
-//! it that keeps failing holds up only tasks in that network.
+//! The node's part of the cluster's networks: applies the latest network map, and retries until it succeeds. A part that keeps failing
+//! only blocks the tasks in that network.
 
 use exec::{NetworkFailure, Networking};
 use model::network_map::NetworkMap;
@@ -24,9 +24,9 @@ pub(crate) struct NetworkState {
 pub(crate) struct Target {
     /// The newest map that managers sent.
     received: Option<Arc<NetworkMap>>,
-    /// The reason why there is a newer one, which can't be read.
+    /// Why a newer map could not be parsed.
     unreadable: Option<String>,
-    /// Nodes that can't be reached from here. They get no connections, whatever managers think that don't know it yet.
+    /// Nodes that are unreachable from here. They get no connections, even before the managers notice.
     unreachable: BTreeSet<NodeId>,
 }
 
@@ -106,7 +106,7 @@ impl NetworkState {
         self.target.subscribe()
     }
 
-    /// Lets no new connection go to a node; false if that is so already.
+    /// Stops routing new connections to a node; false if it was already marked.
     pub fn mark_unreachable(&self, node: &NodeId) -> bool {
         self.target
             .send_if_modified(|target| target.unreachable.insert(node.clone()))
@@ -141,7 +141,7 @@ impl NetworkState {
         self.applied.subscribe()
     }
 
-    /// Takes what came of applying a map, and logs failures that are new.
+    /// Records the result of applying a map, and logs new failures.
     fn set_applied(&self, applied: Applied) {
         self.applied.send_if_modified(|before| {
             let error = applied.error.iter().filter(|_| applied.error != before.error);
@@ -193,12 +193,12 @@ pub(crate) async fn ready(applied: &mut watch::Receiver<Applied>, task: &Task) {
     let is_early = |applied: &Applied| !applied.is_tried && task.is_in_default_network();
     let has_all = applied.wait_for(|applied| !is_early(applied) && lacking(applied, task).is_none());
     if has_all.await.is_err() {
-        // The worker closes: it stops us from outside.
+        // The worker is closing, and cancels this future.
         std::future::pending::<()>().await;
     }
 }
 
-/// Applies maps until the worker closes. One that is received while another is applied comes next; those in between never do.
+/// Applies maps until the worker closes. Maps that arrive during an apply are coalesced: only the latest is applied next.
 pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
     let mut target = state.target.subscribe();
     let mut backoff = BACKOFF;
@@ -210,7 +210,7 @@ pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
         };
         let is_complete = outcome.as_ref().is_ok_and(Vec::is_empty);
         match outcome {
-            // Most failures pass by the second try: until then the map does not count as applied.
+            // Most failures clear on the second attempt; until then the map does not count as applied.
             Ok(_) if !is_complete && backoff.is_reset() => {}
             Ok(failures) => state.set_applied(Applied {
                 network_map: now.received,

@@ -1,4 +1,4 @@
-//! Client certificates for the Engine API: given out, listed, revoked.
+//! Client certificates for the Engine API: issuing, listing and revoking.
 
 use model::errdefs::Error;
 use model::{AccessKeys, AccessRole, Cluster, ClusterId, Grant, Timestamp};
@@ -7,9 +7,9 @@ use pki::access::{self, Issued};
 use state::{Transaction, View};
 use std::time::Duration;
 
-/// More are not given out at a time: all are in the store, as each can be revoked.
+/// The limit on valid certificates: all of them are in the store, so that each can be revoked.
 const MAX_GRANTS: usize = 500;
-/// The longest that a certificate is given out for, in days.
+/// The maximum validity of a certificate, in days.
 pub const MAX_DAYS: u64 = 3650;
 /// The longest name, in characters, as in X.509.
 const MAX_NAME: usize = 64;
@@ -46,7 +46,7 @@ pub struct ClientCredentials {
     pub root: String,
 }
 
-/// Gives out a certificate.
+/// Issues a certificate.
 ///
 /// # Errors
 /// [`Error`]: a name or a time that can't be, or too many are out.
@@ -93,7 +93,7 @@ pub fn grant(
     Ok((put(cluster, access, now), credentials))
 }
 
-/// Takes a certificate back: by its id, or the beginning of it.
+/// Revokes a certificate by its ID or an ID prefix.
 ///
 /// # Errors
 /// [`Error`]: there is none, or more than one that is meant.
@@ -125,7 +125,7 @@ fn put(mut cluster: Cluster, access: AccessKeys, now: Timestamp) -> Transaction 
     transaction
 }
 
-/// The certificates that were given out and have not expired.
+/// The issued certificates that have not expired.
 pub fn grants(view: &View, now: Timestamp) -> Vec<Grant> {
     let now = pki::clock::not_before_build(now);
     let Ok((_, access)) = keys(view) else {
@@ -138,8 +138,7 @@ pub fn grants(view: &View, now: Timestamp) -> Vec<Grant> {
         .collect()
 }
 
-/// True if the holder of this certificate is still let in. One that the store does not know of has expired, or is of before
-/// the store was lost.
+/// True if this certificate is still accepted. A certificate unknown to the store has expired, or predates a loss of the store.
 pub fn stands(view: &View, id: &str) -> bool {
     let grant = view
         .cluster_keys()
@@ -147,7 +146,7 @@ pub fn stands(view: &View, id: &str) -> bool {
     grant.is_some_and(|grant| !grant.revoked)
 }
 
-/// The authority, for managers to sign what their own API shows.
+/// The CA with which managers sign their API's server certificate.
 ///
 /// # Errors
 /// If there is none or it can't be used.

@@ -1,5 +1,5 @@
-//! Checks of a container's spec: what managers can know to be wrong is refused when the service is made, in the words
-//! that Docker's engine has for it; what only a board can know is refused by the task.
+//! Validation of a container's spec. Errors that managers can detect are rejected when the service is created, in the wording of
+//! Docker's engine; errors that only a board can detect fail the task.
 
 use crate::invalid_container;
 use crate::mounts::mount;
@@ -15,12 +15,12 @@ use std::collections::BTreeSet;
 /// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
 pub fn container(spec: &ContainerSpec) -> Result<(), Error> {
     literal(spec)?;
-    // As swarmkit does it: with an empty task, so that mistakes in templates are rejected at once.
+    // Expand the templates with an empty task, as swarmkit does, so that their errors are rejected early.
     let nobody = template::fields(&Task::default(), &TemplateBoard::default());
     template::expand(spec, &nobody).map(drop).map_err(Error::invalid)
 }
 
-/// Checks a container's spec that has no templates: what looks like one is meant as it is.
+/// Validates a container's spec without templates: template syntax is taken literally.
 ///
 /// # Errors
 /// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
@@ -109,7 +109,7 @@ fn names(spec: &ContainerSpec) -> Result<(), Error> {
     for line in spec.hosts.iter().flatten() {
         let mut words = line.split_whitespace();
         let address = words.next().unwrap_or_default();
-        // Docker's word for the container's board, which fills it in.
+        // Docker's placeholder for the container's board, which substitutes its address.
         let is_address = address == "host-gateway" || address.parse::<std::net::IpAddr>().is_ok();
         if !is_address || words.next().is_none() {
             return Err(invalid_container(format!(
@@ -193,7 +193,7 @@ fn health(check: &HealthConfig) -> Result<(), Error> {
     Ok(())
 }
 
-/// Swap and the readiness for it (API 1.52).
+/// Validates swap and swappiness (API 1.52).
 ///
 /// # Errors
 /// [`Error::Invalid`]

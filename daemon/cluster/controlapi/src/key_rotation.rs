@@ -1,4 +1,4 @@
-//! Rotation of the keys that a lost card has: the join key alone, or all keys that let somebody in.
+//! Rotation of the keys on a lost card: only the join key, or all keys that grant access.
 //!
 //! One transaction replaces them. Nodes get the join key in their sessions, and report its id once they have saved it. The root key takes
 //! over step by step ([`authority`]).
@@ -82,7 +82,7 @@ fn replace_join_key(keys: &mut ClusterKeys, now: Timestamp) -> Result<(), pki::E
 }
 
 fn replace_other_keys(cluster: &Cluster, keys: &mut ClusterKeys, now: Timestamp) -> Result<(), pki::Error> {
-    // The end of the root's rotation replaces the tokens too, but waits for boards that are off.
+    // Completing the root's rotation replaces the tokens too, but has to wait for boards that are off.
     keys.tokens = authority::new_tokens(&keys.ca_certificate)?;
     keys.access = Some(access::found(&cluster.id, now)?);
     keys.unlock_key = cluster::first_unlock_key(&cluster.spec)?;

@@ -1,11 +1,11 @@
-//! A user's decision on which copy of a local volume or folder counts. No decision removes files.
+//! A user's choice of the authoritative copy of a local volume or folder. No choice removes files.
 
 use model::errdefs::Error;
 use model::{Contents, LocalCopy, LocalVolume, Node, NodeId, Operation, Timestamp};
 use plan::Reports;
 use state::{Transaction, View};
 
-/// Makes the files on a board the volume. Of a folder: its users find it on that board from now on.
+/// Makes a board's copy authoritative. For a folder, its users find it on that board from now on.
 ///
 /// # Errors
 /// [`Error`] if there is no such volume or node, an operation has the volume, or the board has no volume of that name.
@@ -48,7 +48,7 @@ fn use_folder(folder: &mut LocalVolume, node: &Node) {
     (copy.contents, copy.users) = (Contents::Files, users);
 }
 
-/// Goes on without the copies on lost boards. If such a board returns, its files are kept, and no service takes them.
+/// Abandons the copies on lost boards. If such a board returns, its files are kept, but no service uses them.
 ///
 /// # Errors
 /// [`Error`] if there is no such volume, an operation has it, or no copy is lost.
@@ -70,7 +70,7 @@ pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -
         }
         let has_lost_primary = volume.primary().is_some_and(is_lost);
         for copy in &mut volume.copies {
-            // An unused twin would take the place of the lost copy, with old files.
+            // Otherwise an unused copy with old files would replace the lost one.
             if is_lost(copy) || has_lost_primary && copy.has_data() && copy.users.is_empty() {
                 copy.is_superseded = true;
                 copy.users.clear();

@@ -1,4 +1,4 @@
-//! Nodes: what users want of them, and their removal.
+//! Updates and removal of nodes.
 
 use super::{authority, volumes};
 use model::errdefs::Error;
@@ -7,8 +7,7 @@ use plan::Reports;
 use state::{Transaction, View};
 use std::time::Duration;
 
-/// A node with another spec; made from `version`, or refused. A role that a person chose is left alone by the
-/// cluster's own choice of managers from then on.
+/// Replaces a node's spec, if `version` is current. A role chosen by a user is exempt from the automatic choice of managers from then on.
 ///
 /// # Errors
 /// [`Error`]: gone, moved on, or it would take the last manager, or make one of a node that can't read the store.
@@ -40,7 +39,7 @@ pub fn update(
     Ok(transaction)
 }
 
-/// A node goes. Its certificate is barred until it has run out, so it is locked out at once.
+/// Removes a node. Its certificate is barred until it expires, so the node is locked out immediately.
 ///
 /// # Errors
 /// [`Error`]: it is a manager; or, unless it is forced, it is not down or has the only good copy of a volume.
@@ -89,7 +88,7 @@ pub fn removal(view: &View, nodes: &[&Node], now: Timestamp) -> Transaction {
     transaction
 }
 
-/// The node that has this one's host name since: its card was written anew, or its board was replaced.
+/// The newer node with this node's host name: the card was rewritten, or the board replaced.
 pub fn successor<'a>(view: &'a View, node: &Node) -> Option<&'a Node> {
     let name = &node.description.hostname;
     view.nodes()
@@ -114,7 +113,7 @@ pub fn successor_advice(view: &View, node: &Node) -> Option<String> {
 /// Clocks of nodes may differ by this much.
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
 
-/// The end of the last certificate that a node may have: made by the current setting, by an earlier one that was longer, or by the default one.
+/// The latest expiry of any certificate that a node may hold: under the current setting, a longer earlier setting, or the default.
 fn barred_until(cluster: &Cluster, now: Timestamp) -> Timestamp {
     let longest = authority::validity(&cluster.spec).max(pki::DEFAULT_VALIDITY);
     let earlier = cluster.keys.as_ref().and_then(|keys| keys.long_lived_until);

@@ -12,7 +12,7 @@ const MAX_RUNNING: usize = 32;
 /// Volumes of one operation.
 const MAX_VOLUMES: usize = 256;
 
-/// Starts an operation with this id. Nothing happens if it exists: an earlier leader created it and could not answer.
+/// Starts an operation with this ID. A no-op if it exists: an earlier leader created it but could not reply.
 ///
 /// # Errors
 /// [`Error`] if it can't be carried out as things are.
@@ -66,7 +66,7 @@ fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {
     Ok(())
 }
 
-/// Has an operation undone.
+/// Cancels an operation, which then undoes its work.
 ///
 /// # Errors
 /// [`Error`] if there is none, or it is past its commit.

@@ -141,7 +141,7 @@ fn find<'a, D: SecretOrConfig>(view: &'a View, id: &str) -> Result<&'a D, Error>
         .ok_or_else(|| Error::not_found(format!("{} {id}", D::KIND)))
 }
 
-/// A new one with this id. Nothing, if that is there already: an earlier leader made it and could not answer.
+/// Creates a secret or config with this ID. A no-op if it exists: an earlier leader created it but could not reply.
 ///
 /// # Errors
 /// [`Error`] if the spec can't be right or its name is taken.
@@ -211,7 +211,7 @@ fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Error> {
     Ok(())
 }
 
-/// Another set of labels; nothing else of it ever changes, so that tasks can rely on it.
+/// Replaces the labels. Everything else is immutable, so that tasks can rely on it.
 ///
 /// # Errors
 /// [`Error`] if it is gone or has moved on, or more than labels is to change.
@@ -242,7 +242,7 @@ pub fn update<D: SecretOrConfig>(
     Ok(transaction)
 }
 
-/// It goes, unless a service uses it.
+/// Removes a secret or config, unless a service uses it.
 ///
 /// # Errors
 /// [`Error`] if it is gone, or which services use it.

@@ -1,4 +1,4 @@
-//! The cluster's settings: what a user gave over what holds, and what of it can't be.
+//! The cluster's settings: merging a user's changes into the current ones, and validating the result.
 
 use model::errdefs::Error;
 use model::{
@@ -9,12 +9,12 @@ use std::time::Duration;
 
 const MINUTE: i64 = 60_000_000_000;
 const HOUR: i64 = 60 * MINUTE;
-/// The shortest time between two heartbeats, which a board and its network can keep up.
+/// The shortest heartbeat interval that a board and its network can sustain.
 const MIN_HEARTBEAT: i64 = 100_000_000;
-/// The longest: a board that is gone would be missed only after three of them.
+/// The longest heartbeat interval: a dead board is only detected after three intervals.
 const MAX_HEARTBEAT: i64 = 10 * MINUTE;
 
-/// The settings of `given`. Those that it leaves open stay as they were, as in Docker: absent, and 0 where that is no setting.
+/// Merges `given` into the old settings. As in Docker, unset values keep their old value: absent ones, and 0 where 0 is not valid.
 pub(super) fn merged(given: ClusterSpec, old: &ClusterSpec) -> ClusterSpec {
     fn set<T: PartialEq + Default + Clone>(given: Option<T>, old: &Option<T>) -> Option<T> {
         given

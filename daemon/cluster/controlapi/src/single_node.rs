@@ -1,7 +1,7 @@
-//! The store of a single node: a board outside of a swarm keeps its containers and networks in one, too.
+//! The store of a standalone board, which keeps its containers and networks in a single-node store.
 //!
-//! `docker swarm init` makes a swarm of that store, and `docker swarm leave` takes the swarm out of it again. Containers, networks and
-//! volumes stay as they are.
+//! `docker swarm init` turns that store into a swarm, and `docker swarm leave` turns it back. Containers, networks and volumes are
+//! unaffected.
 
 use crate::founding::{FIRST_RAFT_ID, Founding, filled_in, with_mesh};
 use crate::{authority, cluster};
@@ -9,7 +9,7 @@ use model::errdefs::Error;
 use model::{Cluster, Network, Node, NodeId, NodeRole, NodeSpec, Service, Timestamp};
 use state::{Transaction, View};
 
-/// True if the store has neither containers nor networks nor replicated volumes that a person made: nothing is lost with it.
+/// True if the store has no user-created containers, networks or replicated volumes, so that discarding it loses nothing.
 pub fn is_empty(view: &View) -> bool {
     view.services().next().is_none()
         && view.volumes().next().is_none()
@@ -65,8 +65,8 @@ pub fn is_swarm(view: &View) -> bool {
     name.is_some_and(|name| !name.is_empty())
 }
 
-/// The store's cluster as a swarm of its own: with what was asked of it, with join tokens that nobody has seen, and with a routing mesh, also if
-/// the one of before was removed.
+/// Turns the store's cluster into a swarm, with the requested settings, fresh join tokens and an ingress network, even if an earlier
+/// one was removed.
 ///
 /// # Errors
 /// [`Error`] if the store lacks this node, or no tokens can be made.
@@ -152,7 +152,7 @@ fn own(view: &View, me: &NodeId) -> Result<(Cluster, Node), Error> {
         .ok_or_else(|| Error::not_found("this board's node in its own store"))
 }
 
-/// Whoever could join before can't any more, and what locked the managers is open.
+/// Invalidates all earlier credentials for joining, and turns autolock off.
 fn renew_keys(cluster: &mut Cluster) -> Result<(), Error> {
     let unlock_key = cluster::first_unlock_key(&cluster.spec).map_err(Error::internal)?;
     if let Some(keys) = &mut cluster.keys {

@@ -1,7 +1,7 @@
-//! Limits of the size of objects that users make, of all of them together, and of all tasks that services are to have: every manager has them in
-//! memory.
+//! Size limits for user-created objects, individually and in total, and for all tasks: every manager holds them in memory.
 //!
-//! A service is kept with the spec before. Each of its tasks has a copy of the spec, of the service's labels and of its networks, and a status.
+//! A service is stored with its previous spec. Each of its tasks has a copy of the spec, the service's labels and its networks, plus a
+//! status.
 
 use super::port_ranges;
 use model::errdefs::Error;
@@ -11,19 +11,19 @@ use std::collections::HashMap;
 
 /// Largest object, in bytes of its JSON; of a service, its spec (swarmkit's limit for a transaction).
 const OBJECT: usize = 3 << 19;
-/// Largest service, with the spec before and its endpoint.
+/// The maximum size of a service, including its previous spec and its endpoint.
 const SERVICE: usize = state::MAX_TRANSACTION - (256 << 10);
-/// All objects may take one part in so many of the memory of the smallest manager. One that gets a snapshot from the leader has them
-/// twice for a moment, and the log's newest entries besides.
+/// All objects together may use 1/`SHARE` of the smallest manager's memory. A manager that receives a snapshot briefly holds them
+/// twice, plus the latest log entries.
 const SHARE: usize = 16;
-/// However much memory there is, or little.
+/// The bounds on that total, regardless of memory.
 const ALL: std::ops::RangeInclusive<usize> = 32 << 20..=256 << 20;
-/// Tasks, with all that they copy, may take so many times what all objects may: a hundred replicas with large labels have room, and a typed zero
-/// too many is noticed. After some updates there are five times as many, as each place keeps the last ones.
+/// Tasks may use this multiple of the objects' limit: enough for a hundred replicas with large labels, but a mistyped extra zero is
+/// caught. After a few updates there are five times as many tasks, as each slot keeps a history.
 const TASKS_FACTOR: usize = 2;
 /// A task takes about so much memory beside what it copies.
 const TASK_OVERHEAD: usize = 4 << 10;
-/// For what is smaller there is always room: a full store must not keep a cluster from its ordinary work.
+/// Changes below this size are always accepted: a full store must not block the cluster's routine work.
 const SMALL: usize = 64 << 10;
 
 /// True if the store can hold the service, whatever becomes of it.
@@ -39,7 +39,7 @@ pub struct Sizes {
 }
 
 impl Sizes {
-    /// Refuses what is too large, or what there is no room for, with a way out.
+    /// Rejects objects that are too large or don't fit, with advice.
     ///
     /// # Errors
     /// [`Error`]
@@ -55,7 +55,7 @@ impl Sizes {
             }
             written.push((object.key(), size(object)));
         }
-        // Most transactions are small whatever was there before: for them thousands of other objects need not be looked through.
+        // Most transactions are small regardless of the previous state, and need no scan of thousands of other objects.
         let sizes = written.iter().map(|(_, size)| *size);
         if sizes.fold(0, usize::saturating_add) <= SMALL {
             return Ok(());
@@ -110,8 +110,8 @@ fn most(view: &View) -> usize {
     share.clamp(*ALL.start(), *ALL.end())
 }
 
-/// Refuses a service if managers have no memory for its tasks beside those of others. What a service is to have already it may keep, however much
-/// that is: it may be from a release without this limit.
+/// Rejects a service whose tasks would not fit into the managers' memory with all other tasks. A service may keep its current size,
+/// however large: it may predate this limit.
 fn check_tasks(view: &View, service: &Service) -> Result<(), Error> {
     let own = tasks(view, service);
     let before = view.service(&service.id).map_or(0, |old| tasks(view, old));
@@ -155,7 +155,7 @@ fn wanted(view: &View, service: &Service) -> usize {
     }
 }
 
-/// The sizes of what each task of a service copies, in words of a user.
+/// The sizes of the parts that each task copies from its service, with descriptions for users.
 fn copies(view: &View, service: &Service) -> [(usize, &'static str); 4] {
     let (spec, ports) = (&service.spec, &service.endpoint.ports);
     let in_mesh = ports.iter().flatten().any(PortConfig::is_of_mesh);

@@ -1,4 +1,4 @@
-//! The subnets that networks may ask for, and whether there are others to be had.
+//! Validation of the subnets that networks request, and of the address pools.
 
 use ipnet::Ipv6Net;
 use model::errdefs::Error;
@@ -12,7 +12,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 const PREFIXES: std::ops::RangeInclusive<u8> = 8..=29;
 /// IPv6 needs links that carry packets of so many bytes (RFC 8200).
 const LEAST_MTU: u16 = 1280;
-/// IPv6 addresses that no network can have: special ones, those of single links, and groups (RFC 4291).
+/// IPv6 ranges that no network may use: reserved, link-local and multicast (RFC 4291).
 const SPECIAL: [(Ipv6Addr, u8); 3] = [
     (Ipv6Addr::UNSPECIFIED, 8),
     (Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0), 10),
@@ -81,7 +81,7 @@ pub(super) fn check(view: &View, network: &Network) -> Result<(), Error> {
     }
 }
 
-/// Checks that a new network on the LAN says which addresses it has there, and that no other one gives out the same.
+/// Checks that a new LAN network specifies its address range, and that no other network assigns the same addresses.
 ///
 /// # Errors
 /// [`Error`]
@@ -253,7 +253,7 @@ fn invalid(error: model::SubnetError) -> Error {
 pub fn taken(view: &View) -> TakenSubnets {
     let mut taken = TakenSubnets::by_boards(view.nodes().map(|node| &**node));
     let held = view.tasks().flat_map(|task| task.held());
-    // Those that only have settings for others take no addresses by themselves.
+    // Configuration-only networks occupy no addresses.
     let networks = view
         .networks()
         .filter(|network| !network.is_config_only())

@@ -1,4 +1,4 @@
-//! Checks of a service's spec: can it be right, and can this version of Bramble do what it asks?
+//! Validation of a service's spec: it must be well-formed, and supported by this release.
 //!
 //! Everything in a spec takes effect or is rejected with an explanation.
 
@@ -11,16 +11,16 @@ use model::{
 use spec::{Constraint, LabelOptions};
 use std::collections::BTreeSet;
 
-/// All ports of TCP and UDP. Answers list each port, so ranges must not stand for any number of them.
+/// The number of TCP and UDP ports. Responses list every port, so ranges must not expand without bound.
 const MAX_PORTS: usize = 2 << 16;
 /// Ports without a published number: free numbers are chosen from 30000 to 60999, in mode `host` from 32768 on.
 const MAX_OPEN_PORTS: usize = 28_000;
 /// Swarm's limit of a service's name: what a DNS label holds.
 const NAME_LENGTH: usize = 63;
-/// Docker has no limit for networks' names; this is what a file's name holds.
+/// Docker does not limit network names; this is the maximum length of a file name.
 const NETWORK_NAME_LENGTH: usize = 255;
 
-/// Fewest processor billionths and memory bytes that may be asked for (swarmkit's limits).
+/// The minimum nano-CPUs and memory bytes that may be requested (swarmkit's limits).
 const MIN_NANO_CPUS: i64 = 1_000_000;
 const MIN_MEMORY: i64 = 4 << 20;
 
@@ -91,7 +91,7 @@ pub(super) fn network_name(name: &str) -> Result<(), Error> {
     }
 }
 
-/// Docker's rule for containers, which is wider: Compose puts an id before a name while it makes a container anew.
+/// Docker's rule for container names, which is more lenient: Compose prefixes an ID to a name while it recreates a container.
 pub(super) fn container_name(name: &str) -> Result<(), Error> {
     let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let begins = name.starts_with(|c: char| c.is_ascii_alphanumeric());

@@ -1,4 +1,4 @@
-//! Adoption of a board's containers and networks: how they travel to the leader, and how it commits them.
+//! Adoption of a board's containers and networks: their transfer to the leader, and their commit.
 
 use crate::Manager;
 use controlapi::adoption::{JoiningBoard, adopt};
@@ -9,7 +9,7 @@ use rpc::proto;
 use state::View;
 use tonic::{Status, Streaming};
 
-/// A board can bring so many bytes.
+/// The maximum size of what a board may bring, in bytes.
 const MAX_BYTES: usize = 64 << 20;
 
 /// The containers and networks of a board as they are sent.
@@ -79,7 +79,7 @@ pub(crate) async fn serve(
     take_in(manager, node, is_trusted, &brought).await
 }
 
-/// Adopts what a board brings. One that can't join with it stays outside; a member stays one.
+/// Adopts what a board brings. If that fails, a joining board stays outside the cluster, and a member stays a member.
 async fn take_in(
     manager: &Manager,
     node: &NodeId,
@@ -126,7 +126,7 @@ impl Manager {
         })
     }
 
-    /// Takes in what a node's board brings. All of it is looked at before any of it counts.
+    /// Adopts a node's containers and networks. All of them are validated before any is committed.
     async fn adopt(&self, node: &NodeId, is_trusted: bool, brought: &JoiningBoard) -> Result<(), Error> {
         let now = self.now();
         let view = self.read().await?;
@@ -134,7 +134,7 @@ impl Manager {
         let all = adopt(&view, node, brought, now)?;
         self.inner.sizes.lock().await.check(&view, &all)?;
         for part in brought.parts() {
-            // Given back in between: to write down all that a board has may take a minute, and others are planned for meanwhile.
+            // Released between batches: committing everything may take a minute, and planning must continue meanwhile.
             let _claim = self.inner.claims.lock().await;
             self.change(|view| Ok((adopt(view, node, &part, now)?, ())))
                 .await?;
@@ -148,7 +148,7 @@ impl Manager {
         Ok(())
     }
 
-    /// Removes a node that stays outside because its board can't come with what it has. One that has been there is no such node.
+    /// Removes a joining node whose adoption failed. A node that has had a session is never removed.
     async fn turn_away(&self, node: &NodeId) {
         if self.inner.reported.raft_reports().contains_key(node) {
             return;
@@ -171,8 +171,8 @@ fn had_session(view: &View, node: &NodeId) -> bool {
         .is_some_and(|node| node.membership.start.is_some())
 }
 
-/// Rejects what a node may not bring now. A member gets the names, ports and addresses that it says its containers have: only one that
-/// could ask for them anyway is believed.
+/// Rejects an adoption that is not allowed now. A member gets whatever names, ports and addresses it claims for its containers, so only
+/// a member that could request them anyway is trusted.
 fn may_bring(had_session: bool, is_trusted: bool, brought: &JoiningBoard) -> Result<(), Error> {
     match brought.is_member {
         true if !is_trusted => Err(Error::precondition(

@@ -1,5 +1,5 @@
-//! Addresses that members last called from. Their keys vouch for them, and they are the newest word of a node that has moved: sooner than
-//! the store's, and where mDNS does not reach.
+//! The addresses that members last connected from. They are authenticated by the members' keys, and are the freshest information about
+//! a node that has moved: ahead of the store, and available where mDNS is not.
 
 use model::NodeId;
 use rpc::Caller;
@@ -8,7 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use tonic::Status;
 
-/// More nodes than that are not remembered; a cluster has fewer managers and boards.
+/// The maximum number of nodes remembered; real clusters are smaller.
 const MAX_NODES: usize = 1024;
 
 /// Addresses that members last called from.
@@ -18,7 +18,7 @@ pub struct Callers {
 }
 
 impl Callers {
-    /// Nobody has called yet. `moved` is called with a node that calls from another address than before.
+    /// An empty table. `moved` is called when a node connects from a new address.
     pub fn new(moved: impl Fn(&NodeId) + Send + Sync + 'static) -> Self {
         Self {
             at: Mutex::default(),
@@ -70,7 +70,7 @@ impl Callers {
     }
 }
 
-/// The address that a caller listens at, as it says itself: an unspecified one stands for that which it calls from.
+/// The listen address that a caller reports; an unspecified IP stands for the caller's source address.
 ///
 /// # Errors
 /// If it is no address.

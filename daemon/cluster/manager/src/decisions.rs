@@ -1,4 +1,4 @@
-//! Decisions on a view of the store, committed. While others are faster, they are made again.
+//! Optimistic commits: a decision is made on a view of the store, and retried on conflict.
 
 use crate::ManagerContext;
 use controlapi::size_limits::Sizes;
@@ -28,8 +28,8 @@ pub(crate) fn no_quorum(error: &dyn std::fmt::Display) -> Error {
 }
 
 impl ManagerContext {
-    /// Commits the transaction that `decide` makes of `view`; while others are faster, the one that it makes of the newest view. `sizes` limit
-    /// what users ask for.
+    /// Commits the transaction that `decide` derives from `view`, and on conflict retries with the latest view. `sizes` limits users'
+    /// requests.
     ///
     /// # Errors
     /// [`Error`] of `decide`, by the sizes, or since it could not be committed.
@@ -51,7 +51,7 @@ impl ManagerContext {
             attempts += 1;
             match self.store.commit(transaction).await {
                 Ok(_) => return Ok(value),
-                // By now the view has what was faster.
+                // The view now includes the conflicting change.
                 Err(CommitError::Conflict(_)) if attempts < ATTEMPTS => view = self.store.view(),
                 Err(error) => return Err(not_committed(error)),
             }

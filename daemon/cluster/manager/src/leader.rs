@@ -12,10 +12,10 @@ use store::{MemberInfo, RaftStatus};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// News are gathered for so long before they are looked at: a burst of statuses is one transaction.
+/// Changes are batched for this long, so that a burst of statuses becomes one transaction.
 const BATCH_DELAY: Duration = Duration::from_millis(15);
 
-/// Loops that ended although this manager still leads begin again after this time.
+/// The delay before restarting loops that ended while this manager is still the leader.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// The terms in which this manager leads, one after the other.
@@ -26,8 +26,8 @@ struct Terms {
 }
 
 impl Terms {
-    /// Waits until this manager leads in another term than the last one, or leads on in that; false once the store is closed. The leader's
-    /// loops end with the store, a moment before its status says so: they must not begin again meanwhile.
+    /// Waits until this manager is the leader, in a new term or still in the last one; false once the store is closed. The leader's
+    /// loops end with the store, just before its status shows that, and must not restart in between.
     async fn begin(&mut self) -> bool {
         let last = self.last;
         let is_new = |status: &RaftStatus| status.is_leader && Some(status.term) != last;
@@ -86,13 +86,14 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
 
 async fn plan_and_commit(manager: &ManagerContext) {
     let mut views = manager.store.watch();
-    // Also when a manager is out of reach, or is there again.
+    // The status also changes when a manager becomes unreachable or reachable.
     let mut status = manager.store.status();
     let mut reports = manager.reported.changes();
     let mut proposer = Proposer::default();
     loop {
         let claim = manager.claims.lock().await;
-        // What a plan wrote may take effect later. The next one would make the same tasks again: a standalone container would be there twice.
+        // A plan's writes may still take effect later. The next plan would create the same tasks again, and duplicate a standalone
+        // container.
         let next = match manager.store.settle().await {
             Ok(()) => {
                 let view = views.borrow_and_update().clone();

@@ -9,14 +9,14 @@ use std::time::Duration;
 use store::CommitError;
 use tokio::time::Instant;
 
-/// Parts are about so large, in bytes: a slow card takes them within a heartbeat or two.
+/// The usual size of a part, in bytes: a slow card writes it within a heartbeat or two.
 const USUAL: usize = 512 << 10;
-/// After so long, and not before some task has got on, the rest is planned anew: whoever came meanwhile is planned with it, and
-/// whoever waits for the claims has them in between.
+/// After this long, once at least one task has progressed, the remainder is replanned: new requests are included, and callers waiting
+/// for the claims lock get a turn.
 const REPLAN_AFTER: Duration = Duration::from_secs(1);
-/// After a commit that did not go through.
+/// The delay after a failed commit.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// The longest pause between two plans: a safety net where nothing is amiss.
+/// The longest pause between two plans, as a safety net.
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
 /// The outcome of a plan.
@@ -35,7 +35,7 @@ pub(crate) struct Outcome {
 /// The time of the next plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NextPlan {
-    /// At once: what was committed may call for more.
+    /// Immediately: the commit may lead to further changes.
     Now,
     /// After a pause, whatever happens meanwhile.
     After(Duration),
@@ -45,7 +45,7 @@ pub(crate) enum NextPlan {
     Over,
 }
 
-/// The course of the plans before this one.
+/// The history of the previous plans.
 #[derive(Debug, Default)]
 pub(crate) struct Proposer {
     /// Plans in a row of which nothing was committed.
@@ -61,7 +61,7 @@ impl Proposer {
         let (mut outcome, begun) = (Outcome::default(), Instant::now());
         let mut got_on = false;
         let limits = Limits {
-            // What stands in the way of others is kept apart from them.
+            // After a fruitless plan, isolate changes so that a failing one does not block the others.
             usual: if self.fruitless == 0 { USUAL } else { 0 },
             most: state::MAX_TRANSACTION,
         };
@@ -73,7 +73,7 @@ impl Proposer {
                     continue;
                 }
             };
-            // Networks come first, and change with each plan: without a task, the next one would be no further.
+            // Networks come first and change with every plan: unless a task is committed, the next plan makes no progress.
             got_on |= part.changes.iter().any(|change| {
                 matches!(
                     change,
@@ -106,7 +106,7 @@ impl Proposer {
             too_large,
             failed,
         } = outcome;
-        // Said once, and not with each plan.
+        // Logged once, not for every plan.
         for what in too_large.difference(&self.too_large) {
             tracing::error!(%what, "object too large for the store, left unchanged");
         }
@@ -126,7 +126,7 @@ impl Proposer {
             return NextPlan::Now;
         }
         self.fruitless = self.fruitless.saturating_add(1);
-        // Usually others were faster, and the next plan knows of them.
+        // Usually a concurrent commit won, and the next plan sees it.
         if conflicts > 0 && self.fruitless < 4 {
             return NextPlan::Now;
         }

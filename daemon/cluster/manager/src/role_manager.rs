@@ -1,11 +1,11 @@
-//! Makes the quorum what the nodes' wanted roles say: the leader's shell around the store's membership.
+//! Reconciles the Raft membership with the nodes' desired roles. Runs on the leader.
 //!
 //! ```text
 //! spec.role = manager:  number given → node opens its store → learner → voter → membership.role = manager
 //! spec.role = worker:   (leader: hands over first) → out of the quorum → membership.role = worker, number dropped
 //! ```
-//! Each pass takes the first step that goes through and looks again; all steps are idempotent. One that fails, for a node that can't
-//! be reached, say, keeps no other waiting.
+//! Each pass performs the first step that succeeds, then re-evaluates; all steps are idempotent. A failing step, for an unreachable
+//! node for example, does not block the others.
 
 use crate::ManagerContext;
 use model::{LastMessage, Node, NodeRole};
@@ -13,27 +13,27 @@ use state::{Transaction, View};
 use std::time::Duration;
 use store::{CommitError, MemberInfo, MembershipError, Peer};
 
-/// After a step that did not go through.
+/// The delay after a failed step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// A member that was out of reach may be back without the store changing.
+/// Also poll: an unreachable member may return without any change in the store.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A step towards the managers that are wanted.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Step {
-    /// A number in Raft for a node that is to be a manager.
+    /// Assigns a Raft ID to a node that is to become a manager.
     AssignId(Node),
-    /// A node that is ready comes in, not voting yet.
+    /// Adds a ready node as a learner.
     AddLearner(Peer),
-    /// A learner gets its vote.
+    /// Promotes a learner to voter.
     AddVoter(u64),
-    /// The node's role is written down.
+    /// Records the node's role.
     RecordRole(Node, NodeRole),
-    /// Leadership goes to another.
+    /// Transfers leadership to another manager.
     TransferLeadership,
-    /// A member goes out.
+    /// Removes a member.
     Remove(u64),
-    /// A member has moved.
+    /// Updates a member's address.
     SetAddress(u64, String),
 }
 
@@ -47,7 +47,7 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
         let view = views.borrow_and_update().clone();
         reports.mark_unchanged();
         let members = status.borrow_and_update().members.clone();
-        // Decided anew for each step: those before may have taken long.
+        // Re-evaluated for each step, as the previous steps may have taken long.
         let mut due = due_now(&view, &members, manager).into_iter();
         if let Some(step) = due.find(|step| !failed.contains(step)) {
             tracing::debug!(?step, "changing the managers");
@@ -100,7 +100,7 @@ enum RaftStore {
     NotOpen,
     /// An open one; it listens there.
     Open(String),
-    /// A damaged one: it doesn't know what it voted under this number, so it needs another.
+    /// A damaged store: the node has lost its votes under this Raft ID, so it needs a new ID.
     Damaged,
 }
 
@@ -136,8 +136,8 @@ fn due(
         .collect()
 }
 
-/// True if more than half of the managers accept commits once this one has a vote, too. It may still get the store. Or a firewall keeps them from
-/// it though it reaches them: then nothing could be committed any more, not even that it goes.
+/// True if a majority still accepts commits once this manager votes too. It may still be receiving the store, or a firewall may block
+/// connections to it: then nothing could be committed any more, not even its removal.
 fn keeps_quorum(members: &[MemberInfo], newcomer: u64) -> bool {
     let voters = members
         .iter()
@@ -211,7 +211,7 @@ fn number(view: &View, mut node: Node) -> Transaction {
         let keys = cluster.keys.get_or_insert_default();
         node.membership.raft_id = Some(keys.next_raft_id);
         keys.next_raft_id += 1;
-        // Under a new number no store can have missed anything.
+        // A store under a new Raft ID can't have missed anything.
         node.membership.start = None;
         transaction.update(cluster).update(node);
     }
@@ -220,7 +220,7 @@ fn number(view: &View, mut node: Node) -> Transaction {
 
 async fn commit(manager: &ManagerContext, transaction: Transaction) -> Result<(), String> {
     match manager.store.commit(transaction).await {
-        // Someone else changed the node: the next look decides anew.
+        // A concurrent change of the node: the next pass decides again.
         Ok(_) | Err(CommitError::Conflict(_)) => Ok(()),
         Err(error) => Err(error.to_string()),
     }

@@ -1,4 +1,4 @@
-//! The services that a node offers to others on its one port.
+//! The gRPC services that a node offers to other nodes on its cluster port.
 
 use crate::{Callers, CurrentManager, EngineApi, Promises, api_proxy, dispatcher, membership};
 use bytes::Bytes;
@@ -11,15 +11,15 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::{Request, Response, Status};
 
-/// Strangers that are answered at the same time; more wait.
+/// The limit on concurrent unauthenticated requests; further ones wait.
 const STRANGERS: usize = 32;
 
-/// The number of times that a manager of this cluster went on alone.
+/// The number of times that a new cluster was forced from this one.
 pub fn generation(view: &state::View) -> u64 {
     view.cluster_keys().map_or(0, |keys| keys.generation)
 }
 
-/// Tells a manager of before that others have gone on without it.
+/// Tells a former manager that a new cluster was forced without it.
 pub(crate) const GENERATION_HEADER: &str = "bramble-generation";
 
 struct RaftService {

@@ -1,4 +1,4 @@
-//! Standalone containers: made, and changed, as users ask.
+//! Creation, changes and removal of standalone containers.
 
 use crate::Manager;
 use controlapi::{services, standalone};
@@ -10,7 +10,7 @@ use state::{Key, Transaction, View};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// For boards to let go of what discarded containers use, such as addresses. A board that is off does not answer at all.
+/// How long to wait for boards to release the resources of discarded containers, such as addresses. A board that is off never answers.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Manager {
@@ -67,7 +67,7 @@ impl Manager {
         }
     }
 
-    /// Removes those of these containers that are there. Leaders that went away had begun them, and nobody got their ids.
+    /// Removes those of these containers that exist. A previous leader started creating them, and no client received their IDs.
     ///
     /// # Errors
     /// [`Error`]
@@ -136,7 +136,7 @@ impl Manager {
         Err(Error::Unavailable("the leader has changed".to_owned()))
     }
 
-    /// Waits until another manager leads, or this one closes. One that loses its lead for a moment may be elected again.
+    /// Waits until another manager is the leader, or this one shuts down. A manager that briefly loses leadership may be re-elected.
     async fn replaced(&self) {
         let mut status = self.store().status();
         let is_other = |leader: &NodeId| leader != self.node_id();

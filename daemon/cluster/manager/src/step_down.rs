@@ -1,7 +1,7 @@
-//! A leader that gives its lead to another: it can't do its work, and others may.
+//! A leader steps down when it can't do its work and another manager could.
 //!
-//! Raft itself only replaces a leader that is silent. One whose heartbeats arrive, but whose commits don't go through, which does not reach the
-//! node on its own board, or which no other node can reach, would lead for ever.
+//! Raft only replaces a silent leader. A leader whose heartbeats arrive would lead forever, even if its commits fail, its own board's
+//! agent can't reach it, or no other node can.
 
 use crate::ManagerContext;
 use model::NodeState;
@@ -9,15 +9,15 @@ use std::time::Duration;
 use store::RaftStatus;
 use tokio::time::Instant;
 
-/// Commits in a row that went unanswered, for at least so long.
+/// The number of consecutive unanswered commits, and their minimum duration, before stepping down.
 const COMMITS: u32 = 3;
 const TROUBLE_TIMEOUT: Duration = Duration::from_secs(15);
-/// Time for other nodes to reach a leader which their managers answer. Shorter than the time after which nodes count as down: all tasks would
-/// be started here, while they run on there.
+/// How long other nodes may fail to reach a leader that still reaches their managers. Shorter than the time after which nodes count as
+/// down: otherwise all tasks would be restarted here while still running there.
 const UNREACHED_TIMEOUT: Duration = Duration::from_secs(8);
-/// A leader that gave up does not do so again for so long: if all are as unwell, one of them must lead.
+/// A leader that has stepped down does not do so again for this long: if all managers are equally unhealthy, one must lead.
 const PAUSE: Duration = Duration::from_secs(300);
-/// Time between two looks.
+/// The polling interval.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A leader's own condition.
@@ -37,12 +37,12 @@ struct Condition {
     gave_up: Option<Duration>,
 }
 
-/// The reason to give up the lead; none if there is none.
+/// The reason to step down, if any.
 fn decide(condition: Condition) -> Option<&'static str> {
     if condition.gave_up.is_some_and(|since| since < PAUSE) {
         return None;
     }
-    // There is a successor, and its node can't say that it is there.
+    // A successor exists, but its node can't report to this leader.
     if condition.unreached >= UNREACHED_TIMEOUT {
         return Some(
             "the leader reaches other managers, but no other node reaches the leader; a firewall may be blocking them",
@@ -95,7 +95,7 @@ fn condition(manager: &ManagerContext, unreached: Duration) -> Condition {
 }
 
 fn has_successor(manager: &ManagerContext, standing: &RaftStatus) -> bool {
-    // Without one that can lead at once, a transfer would fail, and not be tried again for `PAUSE`.
+    // Without an electable successor, a transfer would fail, and not be retried for `PAUSE`.
     let successors = manager.store.successors();
     standing.members.iter().any(|member| {
         let can_lead = member.voter && successors.contains(&member.node);

@@ -1,5 +1,5 @@
-//! Services that wait for others (`bramble.depends_on`): none of their tasks is placed until each of those runs, or, being
-//! a job, is done. Nothing is stopped later: what runs must bear that another goes away for a while.
+//! Service dependencies (`bramble.depends_on`): a service's tasks are not placed until each dependency is running or, for a job,
+//! completed. Running tasks are never stopped: they must tolerate a dependency's outage.
 
 use crate::draft::Draft;
 use crate::new_task::iteration;
@@ -25,7 +25,7 @@ pub(crate) fn waits_for(
     unmet.map(|unmet| unmet.why)
 }
 
-/// Since when each service runs, or is done, that the service waits for.
+/// For each dependency of the service, the time since which it has been running or completed.
 ///
 /// # Errors
 /// [`Unmet`] while it still waits.
@@ -73,8 +73,8 @@ pub(crate) fn met_since(
     Ok(latest)
 }
 
-/// The circle in which services would wait for each other for ever if there was a service as `spec` says: the names from it
-/// to itself. `others` may hold its former spec, which does not count.
+/// The dependency cycle that a service with `spec` would create, as the names from the service back to itself. Its previous spec in
+/// `others` is ignored.
 pub fn dependency_cycle(others: &[&ServiceSpec], spec: &ServiceSpec) -> Option<Vec<String>> {
     let mut all: Vec<&ServiceSpec> = others
         .iter()
@@ -82,7 +82,7 @@ pub fn dependency_cycle(others: &[&ServiceSpec], spec: &ServiceSpec) -> Option<V
         .filter(|other| other.name != spec.name)
         .collect();
     all.push(spec);
-    // Depth first; `path` holds, for each service on the way, what is left to look at.
+    // Depth-first search; `path` holds the unvisited dependencies of each service on the path.
     let mut seen = BTreeSet::from([spec.name.clone()]);
     let mut path = vec![(spec, LabelOptions::checked(&spec.labels).depends_on)];
     while let Some((at, left)) = path.last_mut() {
@@ -105,7 +105,7 @@ pub fn dependency_cycle(others: &[&ServiceSpec], spec: &ServiceSpec) -> Option<V
     None
 }
 
-/// The service that another means by a name: one of its own stack, or else one that is called just so.
+/// Resolves a dependency's name: first within the service's own stack, then as an exact name.
 fn find<'a>(all: &[&'a ServiceSpec], of: &ServiceSpec, name: &str) -> Option<&'a ServiceSpec> {
     let in_stack =
         |other: &&&ServiceSpec| of.stack().is_some() && other.stack() == of.stack() && other.called(name);

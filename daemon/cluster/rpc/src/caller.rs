@@ -1,4 +1,4 @@
-//! The other end of a connection.
+//! The identity of a request's caller.
 
 use futures::{Stream, StreamExt as _};
 use model::Timestamp;
@@ -9,13 +9,13 @@ use tonic::{Request, Status};
 /// The caller, which is in every request's extensions.
 #[derive(Clone)]
 pub struct Caller {
-    /// The certificate that the connection showed; none of a stranger.
+    /// The client certificate; `None` for an unauthenticated caller.
     pub(crate) certificate: Option<PeerCertificate>,
     /// The channel's exporter, for proofs bound to it.
     pub exporter: [u8; 32],
     /// The address that it calls from.
     pub address: SocketAddr,
-    /// Tells removed nodes and the time, as of now and not of the handshake.
+    /// Provides the current list of removed nodes and the current time, not those of the handshake.
     pub(crate) trust: Trust,
 }
 
@@ -39,7 +39,7 @@ impl Caller {
             .get::<Self>()
             .cloned()
             .ok_or_else(|| Status::internal("the request has no connection information"))?;
-        // This node may have left the cluster in which the connection was made: then a member of that is a stranger.
+        // This node may have left the cluster since the connection was made: that cluster's members are then unauthenticated.
         let is_stranger =
             |certificate: &PeerCertificate| !(caller.trust.in_cluster)(&certificate.peer.cluster_id);
         if caller.certificate.as_ref().is_some_and(is_stranger) {
@@ -49,7 +49,7 @@ impl Caller {
         Ok(caller)
     }
 
-    /// A stream from or to the caller that fails at its next message once the caller is removed: streams outlive the check of their request.
+    /// Wraps a stream so that it fails at its next message once the caller is removed: streams outlive the check of their request.
     pub fn until_removed<T, S>(&self, stream: S) -> impl Stream<Item = Result<T, Status>> + use<T, S>
     where
         S: Stream<Item = Result<T, Status>>,

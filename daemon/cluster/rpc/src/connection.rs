@@ -1,4 +1,4 @@
-//! One connection: TLS, then HTTP/2 over it, until it is cut or this board loses the address that it was made from.
+//! One connection to a node: HTTP/2 over TLS, until it is closed or this board loses the source address.
 
 use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
@@ -17,25 +17,24 @@ use tonic::transport::{Channel, Endpoint};
 /// The addresses that this board has.
 pub type OwnAddresses = watch::Receiver<Arc<BTreeSet<IpAddr>>>;
 
-/// There is no connection.
+/// Connecting failed.
 #[derive(Debug, thiserror::Error)]
 pub enum DialError {
-    /// Nobody knows where it is.
+    /// The node's address is unknown.
     #[error("the node's address is unknown")]
     NoAddress,
-    /// It took too long.
+    /// Connecting timed out.
     #[error("{0} does not answer")]
     TimedOut(SocketAddr),
     /// Refused, no route, or the handshake failed.
     #[error("connecting to {0}: {1}")]
     Io(SocketAddr, std::io::Error),
-    /// TLS stands, HTTP/2 does not.
+    /// The TLS handshake succeeded, but HTTP/2 failed.
     #[error("connecting to {0}: {1}")]
     Http(SocketAddr, #[source] tonic::transport::Error),
 }
 
-/// A connection that stands. It does not connect again by itself: [`crate::Pool`] does, so that a new
-/// connection proves itself anew.
+/// An established connection. It never reconnects: [`crate::Pool`] does, so that each new connection is authenticated again.
 #[derive(Clone, Debug)]
 pub struct Dialed {
     /// For the generated clients.
@@ -64,7 +63,7 @@ impl Dialed {
         self.certificate.as_ref().map(|certificate| &certificate.peer)
     }
 
-    /// Ends the connection with all that is under way on it.
+    /// Closes the connection and aborts its requests.
     pub fn cut(&self) {
         self.cut.notify_one();
     }
@@ -81,7 +80,7 @@ pub(crate) async fn connect(
     let stream = TcpStream::connect(address).await.map_err(io)?;
     prepare(&stream).map_err(io)?;
     let from = stream.local_addr().map_err(io)?.ip().to_canonical();
-    // Nodes are known by their keys, not by names: what is asked for here is not looked at.
+    // Nodes are identified by their keys: the server name is ignored.
     let stream = TlsConnector::from(config)
         .connect(pki::tls::server_name(), stream)
         .await
@@ -109,18 +108,18 @@ pub(crate) async fn connect(
     })
 }
 
-/// Has messages go out at once, and none any more when the connection has ended. The kernel would go on sending them for a minute or two: a
-/// board that was cut off for some seconds would get a request that its sender has given up, and repeated elsewhere.
+/// Disables Nagle's algorithm, and discards unsent data on close. The kernel would otherwise retransmit for a minute or two, and a
+/// briefly partitioned board would receive a request that its sender has already retried elsewhere.
 fn prepare(stream: &TcpStream) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
     stream.set_zero_linger()
 }
 
-/// Ends when the connection has to: it is cut, or the address that it was made from is gone.
+/// Completes when the connection must close: it is cut, or its source address is gone.
 async fn over(from: IpAddr, own: Option<OwnAddresses>, cut: Arc<Notify>) {
     let gone = async {
         if let Some(mut own) = own.filter(|_| !from.is_loopback()) {
-            // One that the board has just got may not be in the list yet.
+            // A newly acquired address may not be in the list yet.
             let listed = own.wait_for(|own| own.contains(&from)).await.is_ok();
             if listed && own.wait_for(|own| !own.contains(&from)).await.is_ok() {
                 return;
@@ -134,7 +133,7 @@ async fn over(from: IpAddr, own: Option<OwnAddresses>, cut: Arc<Notify>) {
     }
 }
 
-/// Our own reason for refusing a certificate, without what rustls puts around it.
+/// Unwraps our own reason for rejecting a certificate from the rustls error.
 fn own_reason(error: std::io::Error) -> std::io::Error {
     use rustls::{CertificateError, Error};
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
@@ -174,7 +173,7 @@ impl Drop for End {
     }
 }
 
-/// The stream, telling when HTTP/2 lets go of it; fails when it is over.
+/// A stream that signals when HTTP/2 drops it, and fails once the connection must close.
 struct WatchedStream {
     stream: TlsStream<TcpStream>,
     /// None once it has ended.

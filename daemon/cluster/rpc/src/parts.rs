@@ -1,4 +1,5 @@
-//! Messages of a session that are too long to be sent whole: the networks of a cluster with very many tasks, for one.
+//! Splitting and reassembly of session messages that are too large to send whole, such as the network map of a cluster with very many
+//! tasks.
 
 use crate::proto::{FromLeader, Part, from_leader};
 use bytes::{Buf as _, Bytes, BytesMut};
@@ -6,7 +7,7 @@ use prost::Message as _;
 
 /// Longer messages go in parts of this length, in bytes.
 const PART: usize = 1 << 20;
-/// Longer ones are not put together: no cluster that works has so much to say at once.
+/// The maximum size of a reassembled message; no working cluster comes close to it.
 const MAX_SIZE: usize = 256 << 20;
 
 /// The message, or its parts if it is long.
@@ -32,19 +33,19 @@ pub fn split(message: FromLeader) -> impl Iterator<Item = FromLeader> {
 #[derive(Debug, Default)]
 pub struct PartialMessage(BytesMut);
 
-/// Parts that make no message.
+/// Reassembly failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ReassemblyError {
-    /// They go on and on.
+    /// The parts exceed the size limit.
     #[error("the message exceeds {MAX_SIZE} bytes")]
     TooLong,
-    /// They are of something else.
+    /// The parts do not decode to a message.
     #[error("malformed multipart message: {0}")]
     Malformed(#[from] prost::DecodeError),
 }
 
 impl PartialMessage {
-    /// Adds a part; gives the message with its last one.
+    /// Adds a part; returns the message after its last part.
     ///
     /// # Errors
     /// [`ReassemblyError`]

@@ -38,9 +38,9 @@ const STRANGER_WINDOW: u32 = 65_535;
 const STRANGER_HEADERS: u32 = 4 << 10;
 /// For a refused caller to make its call, and again to read the refusal.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
-/// Between two pings of a member, and for their answers.
+/// The interval and the timeout of keepalive pings to members.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
-/// After a connection could not be accepted.
+/// The delay after a failed accept.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The limits of connections, by what is known of their callers.
@@ -201,7 +201,7 @@ async fn accept(mut listeners: Listeners, tls: watch::Receiver<Arc<rustls::Serve
                 last_error.clear();
                 accepted
             }
-            // Out of file descriptors, most likely: some come free.
+            // Most likely out of file descriptors: wait for some to be freed.
             Err(error) => {
                 if last_error.is_news(&error.to_string()) {
                     tracing::warn!(%error, "accepting connections failed, retrying");

@@ -1,15 +1,15 @@
-//! Bytes on disk and between managers: a version byte, then JSON, which describes itself.
+//! The encoding on disk and between managers: a version byte followed by JSON.
 //!
-//! A codec without names of fields, such as `postcard`, would be smaller, but neighbouring releases could not skip each other's new fields. Pieces of
-//! snapshots travel as plain bytes (`snapshot::message`).
+//! A codec without field names, such as `postcard`, would be smaller, but adjacent releases could not skip each other's new fields.
+//! Snapshot chunks are sent as raw bytes (`snapshot::message`).
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use state::Format;
 
-/// JSON: all that is written but for the records of snapshots.
+/// Plain JSON, used for everything except snapshot records.
 pub(crate) const JSON: u8 = Format::First as u8;
-/// JSON too, in the place of a snapshot: it names the file that has it. Releases before it refuse the store, with an explanation.
+/// JSON that names a snapshot's file instead of containing the snapshot. Earlier releases refuse to open such a store, with an explanation.
 pub(crate) const SNAPSHOT_RECORD: u8 = 2;
 /// Encodes a value.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
@@ -23,13 +23,13 @@ pub(crate) fn encode_as<T: Serialize>(version: u8, value: &T) -> Result<Vec<u8>,
     Ok(bytes)
 }
 
-/// Bytes that are no value.
+/// Decoding failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unreadable {
     /// A later release wrote them.
     #[error("unknown encoding version {0}")]
     Newer(u8),
-    /// They make no sense.
+    /// The bytes are malformed.
     #[error("{0}")]
     Malformed(String),
 }

@@ -5,7 +5,7 @@ use model::{DiskFault, NodeId};
 /// The store could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The disk can't be read or written: what is on it may be well, and stays.
+    /// The disk can't be read or written. Its content may be intact, and is kept.
     #[error("opening the store on disk: {0}")]
     Disk(DiskFault),
     /// A later release of Bramble wrote it. It stays as it is.
@@ -16,13 +16,13 @@ pub enum OpenError {
     /// Raft did not start.
     #[error("starting the store: {0}")]
     Raft(String),
-    /// Its content can't be read: another key sealed it, or it is damaged. This manager must join anew.
+    /// The content is corrupt, or sealed with another key. This manager must rejoin.
     #[error("the store on disk is damaged or sealed with another key: {0}")]
     Corrupt(String),
-    /// It is open already; one that was closed a moment ago may be so still.
+    /// The store is already open; a store that was just closed may still be.
     #[error("the store on disk is already open")]
     Busy,
-    /// A setting that can't be.
+    /// An invalid setting.
     #[error("invalid store settings: {0}")]
     Settings(String),
 }
@@ -36,7 +36,7 @@ pub enum CommitError {
     /// Another manager leads.
     #[error("this manager is not the leader")]
     NotLeader {
-        /// The manager that does, if it is known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
     /// No majority answered in time. The transaction may or may not take effect later.
@@ -56,7 +56,7 @@ pub enum Unavailable {
     /// Another manager leads: ask it.
     #[error("this manager is not the leader")]
     NotLeader {
-        /// The manager that does, if it is known.
+        /// The leader, if known.
         leader: Option<NodeId>,
     },
     /// No majority answered in time.
@@ -76,7 +76,7 @@ pub enum MembershipError {
     /// Another manager leads.
     #[error("this manager is not the leader")]
     NotLeader,
-    /// No majority answered in time; tried again, it may work.
+    /// No majority answered in time; a retry may succeed.
     #[error("changing the Raft membership failed: {0}")]
     Failed(String),
 }
@@ -84,7 +84,7 @@ pub enum MembershipError {
 /// A message from another manager was not handled.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandleError {
-    /// It can't be read.
+    /// The message is malformed.
     #[error("malformed Raft message: {0}")]
     Malformed(String),
     /// A piece of a snapshot that could not be written here.
@@ -98,10 +98,10 @@ pub enum HandleError {
 /// A message did not reach another manager, or its answer did not come.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// It can't be reached, or said no.
+    /// The manager is unreachable, or rejected the message.
     #[error("{0}")]
     Unreachable(String),
-    /// It took too long.
+    /// The request timed out.
     #[error("the request timed out")]
     Timeout,
 }

@@ -8,13 +8,13 @@ use std::io::ErrorKind::{InvalidData, UnexpectedEof};
 /// An error of the disk, or of what is on it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
-    /// The disk failed; what is on it may be well.
+    /// The disk failed; its content may be intact.
     #[error(transparent)]
     Disk(DiskFault),
     /// A later release wrote it.
     #[error("unknown store format {0}")]
     Newer(u8),
-    /// The disk's content makes no sense.
+    /// The disk's content is corrupt.
     #[error("{0}")]
     Damaged(String),
 }
@@ -43,14 +43,14 @@ impl From<Failure> for OpenError {
 impl From<std::io::Error> for Failure {
     fn from(error: std::io::Error) -> Self {
         match error.kind() {
-            // Of a file that redb did not write, or that was cut short.
+            // The file was not written by redb, or is truncated.
             InvalidData | UnexpectedEof => Self::Damaged(error.to_string()),
             _ => Self::Disk((&error).into()),
         }
     }
 }
 
-/// Only what redb is sure of counts as damage: a store that is taken for damaged is set aside.
+/// Only what redb reports as corruption counts as damage, because a damaged store is set aside.
 pub(crate) fn failed(error: impl Into<redb::Error>) -> Failure {
     match error.into() {
         redb::Error::Corrupted(what) => Failure::Damaged(what),

@@ -1,8 +1,8 @@
-//! A new cluster of one manager, with all that it has, when the others are lost for good.
+//! Forces a new single-manager cluster from this manager's store, when the other managers are permanently lost.
 //!
-//! Transactions that others acknowledged and this manager never got are gone. Entries that it has are kept, whether or not a majority
-//! ever had them: they may have been acknowledged by those that are lost. The manager gets a number that was never in
-//! this quorum, so that managers of before, should they come back, can't talk it into following them.
+//! Transactions that never reached this manager are lost. All of its entries are kept, committed or not: the lost managers may have
+//! acknowledged them. The manager gets a Raft ID that this quorum never used, so that former managers can't make it their follower if
+//! they return.
 
 use crate::disk::Disk;
 use crate::error::OpenError;
@@ -20,9 +20,8 @@ use std::sync::Arc;
 /// Bytes of entries that are read at once.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Makes the store in `dir`, which must not be open, that of a cluster of one manager: the one that `first` tells from the
-/// newest view, together with a transaction that is committed before any other. A power cut leaves the old store or the
-/// new one. Blocks.
+/// Turns the closed store in `dir` into that of a single-manager cluster. `first` derives the manager and the first transaction to
+/// commit from the latest view. Atomic across power cuts. Blocks.
 ///
 /// # Errors
 /// [`OpenError`]; [`OpenError::Corrupt`] also if it holds no cluster or `first` knows none.
@@ -70,7 +69,7 @@ fn newest(disk: &Disk) -> failure::Result<(Option<LogId>, View)> {
         for entry in entries {
             let index = entry.log_id.index;
             if let EntryPayload::Normal(request) = &entry.payload
-                // Refused when it was applied, and will be again.
+                // An entry that was rejected when first applied is rejected again.
                 && let Ok(next) = view.apply(index, request.transaction())
             {
                 view = next;

@@ -1,4 +1,4 @@
-//! Changes of the quorum's members, made by the leader. Every call is idempotent.
+//! Raft membership changes, made by the leader. Every call is idempotent.
 
 use crate::error::MembershipError;
 use crate::status::{MemberInfo, has_newest};
@@ -14,7 +14,7 @@ use std::time::Duration;
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Store {
-    /// Lets a manager follow, without a vote. Its store must be open.
+    /// Adds a non-voting learner. Its store must be open.
     ///
     /// # Errors
     /// [`MembershipError`]
@@ -36,8 +36,8 @@ impl Store {
             .await
     }
 
-    /// Gives a follower its vote. A change that a leader before began, or that took too long, is completed: openraft leaves it half way, and
-    /// then the quorum needs more than half of the managers before it as well, which may be gone.
+    /// Promotes a learner to voter. Also completes a change that a previous leader started or that timed out: openraft leaves it in
+    /// joint consensus, which needs a majority of the old managers too, and they may be gone.
     ///
     /// # Errors
     /// [`MembershipError`]
@@ -64,7 +64,7 @@ impl Store {
         if members.iter().all(|member| member.id != id) {
             return Ok(());
         }
-        // Also those whose vote is being given or taken away.
+        // Includes voters that are being added or removed.
         let voters: BTreeSet<u64> = self
             .raft
             .metrics()
@@ -92,7 +92,7 @@ impl Store {
             .await
     }
 
-    /// Tells where a manager is now.
+    /// Updates a manager's address.
     ///
     /// # Errors
     /// [`MembershipError`]
@@ -117,11 +117,11 @@ impl Store {
         }
     }
 
-    /// Gives leadership to whoever is elected next: this manager falls silent until another leads. Commits and reads wait meanwhile,
-    /// as each would be a sign of life to the others.
+    /// Transfers leadership: this manager stops sending heartbeats until another is elected. Commits and reads wait meanwhile, as each
+    /// would reset the followers' election timers.
     ///
     /// # Errors
-    /// [`MembershipError::Failed`] if nobody else can be elected, or was in time.
+    /// [`MembershipError::Failed`] if no other manager is electable, or none was elected in time.
     pub async fn transfer_leadership(&self) -> Result<(), MembershipError> {
         let mut status = self.status();
         if !status.borrow().is_leader {
@@ -140,10 +140,10 @@ impl Store {
         }
     }
 
-    /// Other managers that can be elected at once. One that gets a snapshot, for minutes perhaps, gets no votes, and nothing is committed
-    /// while this one is silent. Only the leader knows any.
+    /// The other managers that are electable right now. A manager that is still receiving a snapshot gets no votes, and nothing commits
+    /// while this one is silent. Empty unless this manager is the leader.
     pub fn successors(&self) -> Vec<NodeId> {
-        // Never both locked: the status is locked while it is made from the metrics.
+        // Never hold both locks: the status is locked while it is derived from the metrics.
         let members = self.status().borrow().members.clone();
         let metrics = self.raft.metrics().borrow().clone();
         successors(&members, &metrics)
@@ -177,7 +177,7 @@ fn successors(members: &[MemberInfo], metrics: &RaftMetrics<u64, ManagerNode>) -
         .collect()
 }
 
-/// This manager sends nothing of its own accord. It ends with the value, also of a hand-over that nobody waits for any more.
+/// Suppresses this manager's heartbeats until dropped, which also covers a cancelled transfer.
 struct PausedHeartbeats<'a>(&'a Store);
 
 impl<'a> PausedHeartbeats<'a> {

@@ -27,11 +27,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The reason given for a heartbeat that is not sent, as this manager gives its lead to another.
+/// The error for a heartbeat that is suppressed during a leadership transfer.
 const HANDS_OVER: &str = "leadership is being transferred to another manager";
 
-/// Pauses between messages to a manager that can't be reached or refuses them; the last one over and over. It must hear its
-/// leader again before it stands for election itself.
+/// The backoff for an unreachable or rejecting manager; the last delay repeats. The manager must hear from its leader before its
+/// election timeout.
 const BACKOFF: [Duration; 3] = [
     Duration::from_millis(100),
     Duration::from_millis(250),
@@ -42,7 +42,7 @@ pub(crate) struct Network {
     pub me: u64,
     pub transport: Arc<dyn Transport>,
     pub last_contacts: LastContacts,
-    /// True while this manager gives its lead to another.
+    /// True during a leadership transfer.
     pub transferring: watch::Receiver<bool>,
 }
 
@@ -67,7 +67,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// A message that only says who leads.
+/// An append request without entries.
 pub(crate) fn heartbeat(vote: Vote) -> AppendEntriesRequest<Types> {
     AppendEntriesRequest {
         vote,
@@ -77,9 +77,9 @@ pub(crate) fn heartbeat(vote: Vote) -> AppendEntriesRequest<Types> {
     }
 }
 
-/// Sends heartbeats beside a message with entries, which may take longer than a manager waits for its leader: else it would stand for
-/// election, and the next leader would have the same entries to send. Sends none while another manager is to take over the lead. Ends when the
-/// manager knows a newer vote.
+/// Sends heartbeats alongside an append that may outlast the follower's election timeout. Otherwise the follower would start an
+/// election, and the next leader would have the same entries to send. Suppressed during a leadership transfer. Returns when the
+/// follower reports a newer vote.
 async fn newer_vote(
     transport: Arc<dyn Transport>,
     peer: Peer,
@@ -98,7 +98,7 @@ async fn newer_vote(
         let answer = transport
             .call(&peer, Verb::Append, body.clone(), answer_timeout(body.len()))
             .await;
-        // Whether the manager can be reached is for the message itself to say.
+        // The append itself decides whether the manager is reachable.
         let answer: Option<Result<AppendEntriesResponse<u64>, RaftError<u64>>> =
             answer.ok().and_then(|answer| codec::decode(&answer).ok());
         if let Some(Ok(AppendEntriesResponse::HigherVote(newer))) = answer {
@@ -109,7 +109,7 @@ async fn newer_vote(
 
 type Failed<E> = RPCError<u64, ManagerNode, RaftError<u64, E>>;
 
-/// Openraft pauses after this error, and after no other.
+/// openraft only backs off after this kind of error.
 fn unreachable<E: std::error::Error>(error: String) -> Failed<E> {
     RPCError::Unreachable(Unreachable::new(&std::io::Error::other(error)))
 }
@@ -146,8 +146,8 @@ impl Link {
         answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.peer.id, error)))
     }
 
-    /// Sends a heartbeat before anything large if the last message did not get through: a manager that refuses them all would
-    /// be sent the same megabytes over and over.
+    /// After a failed message, probes with a heartbeat before sending anything large, so that the same megabytes are not sent
+    /// repeatedly to a manager that rejects them.
     async fn probe<E>(&mut self, vote: &Vote, option: &RPCOption) -> Result<(), Failed<E>>
     where
         E: std::error::Error + DeserializeOwned + 'static,
@@ -164,8 +164,8 @@ impl Link {
         answer.map(drop)
     }
 
-    /// True while this manager gives its lead to another. Then it sends no heartbeats: who hears them neither stands for election nor votes for
-    /// somebody. Entries that are under way go on, as the next leader needs them.
+    /// True during a leadership transfer. Heartbeats are then suppressed, because followers that receive them neither campaign nor
+    /// vote. Entries in flight continue, as the next leader needs them.
     fn hands_over(&self) -> bool {
         *self.transferring.borrow()
     }
@@ -224,7 +224,7 @@ impl RaftNetwork<Types> for Link {
         rpc: VoteRequest<u64>,
         _: RPCOption,
     ) -> Result<VoteResponse<u64>, RPCError<u64, ManagerNode, RaftError<u64>>> {
-        // Its card has to take the vote before it answers. openraft's own limit is far below that.
+        // The voter must persist its vote to its card before replying; openraft's own timeout is far too short for that.
         let option = RPCOption::new(LONGEST_ELECTION);
         self.send_rpc(Verb::Vote, RPCTypes::Vote, &rpc, &option).await
     }
@@ -260,7 +260,7 @@ pub(crate) async fn handle(
                 if response.vote_granted {
                     contact.note_vote(response.vote);
                 }
-                // Managers don't stand while their leader says that it leads. During a transfer one has to.
+                // Managers don't campaign while their leader claims leadership, but during a transfer one of them has to.
                 response.vote.committed &= !transferring;
             }
             answer(&voted)
@@ -272,7 +272,7 @@ pub(crate) async fn handle(
     }
 }
 
-/// True of entries or a heartbeat of a leader before the one with `vote`.
+/// True for an append or heartbeat from a leader older than `vote`.
 pub(crate) fn has_outdated_vote(verb: Verb, body: &[u8], vote: &Vote) -> bool {
     verb == Verb::Append
         && codec::decode::<AppendEntriesRequest<Types>>(body).is_ok_and(|request| request.vote < *vote)

@@ -1,8 +1,8 @@
-//! Space that is kept back for the store.
+//! Disk space reserved for the store.
 //!
-//! A card that containers have filled can only be cleaned with the docker command if managers can still commit. So beside the
-//! store there is a file of nothing that holds space; when the disk is full, it gives way bit by bit. It costs no wear: space
-//! is only promised to it, and nothing is written.
+//! If containers fill the card, the docker command can only clean it up while managers can still commit. So a placeholder file beside
+//! the store reserves space, and releases it chunk by chunk when the disk is full. The space is allocated but never written, so it
+//! causes no wear.
 
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 use redb::StorageBackend;
@@ -16,11 +16,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Kept back, in bytes: the store writes for hours with it.
+/// The reserve's size in bytes: enough for hours of commits.
 const RESERVE: u64 = 8 << 20;
-/// Given free at once: others who wait for space may take it before the store does.
+/// Released at a time. Kept small, as other writers may take the space before the store does.
 const CHUNK_SIZE: u64 = 256 << 10;
-/// Between two tries to keep back again what was given.
+/// The interval between attempts to refill the reserve.
 const REFILL_INTERVAL: Duration = Duration::from_secs(60);
 /// A disk with less than this many times the reserve free is left alone.
 const PLENTY: u64 = 8;
@@ -29,7 +29,7 @@ const PLENTY: u64 = 8;
 #[derive(Debug)]
 pub(crate) struct Reserve {
     path: PathBuf,
-    /// The time from which it may be filled up again; none while it is full.
+    /// The earliest time of the next refill; `None` while the reserve is full.
     refill: Mutex<Option<Instant>>,
 }
 
@@ -42,7 +42,7 @@ impl Reserve {
         }
     }
 
-    /// Keeps space back if there is plenty. Without it all works, until the disk is full.
+    /// Fills the reserve if the disk has plenty of space. Without a reserve the store works until the disk is full.
     fn fill(&self) {
         let mut refill = self.refill.lock().unwrap_or_else(PoisonError::into_inner);
         if refill.is_none_or(|at| at > Instant::now()) {
@@ -55,7 +55,7 @@ impl Reserve {
         *refill = (!matches!(filled, Ok(true))).then(|| Instant::now() + REFILL_INTERVAL);
     }
 
-    /// Does `work`, again as long as the disk is full and the reserve has something to give.
+    /// Runs `work`, and retries with released space while the disk is full and the reserve lasts.
     pub fn with(&self, work: impl Fn() -> Result<()>) -> Result<()> {
         self.with_all_but(0, work)
     }
@@ -74,7 +74,7 @@ impl Reserve {
         }
     }
 
-    /// Gives a piece of the reserve free; false if there are no more than `kept` bytes of it.
+    /// Releases a chunk of the reserve; false if at most `kept` bytes are left.
     fn give(&self, kept: u64) -> Result<bool> {
         let reserve = match OpenOptions::new().write(true).open(&self.path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(false),
@@ -139,8 +139,8 @@ impl ReservedFile {
             .create(true)
             .truncate(false)
             .open(path)?;
-        // After a failed sync, the kernel's cache has what the card never got, and ext4 counts it as written. Entries that are read from there
-        // would be acknowledged, and lost with the power.
+        // After a failed sync, the page cache holds data that never reached the card, and ext4 marks it clean. Entries read from the
+        // cache would be acknowledged, then lost in a power cut.
         posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED)?;
         let file = FileBackend::new(file).map_err(Error::other)?;
         reserve.fill();
@@ -164,7 +164,7 @@ impl StorageBackend for ReservedFile {
     }
 
     fn sync_data(&self) -> Result<()> {
-        // What a failed one has lost is not known: it is not tried again.
+        // A failed sync may have lost unknown data, so it is not retried.
         self.file.sync_data()?;
         self.reserve.fill();
         Ok(())

@@ -1,13 +1,13 @@
-//! Encryption of all that the store writes, with a key that its owner has.
+//! Encryption of everything that the store writes, with a key supplied by the store's owner.
 
 use crate::failure::{Failure, Result};
 use model::DiskFault;
 
-/// Seals what is written. `aad` binds a piece to its place: moved elsewhere it does not open.
+/// Authenticated encryption. `aad` binds a ciphertext to its location: moved elsewhere, it fails to decrypt.
 pub trait Seal: Send + Sync + 'static {
-    /// Seals; none if the kernel has no randomness to give.
+    /// Encrypts; `None` if the kernel provides no randomness.
     fn seal(&self, aad: &[u8], plain: &[u8]) -> Option<Vec<u8>>;
-    /// Opens; none if it was not sealed so.
+    /// Decrypts; `None` if authentication fails.
     fn open(&self, aad: &[u8], sealed: &[u8]) -> Option<Vec<u8>>;
 }
 

@@ -1,4 +1,4 @@
-//! The state machine: applies entries in order and shows the newest view to all who watch.
+//! The Raft state machine: applies entries in order and publishes the latest view to watchers.
 
 use crate::disk::{Disk, DiskThread};
 use crate::failure;
@@ -12,7 +12,7 @@ use openraft::{EntryPayload, ErrorSubject, ErrorVerb, OptionalSend, RaftSnapshot
 use state::View;
 use tokio::sync::watch;
 
-/// The state that all entries up to one lead to. Cheap to clone.
+/// The state after applying all entries up to an index. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct AppliedState {
     last: Option<LogId>,
@@ -37,7 +37,7 @@ impl AppliedState {
         }
     }
 
-    /// Applies the next entry of the log on disk, unless the snapshot holds what it did, or it may not be committed.
+    /// Applies the next log entry on disk, unless the snapshot covers it or it may be uncommitted.
     pub fn replay(&mut self, entry: Entry, committed: Option<LogId>) {
         let id = Some(entry.log_id);
         if id > self.last && id <= committed {
@@ -129,7 +129,7 @@ impl RaftStateMachine<Types> for StateMachine {
         }
     }
 
-    /// Never asked for: [`snapshot::Receiver`] takes snapshots.
+    /// Never called: [`snapshot::Receiver`] receives snapshots.
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotData>, StorageError> {
         Ok(Box::new(SnapshotData::Value(Bytes::new())))
     }
@@ -178,8 +178,8 @@ impl RaftStateMachine<Types> for StateMachine {
 }
 
 impl RaftSnapshotBuilder<Types> for Builder {
-    /// openraft ends with any error here, but a store can go on without a new snapshot: a card that is full has room for entries for a long
-    /// time. So what can't be written is answered by a snapshot of nothing, for which openraft keeps the one that it has.
+    /// Any error here would stop openraft, but the store can continue without a new snapshot: a full card still has room for entries
+    /// for a long time. So a write failure returns an empty snapshot, which makes openraft keep its current one.
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let id = match &self.state.last {
             Some(applied) => format!("{}-{}", applied.leader_id, applied.index),
@@ -212,7 +212,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
     }
 }
 
-/// Makes a snapshot the one that the store begins with after a restart, by `set`.
+/// Uses `set` to make a snapshot the one that the store loads after a restart.
 async fn keep(
     disk: &DiskThread,
     meta: SnapshotMeta,

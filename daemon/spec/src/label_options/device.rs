@@ -1,6 +1,6 @@
 //! Devices of the board that a service asks for: `bramble.devices=/dev/ttyUSB0,/dev/snd:r`.
 
-/// Most devices of one service.
+/// The maximum number of devices of a service.
 const MAX_DEVICES: usize = 64;
 
 /// A device of the board, written `/dev/ttyUSB0[:/dev/tty[:rw]]` as for `docker run --device`.
@@ -10,7 +10,7 @@ pub struct Device {
     pub path: String,
     /// Its path in the container.
     pub target: String,
-    /// Of `r`, `w` and `m` (make).
+    /// A combination of `r`, `w` and `m` (mknod).
     pub access: String,
 }
 
@@ -28,7 +28,7 @@ fn is_access(field: &str) -> bool {
     !field.is_empty() && field.chars().all(|c| "rwm".contains(c))
 }
 
-/// Splits at colons, but for those in the names of links that tell devices apart: `/dev/serial/by-path/pci-0000:01:00.0-usb-0:1.2:1.0`.
+/// Splits at colons, except those inside persistent device names such as `/dev/serial/by-path/pci-0000:01:00.0-usb-0:1.2:1.0`.
 fn fields(text: &str) -> Vec<String> {
     let mut fields: Vec<String> = Vec::new();
     for part in text.split(':') {
@@ -89,10 +89,10 @@ const PLAIN: [&str; 18] = [
     "char",
     "block",
 ];
-/// Of the board's own consoles and of what is made of files there are many, and nobody plugs them in.
+/// Prefixes of consoles and virtual block devices, which are numerous and never plugged in.
 const NUMBERED: [&str; 6] = ["tty", "vcs", "loop", "ram", "vcsa", "vcsu"];
 
-/// True of a device that boards don't tell of, since each has it.
+/// True for a device that boards don't report because every board has it.
 pub fn is_on_every_board(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
     let is_number = |text: &str| text.starts_with(|c: char| c.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! From nodes to text.
+//! Template evaluation: from syntax nodes to text.
 
 use super::parse::{Block, Node, Pipe, Term};
 use super::value::Value;
@@ -6,7 +6,7 @@ use super::{MAX_LENGTH, MAX_VALUES, STEPS};
 
 const TOO_LONG: &str = "takes too long to evaluate, or its output is too long";
 
-/// Functions beside the language's own, by name; `None`: not known.
+/// Looks up functions other than the built-in ones; `None` if the name is unknown.
 pub type Functions<'a> = &'a dyn Fn(&str, &[Value]) -> Option<Result<Value, String>>;
 
 pub(super) fn run(nodes: &[Node], data: &Value, functions: Functions<'_>) -> Result<String, String> {
@@ -28,7 +28,7 @@ struct Run<'a> {
     variables: Vec<(String, Value)>,
     out: String,
     steps: usize,
-    /// Bytes that values may still take.
+    /// The remaining budget for values, in bytes.
     left: usize,
 }
 
@@ -107,7 +107,7 @@ impl Run<'_> {
         Ok(value)
     }
 
-    /// A variable that is there gets another value; else it is new.
+    /// Assigns to an existing variable, or declares a new one.
     fn set(&mut self, name: &str, value: Value) {
         match self.variables.iter_mut().rev().find(|(known, _)| known == name) {
             Some((_, old)) => *old = value,
@@ -160,14 +160,14 @@ impl Run<'_> {
         self.counted(value)
     }
 
-    /// Takes a value's size from what is left: variables can double each other.
+    /// Charges a value's size to the budget: variables can grow exponentially.
     fn counted(&mut self, value: Value) -> Result<Value, String> {
         self.left = self.left.checked_sub(value.size()).ok_or(TOO_LONG)?;
         Ok(value)
     }
 }
 
-/// The language's own functions.
+/// Calls a built-in function.
 fn call(name: &str, args: &[Value]) -> Option<Result<Value, String>> {
     let text = |all: &[Value]| all.iter().map(ToString::to_string).collect::<Vec<_>>();
     Some(match (name, args) {
@@ -222,7 +222,7 @@ fn compare(a: &Value, b: &Value) -> Result<std::cmp::Ordering, String> {
     }
 }
 
-/// Go puts a space between two values of which neither is text.
+/// Go puts a space between two operands if neither is a string.
 fn print(args: &[Value]) -> String {
     let mut out = String::new();
     for (number, value) in args.iter().enumerate() {
@@ -237,7 +237,7 @@ fn print(args: &[Value]) -> String {
 
 /// `%s`, `%v`, `%d`, `%q`, `%t`, `%x`, `%%`, with a width, `-` and `0`.
 fn printf(format: &str, args: &[Value]) -> Result<String, String> {
-    /// Widest column.
+    /// The maximum field width.
     const WIDEST: usize = 1024;
     let (mut out, mut rest, mut args) = (String::new(), format, args.iter());
     while let Some((before, after)) = rest.split_once('%') {

@@ -1,4 +1,4 @@
-//! From text to nodes.
+//! Template parsing: from text to syntax nodes.
 
 use super::DEPTH;
 use super::value::Value;
@@ -11,7 +11,7 @@ pub(super) enum Node {
     Show(Pipe),
     /// `{{$name := pipe}}`
     Set(String, Pipe),
-    /// `{{if}}`, with all its `else if`, and what is left over.
+    /// `{{if}}` with its `else if` branches, and the final `else` branch.
     If(Vec<(Block, Vec<Node>)>, Vec<Node>),
     With(Block, Vec<Node>, Vec<Node>),
     Range(Block, Vec<Node>, Vec<Node>),
@@ -280,7 +280,7 @@ impl Parser {
         })
     }
 
-    /// Parses everything behind an `else`, up to the end.
+    /// Parses the body of an `else`, up to `end`.
     fn last(&mut self, depth: usize) -> Result<Vec<Node>, String> {
         match self.nodes(depth + 1)? {
             (nodes, Some((word, _))) if word == "end" => Ok(nodes),

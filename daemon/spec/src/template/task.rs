@@ -1,4 +1,4 @@
-//! Templates of a task: the values that they can name, and the fields that they may stand in.
+//! Task templates: the values that they can refer to, and the fields in which they are expanded.
 
 use super::{MAX_LENGTH, TemplateError, Value, render};
 use model::{ContainerSpec, Task};
@@ -65,7 +65,7 @@ pub fn fields(task: &Task, board: &TemplateBoard) -> Value {
 /// A container's spec with all templates filled in: in its environment, mounts and host name.
 ///
 /// # Errors
-/// In swarmkit's words, what can't be filled in.
+/// The expansion that failed, in swarmkit's wording.
 pub fn expand(container: &ContainerSpec, data: &Value) -> Result<ContainerSpec, String> {
     let mut grown = 0;
     let mut fill = |what: &str, text: &str| {
@@ -99,11 +99,11 @@ pub fn expand(container: &ContainerSpec, data: &Value) -> Result<ContainerSpec, 
     Ok(filled)
 }
 
-/// A secret or config that is a template, for a container whose spec has been expanded. `other` gives what the task may read
-/// besides: `secret` or `config`, and the name that the container knows it by.
+/// Renders a templated secret or config for a container whose spec is already expanded. `other` looks up the task's other files by kind
+/// (`secret` or `config`) and target name.
 ///
 /// # Errors
-/// The part that can't be filled in: a file with a hole in it would be read as if it were whole.
+/// The expansion that failed: a partly rendered file would be mistaken for a complete one.
 pub fn render_file(
     file: &str,
     container: &ContainerSpec,

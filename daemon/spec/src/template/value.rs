@@ -11,12 +11,12 @@ pub enum Value {
     Number(i64),
     /// True or false.
     Flag(bool),
-    /// Values by name. `true`: a record, in which only its own names make sense; `false`: anything, such as labels.
+    /// Values by name. `true`: a struct, where an unknown field is an error; `false`: a map with arbitrary keys, such as labels.
     Map(BTreeMap<String, Value>, bool),
 }
 
 impl Value {
-    /// True if `if` takes it for true.
+    /// True if the value is truthy.
     pub(super) fn is_true(&self) -> bool {
         match self {
             Self::Text(text) => !text.is_empty(),
@@ -26,7 +26,7 @@ impl Value {
         }
     }
 
-    /// Bytes that it takes, about.
+    /// The approximate size in bytes.
     pub(super) fn size(&self) -> usize {
         let more = match self {
             Self::Text(text) => text.len(),

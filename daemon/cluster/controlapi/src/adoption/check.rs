@@ -1,4 +1,4 @@
-//! Checks of what a board brings: it can be in this cluster, and is the board's own.
+//! Validation of a joining board's containers and networks: they must fit into this cluster, and belong to that board.
 
 use crate::{networks, standalone, subnets, validate};
 use model::errdefs::Error;
@@ -30,7 +30,7 @@ pub(super) fn with_free_subnets(
     let Some(subnet) = network.subnet() else {
         return Ok(network.clone());
     };
-    // Its board has checked that, but a node could say anything.
+    // The board has checked this already, but nodes are not trusted.
     if let Err(refusal) = subnets::subnet(&subnet.to_string()) {
         return refuse(refusal.to_string());
     }
@@ -63,7 +63,7 @@ pub(super) fn with_free_subnets(
     }
 }
 
-/// Rejects a container that asks for more than the board itself has: a node could say anything.
+/// Rejects a container that claims more than its board owns: nodes are not trusted.
 pub(super) fn check(
     view: &View,
     node: &Node,
@@ -103,7 +103,7 @@ pub(super) fn check(
     if FileKey::of(task).chain(FileKey::of(&next)).any(reads) {
         return refuse("it uses secrets or configs".to_owned());
     }
-    // The same board may have joined before, and was cut off then.
+    // The same board may have started joining before, and been interrupted.
     let is_own = |id: &NodeId| {
         let key = |node: &Node| node.membership.board_public.clone();
         view.node(id)

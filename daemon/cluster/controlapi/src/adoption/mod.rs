@@ -1,8 +1,8 @@
-//! Adoption: the standalone containers and networks that a board had before it joined become the cluster's, and stay as they are on
-//! the board. So do those that a member has and the store is too old to list: see `kept.rs`.
+//! Adoption: the standalone containers and networks that a board had before joining become the cluster's, unchanged on the board. The
+//! same applies to those of a member that the store is too old to list: see `kept.rs`.
 //!
-//! Ids stay, so that containers run on, and so that all of it may be sent again. Names that the cluster has already get the board's
-//! name appended, and networks whose addresses it has already get other ones.
+//! IDs are preserved, so that containers keep running and the request is idempotent. A conflicting name gets the board's name appended,
+//! and a conflicting subnet is replaced.
 
 mod check;
 mod kept;
@@ -17,7 +17,7 @@ use state::{Transaction, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-/// Containers are committed in parts of about so many bytes.
+/// Containers are committed in batches of about this many bytes.
 const PART: usize = 512 << 10;
 
 /// The containers and networks of a board that joins, or those that a member keeps.
@@ -34,7 +34,7 @@ pub struct JoiningBoard {
 }
 
 impl JoiningBoard {
-    /// True if the board has the same containers and networks as then.
+    /// True if the board's containers and networks are still the same.
     pub fn is_still(&self, view: &View) -> bool {
         let containers = self.containers.iter().map(|(service, _)| service);
         let same = |service: &Service| {

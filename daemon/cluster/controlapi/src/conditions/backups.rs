@@ -1,4 +1,4 @@
-//! Conditions of backups. The leader notes the state of scheduled backups in labels of the secret with the repository's key.
+//! Conditions of backups. The leader records the state of scheduled backups in the labels of the backup secret.
 
 use super::Inputs;
 use model::{
@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 /// The time by which a scheduled backup may begin late, in seconds.
 const START_GRACE: i64 = 600;
-/// The time after which a backup that has not ended was broken off, in seconds.
+/// A backup that has not finished after this many seconds counts as interrupted.
 const DURATION_LIMIT: i64 = 24 * 3600;
 
 pub(super) fn conditions(inputs: &Inputs<'_>) -> impl Iterator<Item = Condition> {

@@ -26,7 +26,7 @@ fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
         return of_down_board(inputs, node, report.since);
     }
     let mut found = inputs.reported.get(&node.id).cloned().unwrap_or_default();
-    // The heartbeat that brought it has disproved it.
+    // The heartbeat that delivered this condition disproves it.
     found.retain(|condition| condition.kind != ConditionKind::NoSession);
     // Boards of earlier releases report nothing but their ailment.
     if let Some(unfit) = &report.unfit

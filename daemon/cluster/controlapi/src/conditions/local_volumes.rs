@@ -30,7 +30,7 @@ pub(super) fn waits(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
     waits.into_iter().map(condition).collect()
 }
 
-/// Twins and superseded copies.
+/// Conflicting and superseded copies.
 pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
     let volumes = with_unstored::<LocalVolume>(inputs.view, &inputs.reports.unstored);
     let operations = with_unstored::<Operation>(inputs.view, &inputs.reports.unstored);
@@ -103,7 +103,7 @@ fn twins(inputs: &Inputs<'_>, volume: &LocalVolume) -> Option<Condition> {
     })
 }
 
-/// Files that the cluster went on without, once their board is back.
+/// A copy that the cluster abandoned while its board was away, once the board is back.
 fn superseded(inputs: &Inputs<'_>, volume: &LocalVolume, copy: &LocalCopy) -> Option<Condition> {
     if !copy.is_superseded || !has_files(copy) || inputs.is_gone(&copy.node) {
         return None;

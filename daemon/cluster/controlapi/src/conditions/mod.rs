@@ -77,7 +77,7 @@ pub fn merge(own: Vec<Condition>, mut of_cluster: Vec<Condition>, own_id: &str) 
     of_cluster
 }
 
-/// Why a board does not know the conditions of the whole cluster.
+/// The reason why a board can't show the whole cluster's conditions.
 #[derive(Clone, Copy, Debug)]
 pub enum Unknown {
     /// No leader answers.

@@ -7,7 +7,7 @@ use model::{
 };
 use std::collections::BTreeMap;
 
-/// Failures in a row from which on a task that has only just started counts as being in a crash loop.
+/// The number of consecutive failures from which a newly started task counts as crash-looping.
 const CRASH_LOOP: u32 = 2;
 /// The time after which a running task has left a crash loop, in seconds.
 const STABLE_AFTER: i64 = 60;

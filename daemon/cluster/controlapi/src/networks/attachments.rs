@@ -9,14 +9,13 @@ use std::net::Ipv4Addr;
 /// The longest DNS name.
 const ALIAS_LENGTH: usize = 253;
 
-/// Puts ids in the place of the networks' names in a service's spec, as Docker's engine does, and checks that its
-/// tasks can be in them.
+/// Replaces the network names in a service's spec with IDs, as Docker's engine does, and checks that its tasks can attach to them.
 ///
 /// # Errors
 /// [`Error`], in Docker's words where it has some.
 pub fn resolve(view: &View, spec: &mut ServiceSpec) -> Result<(), Error> {
     let publishes = publishes(spec);
-    // In a cluster that was founded just now there will be one in a moment.
+    // A newly founded cluster gets its ingress network in a moment.
     if publishes
         && view.cluster().is_some_and(|cluster| cluster.mesh_by_hand)
         && !view.networks().any(|network| network.is_ingress())
@@ -130,7 +129,7 @@ fn own_address(network: &Network, address: Ipv4Addr) -> Result<(), Error> {
     )))
 }
 
-/// By id, by name, or by what only one id begins with.
+/// Finds a network by ID, name or unique ID prefix.
 fn find<'a>(view: &'a View, wanted: &str) -> Option<&'a Network> {
     let by_id = view.network(&wanted.into());
     let by_name = || view.networks().find(|network| network.spec.name == wanted);

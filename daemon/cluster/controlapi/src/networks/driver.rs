@@ -4,14 +4,14 @@ use model::errdefs::Error;
 use model::{Driver, ENCRYPTED_OPTION, MTU_OPTION};
 use state::View;
 
-/// Largest packets: below the first IPv4 does not work, above the second Ethernet's jumbo frames end.
+/// The valid MTUs: from the minimum of IPv4 to the size of Ethernet jumbo frames.
 const MTUS: std::ops::RangeInclusive<u16> = 576..=9_000;
-/// Ways of being tied to the LAN, by driver; the first one is Docker's default.
+/// The modes of each LAN driver; the first is Docker's default.
 const MACVLAN_MODES: [&str; 4] = ["bridge", "private", "vepa", "passthru"];
 const IPVLAN_MODES: [&str; 3] = ["l2", "l3", "l3s"];
-/// So many boards are named in a refusal.
+/// The maximum number of boards named in an error.
 const BOARDS_NAMED: usize = 10;
-/// Docker's words for a way of being tied to the LAN that a driver does not know.
+/// Rejects a mode that the LAN driver does not support, in Docker's wording.
 fn lan_mode(driver: &str, asked: &str, known: &[&str]) -> Result<(), Error> {
     match asked.is_empty() || known.contains(&asked) {
         true => Ok(()),
@@ -56,7 +56,7 @@ pub(super) fn driver(driver: Option<&Driver>) -> Result<(), Error> {
     Ok(())
 }
 
-/// An encrypted network needs a board that can be in it; those that can't will get no task that is.
+/// An encrypted network needs at least one board with WireGuard; other boards get none of its tasks.
 pub(super) fn encryption(view: &View, name: &str) -> Result<(), Error> {
     if view.nodes().any(|node| node.description.wireguard.is_some()) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Networks: made and removed as users ask. What they are given (subnets, VXLAN numbers, addresses) the plan decides.
+//! Creation and removal of networks. The planner allocates their subnets, VXLAN IDs and addresses.
 
 mod attachments;
 mod driver;
@@ -17,7 +17,7 @@ use model::{
 };
 use state::{Transaction, View};
 
-/// A new network with this id. Nothing, if that is there already: an earlier leader made it and could not answer.
+/// Creates a network with this ID. A no-op if it exists: an earlier leader created it but could not reply.
 ///
 /// # Errors
 /// [`Error`] if the spec can't be right, its name or its subnet is taken, or the cluster's pools are used up.
@@ -34,7 +34,7 @@ pub fn create(view: &View, id: &NetworkId, spec: NetworkSpec, now: Timestamp) ->
         spec,
         ..Network::default()
     };
-    // Settings for other networks are checked with those.
+    // A configuration-only network is validated with the networks that use it.
     let is_config_only = network.is_config_only();
     if !is_config_only {
         driver(network.spec.driver_configuration.as_ref())?;
@@ -59,7 +59,7 @@ pub fn create(view: &View, id: &NetworkId, spec: NetworkSpec, now: Timestamp) ->
     Ok(transaction)
 }
 
-/// The routing mesh has one network, and what that can be.
+/// Validates an ingress network, of which there can be only one.
 fn mesh(view: &View, network: &Network) -> Result<(), Error> {
     if let Some(other) = view.networks().find(|other| other.is_ingress()) {
         return Err(Error::exists(format!(
@@ -127,7 +127,7 @@ pub fn remove(view: &View, id: &NetworkId) -> Result<Transaction, Error> {
     Ok(transaction)
 }
 
-/// The service or task that is in a network, in Swarm's words. Tasks that end anyway keep nothing.
+/// The service or task that uses a network, in Swarm's wording. Tasks that are stopping don't count.
 fn user(view: &View, id: &NetworkId) -> Option<String> {
     let names =
         |networks: &[NetworkAttachmentConfig]| networks.iter().any(|network| network.target() == id.as_str());
@@ -136,7 +136,7 @@ fn user(view: &View, id: &NetworkId) -> Option<String> {
     let task = || {
         view.tasks()
             .filter(|task| task.desired_state <= TaskState::Running && !task.is_standalone())
-            // Of a service that is gone all tasks end: `docker stack rm` takes the network in the same moment.
+            // All tasks of a removed service are stopping, and `docker stack rm` removes the network at the same moment.
             .filter(|task| view.service(&task.service_id).is_some())
             .find(|task| task.held().iter().any(|held| held.network.id == *id))
     };

@@ -1,11 +1,11 @@
-//! Ports that services publish: one belongs to one service.
+//! Published ports: each belongs to one service.
 
 use model::errdefs::Error;
 use model::{PortProtocol, PortSpan, PublishMode, Service, ServiceId, ServiceSpec};
 use state::View;
 use std::collections::BTreeSet;
 
-/// Ports that boards talk to each other by.
+/// The ports that boards use to communicate.
 fn of_cluster(view: &View) -> impl Iterator<Item = ((PortProtocol, u16), &'static str)> {
     let listening = view.nodes().filter_map(|node| node.membership.address);
     let members = listening.map(|address| (PortProtocol::Tcp, address.port()));

@@ -6,7 +6,7 @@ use model::{Config, ContainerSpec, FileTarget, Secret};
 use state::View;
 use std::collections::BTreeMap;
 
-/// Checks what a container's references say by themselves: complete, and no two at the same place.
+/// Checks that a container's references are complete, and have distinct targets.
 ///
 /// # Errors
 /// [`Error::Invalid`], in swarmkit's words.
@@ -67,7 +67,7 @@ fn distinct<'a, D: SecretOrConfig>(
     Ok(())
 }
 
-/// Checks that all that a container refers to is there.
+/// Checks that every referenced secret and config exists.
 ///
 /// # Errors
 /// [`Error::Invalid`] with the names of those that are not.

@@ -1,4 +1,4 @@
-//! Going on with a copy that lacks something, since the one with everything is lost for good.
+//! Accepting an outdated copy, when the up-to-date copy is permanently lost.
 
 use super::find;
 use model::errdefs::Error;
@@ -6,8 +6,7 @@ use model::{CopyState, NodeId, Timestamp, VolumeId};
 use plan::Reports;
 use state::{Transaction, View};
 
-/// The copy on a board, which goes by its name or id, counts as complete from now on. Others go: should their boards be back, what they
-/// have is kept there.
+/// Declares the copy on a board (by name or ID) complete. The other copies are dropped; if their boards return, they keep their files.
 ///
 /// # Errors
 /// [`Error`] if there is no such copy, it was never complete, or a board that may be there has everything.
@@ -35,7 +34,7 @@ pub fn accept_outdated(
         )));
     }
     let others = old.copies.iter().filter(|other| other.node != copy.node);
-    // One whose files are gone has nothing, whatever the store says.
+    // A copy whose files are gone is not up to date, whatever the store says.
     let mut whole = others.filter(|other| other.state == CopyState::InStep && !lacks_some(&other.node));
     if let Some(other) = whole.find(|other| !reports.is_down(&other.node)) {
         return Err(Error::precondition(format!(
@@ -49,7 +48,7 @@ pub fn accept_outdated(
              restore the last backup (bramble restore --lost)"
         )));
     }
-    // It is not known when this copy had everything.
+    // It is unknown when this copy was last up to date.
     let mut volume = old.fork_after(0);
     volume.copies = vec![copy.clone()];
     volume.copies.iter_mut().for_each(model::VolumeCopy::catch_up);

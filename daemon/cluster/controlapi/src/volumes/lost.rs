@@ -1,4 +1,4 @@
-//! Going on with a backup, since all boards with files of a volume are lost.
+//! Replacing a volume with a restored backup, when all boards with its files are lost.
 
 use super::{find, update};
 use model::errdefs::Error;
@@ -6,7 +6,7 @@ use model::{NodeId, Timestamp, VolumeId};
 use plan::Reports;
 use state::{Transaction, View};
 
-/// The volume `new`, to which a backup was restored, gets the name and all settings of the lost one. What uses that goes on with it.
+/// Gives the restored volume `new` the name and settings of the lost volume, whose users then continue with it.
 ///
 /// # Errors
 /// [`Error`] if one of them is not there, the old one is not lost, or the new one is in use: [`Error::Conflict`] if that may pass by itself.
@@ -25,7 +25,7 @@ pub fn replace_lost(
             "volume {name} is not lost: a board with a copy may still be available (docker volume inspect {name})",
             name = old.spec.name
         );
-        // Managers that have just taken over have not heard of all boards yet. Whoever asks may try again.
+        // After a failover, not all boards have reported yet. The client may retry.
         let is_silent = |node: &NodeId| is_gone(node) || report(node).is_none();
         return Err(match old.is_lost(is_silent, report) {
             true => Error::Conflict(text),
@@ -33,7 +33,7 @@ pub fn replace_lost(
         });
     }
     let mut transaction = Transaction::new();
-    // It is not noted as removed: a board that comes back after all keeps its files for a person.
+    // Not recorded as removed: if a board does return, it keeps its files for the user.
     transaction.remove((**old).clone());
     let without = view.apply(view.index() + 1, &transaction)?;
     let renamed = update(&without, reports, new, old.spec.clone(), now)?;

@@ -25,11 +25,12 @@ use rand::Rng;
 use state::{Transaction, View};
 use std::sync::Arc;
 
-/// So many removed volumes are remembered, for boards that were off: these keep what they have of others until a person removes it.
+/// The number of removed volumes remembered for boards that were off. Such a board keeps its copies of any other volume until a user
+/// removes them.
 const REMEMBERED: usize = 200;
 
-/// A new volume with this id. Nothing, if that is there already: an earlier leader made it and could not answer. Its boards are chosen afterwards;
-/// a second copy may have to wait until there is a board for it.
+/// Creates a volume with this ID. A no-op if it exists: an earlier leader created it but could not reply. Its boards are chosen
+/// afterwards; the second copy may have to wait for a suitable board.
 ///
 /// # Errors
 /// [`Error`] if its name is taken, it was removed since, a manager could not read it, or no board has room for it.
@@ -58,7 +59,7 @@ pub fn create(
     releases::all_read(view)?;
     room::for_new(view, reports, &spec)?;
     let is_free = |number: &u16| !view.volumes().any(|volume| volume.number == *number);
-    // Any but the first one that is free: boards may have the device of a removed volume for another minute.
+    // Pick a random free number, not the lowest: boards may keep a removed volume's device for another minute.
     let first = u16::try_from(rng.next_u64() % u64::from(MAX_VOLUMES)).unwrap_or_default();
     let mut numbers = (first..MAX_VOLUMES).chain(0..first).map(|number| number + 1);
     let number = numbers.find(is_free).ok_or_else(|| {
@@ -136,8 +137,8 @@ fn users<'a>(view: &'a View, name: &'a str) -> impl Iterator<Item = &'a Arc<Serv
         .filter(move |service| service.spec.task_template.mounts_volume(name))
 }
 
-/// Tasks of removed services that may still run and use the volume: it must not be removed before they have ended. Nobody waits for a board that is
-/// down: it ends its tasks, and removes its copy, once it is back.
+/// Tasks of removed services that may still be using the volume, which must not be removed before they stop. Boards that are down don't
+/// count: they stop their tasks and remove their copy when they return.
 fn left_users<'a>(
     view: &'a View,
     reports: &'a Reports,
@@ -158,7 +159,7 @@ pub fn is_being_released(view: &View, reports: &Reports, id: &VolumeId) -> bool 
     })
 }
 
-/// A volume goes, with its files on all boards.
+/// Removes a volume, with its files on all boards.
 ///
 /// # Errors
 /// [`Error`] if there is no such volume, or something uses it: in the words of Docker's engine.
@@ -192,8 +193,7 @@ pub fn remove(view: &View, reports: &Reports, id: &VolumeId) -> Result<Transacti
     Ok(transaction)
 }
 
-/// The copy on the other board is marked as outdated, as the board that writes asks for when it has lost it. Gives the volume's new
-/// generation.
+/// Marks the peer's copy as outdated, at the request of a writer that has lost its peer. Returns the volume's new generation.
 ///
 /// # Errors
 /// [`Error::precondition`] if the node is not the volume's writer in this epoch.
@@ -218,7 +218,7 @@ pub fn outdate_peer(
     Ok((transaction, generation))
 }
 
-/// Refuses to let a node go that has the only copy of a volume with everything in it.
+/// Rejects the removal of a node that has the only up-to-date copy of a volume.
 pub(crate) fn others_in_step(view: &View, node: &NodeId) -> Result<(), Error> {
     let is_last = |volume: &&Arc<ReplicatedVolume>| {
         let mut others = volume.copies.iter().filter(|copy| copy.node != *node);

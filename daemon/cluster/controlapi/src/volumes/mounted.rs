@@ -1,4 +1,4 @@
-//! Volumes that come with the service that mounts them.
+//! Volumes that are created implicitly by the service that mounts them.
 
 use super::{create, update};
 use crate::invalid_container;
@@ -12,7 +12,7 @@ use rand::Rng;
 use state::{Change, Object, Transaction, View};
 use std::sync::Arc;
 
-/// Names the driver of replicated volumes for which a service gives options such as a size, and no driver: local volumes have no such options.
+/// Selects the replicated driver for mounts that have options such as a size but no driver: local volumes have no such options.
 pub(crate) fn name_driver(view: &View, spec: &mut ServiceSpec) {
     let is_usual = are_replicated(view, spec);
     let container = spec.task_template.container_spec.iter_mut();
@@ -89,7 +89,7 @@ pub fn add_mounted(
         let updated = update(view, reports, &id, spec, now)?;
         transaction.changes.extend(updated.changes);
     }
-    // Each gets a number that those before it don't have.
+    // Apply each volume to a copy of the view, so that the next one gets a different number.
     let mut view = view.clone();
     for spec in missing {
         let id = VolumeId::generate(rng);
@@ -128,7 +128,7 @@ fn wanted(view: &View, service: &Service, mount: &Mount) -> Result<Option<Replic
     let options = mount.volume_options.clone().unwrap_or_default();
     let driver = options.driver_config.unwrap_or_default();
     let is_replicated = match (driver.name.as_deref().unwrap_or_default(), local(view, name)) {
-        // Its programs would begin without their files.
+        // The service would start without its files.
         (REPLICATED, Some(node)) => {
             return Err(Error::Conflict(format!(
                 "board {} has a local volume {name}, and a new replicated volume would start empty. To keep the files: bramble \

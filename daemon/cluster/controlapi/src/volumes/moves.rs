@@ -1,4 +1,4 @@
-//! Moves of replicated volumes to boards that persons name. `plan` carries them out.
+//! Moves of replicated volumes to boards that users choose. `plan` carries them out.
 
 use super::{find, room};
 use model::errdefs::Error;
@@ -8,7 +8,7 @@ use rand::Rng;
 use state::{Transaction, View};
 use std::sync::Arc;
 
-/// A volume is to go to a board, which goes by its name or id, and the tasks that use it follow. Without a board it stays where it is.
+/// Requests a move of a volume, and the tasks that use it, to a board (by name or ID). Without a board, the volume stays where it is.
 ///
 /// # Errors
 /// [`Error`] if there is no such volume or board, or it can't have the volume and all that uses it.

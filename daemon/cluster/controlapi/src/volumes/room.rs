@@ -53,7 +53,7 @@ pub(super) fn for_growth(
     size: u64,
 ) -> Result<(), Error> {
     let more = size.saturating_sub(volume.spec.size);
-    // An earlier release may have taken a larger one, which can be changed otherwise.
+    // An earlier release may have accepted a larger size, and such a volume must still allow other changes.
     if more > 0 {
         check_size(size)?;
     }
@@ -129,7 +129,7 @@ pub fn missing_copy(view: &View, reports: &Reports, volume: &ReplicatedVolume) -
     })
 }
 
-/// `1.5 GiB`, `512 MiB`; cut off, so that what is promised is there.
+/// Formats a size such as `1.5 GiB` or `512 MiB`, rounded down so that it never overstates the space.
 pub(super) fn in_words(bytes: u64) -> String {
     let mebibytes = bytes >> 20;
     match mebibytes {

@@ -69,7 +69,7 @@ pub(super) async fn run(
                 inner.reported.take_volumes(node, volumes::parse(reports));
             }
             Some(from_node::Message::Inventory(inventory)) => {
-                // One that can't be read is none: the last one would not show what has changed.
+                // An unreadable report counts as empty: keeping the previous one would hide the change.
                 inner
                     .reported
                     .take_inventory(node, serde_json::from_slice(&inventory).ok());
@@ -82,8 +82,8 @@ pub(super) async fn run(
     }
 }
 
-/// Statuses as a node reports them. One that can't be read, of a newer release, say, is left out: to end the session for it would
-/// lose the node with all its tasks.
+/// Parses a node's task statuses. An unreadable status, from a newer release for example, is skipped: ending the session would lose the
+/// node with all its tasks.
 fn parse(statuses: proto::Statuses) -> Vec<(TaskId, TaskStatus)> {
     let parse = |status: proto::Status| match serde_json::from_slice(&status.status) {
         Ok(read) => Some((status.task.into(), read)),

@@ -1,9 +1,8 @@
 //! Logs of tasks, gathered from their nodes over the sessions.
 //!
-//! A query becomes one subscription a node; one that follows logs also finds tasks that come later. A subscription may be cut
-//! before its end: its node's session is over, or its reader does not keep up, which costs the reader the subscription and not the
-//! node its session. What was cut is asked for again, from the last line that came on. Lines that can't be had hide no others:
-//! the reason comes last.
+//! A query opens one subscription per node; a following query also picks up new tasks. A subscription is cut when its node's session
+//! ends, or when the reader is too slow, so that a slow reader never costs a node its session. A cut subscription resumes from the last
+//! line received. Missing lines don't hide others: their reasons come last.
 
 use super::log_broker::{Answer, Batch, LogBroker, LogEvent, QUEUE, unsubscribe};
 use crate::Manager;
@@ -36,7 +35,7 @@ impl Manager {
             };
             reader.stop();
             if let Some(error) = last {
-                // Fails only if the reader goes.
+                // Fails only if the reader is gone.
                 let _ = out.send(Err(error)).await;
             }
         });
@@ -64,7 +63,7 @@ struct LogReader<'a> {
     asked: BTreeSet<TaskId>,
     /// The time of each task's last line.
     heard: BTreeMap<TaskId, Timestamp>,
-    /// Reasons why some lines can't be had.
+    /// The reasons why some lines are unavailable.
     lacking: BTreeSet<String>,
 }
 
@@ -155,8 +154,8 @@ impl<'a> LogReader<'a> {
         later
     }
 
-    /// Cuts subscriptions whose tasks are over. Their nodes mostly end them first; but one that follows a task waits for its start,
-    /// and does not know that it will never come. What is left is then asked for without following.
+    /// Cuts subscriptions whose tasks have finished. Usually the node ends them first, but a following subscription waits for a task's
+    /// start, unaware that it will never come. The remaining lines are then requested without following.
     fn cut_finished(&self, view: &View) {
         let is_over = |task: &TaskId| view.task(task).is_none_or(|task| task.status.state.is_final());
         for (subscription, asked) in &self.open {
@@ -217,7 +216,7 @@ impl<'a> LogReader<'a> {
         true
     }
 
-    /// Takes what came of a subscription, and gives the lines in it that are news.
+    /// Processes an event of a subscription, and returns its new lines.
     fn receive(&mut self, subscription: u64, event: LogEvent) -> Option<Vec<LogLine>> {
         match event {
             LogEvent::Lines(mut lines) => {
@@ -225,7 +224,7 @@ impl<'a> LogReader<'a> {
                 let (before, service) = (&mut asked.heard, &asked.group.service);
                 lines.retain(|line| {
                     let known = before.get(&line.task).copied();
-                    // From the last known one on all are news, also if the node's clock was put back meanwhile.
+                    // All lines after the last known one are new, even if the node's clock was set back.
                     if known.is_some_and(|known| line.at >= known) {
                         before.remove(&line.task);
                     }
@@ -244,7 +243,7 @@ impl<'a> LogReader<'a> {
                 let asked = self.open.remove(&subscription)?;
                 if let Err(error) = outcome {
                     tracing::info!(node = %asked.group.node, %error, "a node sent incomplete logs");
-                    // A follower's request has no end at which to tell.
+                    // A following request has no end at which to report the error.
                     if !self.options.follow {
                         self.lacking.insert(error);
                     }
@@ -255,7 +254,7 @@ impl<'a> LogReader<'a> {
                 for task in &asked.tasks {
                     self.asked.remove(task);
                 }
-                // It may still be telling: its session may be a new one that the subscription came just in time for.
+                // The node may still be sending: the subscription may have reached a new session just in time.
                 self.sessions.send(&asked.group.node, unsubscribe(subscription));
             }
         }

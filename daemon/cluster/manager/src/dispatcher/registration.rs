@@ -1,4 +1,4 @@
-//! A node's first words: who it is, whether it is let in, and what is written down of it.
+//! Registration of a node at the start of its session: identity, admission, and what is recorded about it.
 
 use crate::ManagerContext;
 use crate::copied_card::{CardHistory, CopiedCard, copied_card};
@@ -12,12 +12,12 @@ use store::{RaftStatus, Store};
 use tokio::sync::watch;
 use tonic::{Code, Status};
 
-/// So much of what a node says of its ailments is shown, in characters.
+/// The maximum length of a node's reported ailment, in characters.
 const MAX_TEXT: usize = 500;
-/// After a description that could not be committed.
+/// The delay before retrying the commit of a description.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Of two machines that show one node's certificate and are both on, one goes on as that node: see [`crate::copied_card`].
+/// Decides which of two running machines with the same node certificate keeps the identity: see [`crate::copied_card`].
 pub(super) async fn resolve_copied_card(
     inner: &ManagerContext,
     node: &NodeId,
@@ -94,8 +94,9 @@ pub(super) async fn learn(
     .await
 }
 
-/// Only members, and only from the board that joined. Who is refused gives up its containers, so a leader that may have been cut off asks the
-/// other managers first: they may have let the node in under another leader. `certified_at`: its certificate is from then.
+/// Admits only members, and only from the board that joined. A rejected node gives up its containers, so a possibly partitioned leader
+/// first confirms with the other managers: another leader may have admitted the node. `certified_at` is when its certificate was
+/// issued.
 pub(super) async fn admit(
     store: &Store,
     node: &NodeId,
@@ -122,15 +123,15 @@ fn check(view: &View, node: &NodeId, board: &str, certified_at: Option<Timestamp
     Ok(())
 }
 
-/// The answer to a member that the store does not know. It was removed, or its board has joined again since. Else it joined after the moment that
-/// this store is from: the only manager's card was set back to a backup. Who is told that it was removed gives up its containers.
+/// The error for a member that the store does not know. Either it was removed or its board has rejoined, or it joined after the state
+/// that this store was restored to. A node that is told it was removed gives up its containers.
 ///
-/// It is not let in by its certificate alone: who was removed after that moment has one, too.
+/// Its certificate alone does not admit it: a node removed after that state has one too.
 fn unknown(view: &View, node: &NodeId, board: &str, certified_at: Option<Timestamp>) -> Status {
     let is_removed = view
         .cluster_keys()
         .is_some_and(|keys| keys.barred.contains_key(node));
-    // A node that the board was before, and that a backup brought back, is older than the certificate.
+    // An earlier node of this board that a backup brought back is older than the certificate.
     let is_newer =
         |other: &Node| certified_at.is_none_or(|certified_at| certified_at <= other.meta.created_at);
     let has_joined_again = !board.is_empty()
@@ -208,7 +209,7 @@ pub(super) fn known(bytes: &[u8]) -> Result<BTreeMap<TaskId, TaskState>, Status>
         .map_err(|error| Status::invalid_argument(format!("invalid list of known tasks: {error}")))
 }
 
-/// Writes down what changed of the node; mostly nothing.
+/// Records the changes to a node; usually there are none.
 pub(super) async fn record(
     inner: &ManagerContext,
     node: &NodeId,
@@ -249,7 +250,7 @@ pub(super) async fn record(
         .ok_or_else(|| Status::not_found("this node was removed"))
 }
 
-/// Writes down each new description of a node. A node tells it once, so one that can't be committed is tried again. Ends when the node is removed.
+/// Records each new description of a node. A node sends it only once, so a failed commit is retried. Ends when the node is removed.
 pub(super) async fn record_changes(
     inner: &ManagerContext,
     node: &NodeId,
@@ -275,7 +276,7 @@ async fn commit<T>(
     mut decide: impl FnMut(&View) -> (Transaction, T),
 ) -> Result<T, Status> {
     let committed = inner.commit_decided(inner.store.view(), None, |view| Ok(decide(view)));
-    // By other codes a node would give up its containers or its identity.
+    // Other status codes would make the node give up its containers or its identity.
     committed
         .await
         .map_err(|refusal| Status::unavailable(refusal.to_string()))

@@ -1,4 +1,4 @@
-//! One session.
+//! A node's session with the leader.
 
 use super::confirmation::confirmation;
 use super::incoming::Heartbeat;
@@ -86,11 +86,11 @@ fn in_parts(
     }
 }
 
-/// A node's own words at the beginning.
+/// What a node reports at the start of its session.
 struct Registration {
     /// The machines that its card is and was in.
     card_history: CardHistory,
-    /// The number in Raft whose store it must give up.
+    /// The Raft ID whose store the node must discard.
     set_back: Option<u64>,
     /// The desired states of its tasks, as they were sent last.
     known: BTreeMap<TaskId, TaskState>,
@@ -109,7 +109,7 @@ async fn serve(
     let inner = manager.inner.clone();
     let known = heartbeat.0.address;
     let handle = inner.sessions.register(&node, before.card_history, out.clone());
-    // The one that this one takes the place of.
+    // Ends the subscriptions of the session that this one replaces.
     inner.logs.session_ended(&node);
     inner.reported.take_inventory(&node, None);
     inner.reported.assume_restart(&node);
@@ -131,7 +131,7 @@ async fn serve(
         () = inner.epoch_over() => Status::unavailable("this manager is no longer the leader"),
     };
     tracing::info!(why = ended.message(), "session ended");
-    // The node may be gone: then nobody reads this.
+    // The node may be gone already.
     let _ = out.try_send(Err(ended));
     inner.network_states.close(&node, map_session, Instant::now());
     if inner.sessions.unregister(&node, &handle) {
@@ -140,7 +140,7 @@ async fn serve(
     }
 }
 
-/// Ends if the node is this board and is reached elsewhere than where it is known to be.
+/// Completes if the node is this board and its address no longer matches the recorded one.
 async fn readdressed(inner: &ManagerContext, node: &NodeId, known: SocketAddr) {
     let mut address = inner.address.clone();
     if *node != inner.me || address.wait_for(|address| *address != known).await.is_err() {

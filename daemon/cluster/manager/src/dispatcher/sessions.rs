@@ -12,10 +12,10 @@ use tonic::Status;
 
 /// Messages that may wait for a slow node.
 pub(super) const QUEUE: usize = 64;
-/// The way to a node.
+/// The sender of messages to a node.
 pub(super) type Out = mpsc::Sender<Result<FromLeader, Status>>;
 
-/// The time for which messages may have been on their way when another machine came: they don't show that the first still lives.
+/// Messages may still be in flight for this long when another machine connects: they don't prove that the first machine is alive.
 const MESSAGE_DELAY: std::time::Duration = rpc::HEARTBEAT.checked_div(2).unwrap();
 /// A node that was silent for so long is gone: it says every [`rpc::HEARTBEAT`] that it is there.
 const SILENCE_TIMEOUT: std::time::Duration = rpc::HEARTBEAT.checked_mul(3).unwrap();
@@ -84,8 +84,7 @@ impl Sessions {
         }
     }
 
-    /// The other machine that has this node's session and is still on, if there is one. A start of the same machine finds its old
-    /// session silent; so does a card that was moved.
+    /// The other running machine that holds this node's session, if any. After a restart or a move of the card, the old session is silent.
     pub async fn other_machine(&self, node: &NodeId, newcomer: &CardHistory) -> Option<CardHistory> {
         let (card_history, mut heard) = {
             let entries = self.lock();

@@ -44,8 +44,8 @@ pub(super) fn assignments(view: &View, node: &NodeId) -> Vec<VolumeAssignment> {
     assigned.collect()
 }
 
-/// The secret of the two boards that have copies now, with these files. DRBD lets in whoever knows it, from any address: a board that had a
-/// copy before must not pass for the one that has it since, nor files of an earlier copy for new ones.
+/// The shared secret of the two boards that currently hold these copies. DRBD accepts any peer that knows it, from any address: a
+/// former holder must not pass for the current one, nor an earlier copy's files for new ones.
 fn secret(volume: &ReplicatedVolume) -> Hidden<String> {
     let mut nodes: Vec<&str> = volume.copies.iter().map(|copy| copy.node.as_str()).collect();
     nodes.sort_unstable();
@@ -55,16 +55,15 @@ fn secret(volume: &ReplicatedVolume) -> Hidden<String> {
     Hidden::new(format!("{}{incarnations:x}{nodes}", volume.secret.reveal()))
 }
 
-/// The address of a node's board. One that is not known stands there as unspecified: without a peer, a writer would take itself for
-/// the only one that has a copy.
+/// The address of a node's board, or the unspecified address if unknown: without a peer, a writer would assume that it has the only copy.
 fn address(view: &View, node: &NodeId) -> IpAddr {
     let known = view.node(node).and_then(|node| node.membership.address);
     known.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |address| address.ip())
 }
 
-/// Volumes of which the node has no copy any more: they were removed, or are on other nodes. Those that no other board has completely are left
-/// out, as the node's files may be the best: a board that has left the cluster and joined again is another node, and its copies are still those
-/// of the old one.
+/// Volumes of which the node no longer holds a copy: they were removed, or moved to other nodes. Volumes without a complete copy
+/// elsewhere are omitted, as this node's files may be the best: a board that left and rejoined is a new node, but still has the old
+/// node's copies.
 pub(super) fn gone(view: &View, node: &NodeId) -> Vec<GoneVolume> {
     let removed = view
         .cluster_keys()
@@ -103,7 +102,7 @@ pub(super) fn message(assigned: &[VolumeAssignment], gone: &[GoneVolume], confir
     }
 }
 
-/// A node's reports. One that can't be read is left out.
+/// Parses a node's reports, skipping unreadable ones.
 pub(super) fn parse(told: proto::VolumeReports) -> NodeVolumes {
     let parse = |bytes: Bytes| match serde_json::from_slice::<VolumeReport>(&bytes) {
         Ok(report) => Some((report.id.clone(), report)),

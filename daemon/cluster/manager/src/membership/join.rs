@@ -1,4 +1,4 @@
-//! Joining: a board shows that it may, and becomes a node.
+//! Joining: a board proves that it is authorized, and becomes a node.
 
 use super::certificates::{founded, sign, wanted_role};
 use super::join_keys::Proven;
@@ -16,7 +16,7 @@ use tonic::Status;
 
 /// The context that a proof of the join key is bound to beside the channel.
 pub fn context(cluster: &str, board: &str) -> Vec<u8> {
-    // Lengths keep two fields from being read as two others.
+    // Length prefixes make the concatenation unambiguous.
     format!("{}:{cluster}:{}:{board}", cluster.len(), board.len()).into_bytes()
 }
 
@@ -56,7 +56,7 @@ pub(super) async fn join(
         node.spec.role = admitted.role;
         node.membership.by_hand = admitted.by_hand;
         let (ca, certificate) = sign(view, &call.csr, &node.id, wanted_role(&node), now)?;
-        // Until the node says itself what it has: it may not get that far.
+        // A default until the node describes itself, which it may never do.
         node.description.tls_info = Some(authority::tls_info(&ca));
         let reply = JoinReply {
             proof: admitted.proof.into(),
@@ -81,7 +81,7 @@ fn protocol(call: &JoinCall) -> Protocol {
     }
 }
 
-/// The joiner as a node, as far as it says itself what it is.
+/// The node that the joiner claims to be.
 fn described(caller: &Caller, call: &JoinCall) -> Result<Node, Status> {
     let address = listening(&call.listen, caller.address)?;
     if call.board.is_empty() || call.board.len() > 128 || call.hostname.len() > 256 {
@@ -157,7 +157,7 @@ fn admit(view: &View, proven: Option<&Proven>, call: &JoinCall) -> Result<Admitt
     })
 }
 
-/// The new node; and what the same board was before is no member any more, or soon will not be.
+/// Adds the new node, and retires any earlier node of the same board.
 fn enter(view: &View, node: Node, is_there: &dyn Fn(&NodeId) -> bool, now: Timestamp) -> Transaction {
     let replaced = view.nodes().filter(|old| replaces(&node, old, is_there(&old.id)));
     let (workers, managers): (Vec<&Node>, Vec<&Node>) = replaced

@@ -21,7 +21,7 @@ pub(super) struct Proven {
     pub proof: Vec<u8>,
 }
 
-/// Join keys of the store, stretched: slow on purpose, so it is done once, by one caller at a time, and on no async thread.
+/// A cache of stretched join keys. Stretching is deliberately slow, so it runs once, for one caller at a time, and off the async threads.
 #[derive(Default)]
 pub(crate) struct StretchedJoinKeys(Mutex<VecDeque<(Hidden<String>, JoinKey)>>);
 

@@ -33,20 +33,21 @@ pub struct LocalNode {
     pub takes_part: bool,
 }
 
-/// Answers to strangers and copies about this board itself: one that is in no cluster keeps promises about who may found one.
+/// Answers about this board to unauthenticated callers and cloned cards. A board outside any cluster makes promises about which board
+/// may found one.
 #[async_trait]
 pub trait Promises: Send + Sync + 'static {
     /// The join key that this board uses, to check the asker's proof with.
     fn join_key(&self) -> Option<JoinKey>;
 
-    /// Asked by `board` of the cluster named: granted, or to whom it is promised.
+    /// Promises `board` that it may found the cluster, or returns the holder of the existing promise.
     async fn promise(&self, cluster: &str, board: &str) -> Result<(), String>;
 
     /// This machine.
     fn here(&self) -> LocalNode;
 }
 
-/// A refusal as a board that joins reads it: it gives up if it can't be let in as it is, and else tries again.
+/// Converts a refusal for a joining board, which gives up on a permanent error and retries otherwise.
 fn status(refusal: Error) -> Status {
     let code = match refusal {
         Error::Forbidden(_) => Code::PermissionDenied,
@@ -59,7 +60,7 @@ fn status(refusal: Error) -> Status {
 pub(crate) struct Service {
     pub current: CurrentManager,
     pub promises: Arc<dyn Promises>,
-    /// Strangers may keep only so many of us busy.
+    /// Limits the concurrent requests of unauthenticated callers.
     pub strangers: Arc<Semaphore>,
     /// The join keys that joiners' proofs are checked with.
     pub stretched: StretchedJoinKeys,

@@ -1,4 +1,4 @@
-//! Clocks: that of this board when it is set, and those of nodes, compared with each other.
+//! Clock handling: jumps of this board's clock, and skew between the nodes' clocks.
 
 use super::{Inner, ReportedState};
 use jiff::SignedDuration;
@@ -6,10 +6,10 @@ use model::{NodeId, Timestamp};
 use std::sync::Arc;
 use tokio::time::Instant;
 
-/// By less than this a clock is corrected in everyday life.
+/// Smaller adjustments are routine corrections, not jumps.
 const JUMP: SignedDuration = SignedDuration::from_secs(5);
 
-/// A moment that a node noted by its clock, by ours. One that is yet to come was noted before the node's clock was set.
+/// Converts a node's timestamp to our clock. A timestamp in the future was taken before the node's clock was corrected.
 pub(super) fn by_our_clock(noted: Timestamp, ahead: SignedDuration, now: Timestamp) -> Timestamp {
     let moment = match ahead.abs() < JUMP {
         true => noted,
@@ -22,8 +22,8 @@ pub(super) fn by_our_clock(noted: Timestamp, ahead: SignedDuration, now: Timesta
 }
 
 impl Inner {
-    /// Moves what was noted along when the clock is set. Otherwise a board that was silent for a moment, while a clock without a
-    /// battery jumped from 1970 to today, would count as gone for years.
+    /// Shifts the recorded times when the clock jumps. Otherwise a briefly silent board would appear dead for years after a clock
+    /// without a battery jumps from 1970 to today.
     pub(super) fn follow(&mut self, now: Timestamp, instant: Instant) {
         let (began, noted) = *self.moment.get_or_insert((instant, now));
         let passed = SignedDuration::try_from(instant.duration_since(began)).unwrap_or_default();
@@ -38,7 +38,7 @@ impl Inner {
         for report in reports.nodes.values_mut() {
             report.since = report.since.checked_add(jump).unwrap_or(now);
         }
-        // Else what nodes report before their next heartbeats would seem to be long past.
+        // Otherwise the nodes' reports until their next heartbeat would appear long past.
         for ahead in self.ahead.values_mut() {
             *ahead -= jump;
         }
@@ -54,7 +54,7 @@ impl ReportedState {
         inner.ahead.insert(id.clone(), time.duration_since(now));
     }
 
-    /// The lead of a node's clock over that of most nodes; nothing where no side is in the majority.
+    /// How far a node's clock is ahead of the majority's; zero if there is no majority.
     pub fn ahead(&self, id: &NodeId) -> SignedDuration {
         let now = self.clock.now();
         let inner = self.lock();
@@ -66,7 +66,7 @@ impl ReportedState {
             now.checked_add(*ahead)
                 .is_ok_and(|time| time >= pki::build_time())
         };
-        // Of those that are here now: who left long ago is no witness.
+        // Only count nodes that are currently connected.
         let here = inner.ahead.iter().filter(|(id, _)| inner.heard.contains_key(*id));
         let mut all: Vec<SignedDuration> = here.map(|(_, ahead)| *ahead).filter(believable).collect();
         all.sort_unstable();

@@ -1,8 +1,7 @@
-//! Addresses in overlay networks: a virtual one for each service, one for each task, one for each board with tasks.
+//! Address allocation in overlay networks: a virtual IP for each service, and an address for each task and each board with tasks.
 //!
-//! An address belongs to whoever has it written down: a service in its endpoint, a task in its attachments until
-//! nothing of it runs any more, a board in its places. What nobody has is free; nothing is counted anywhere, so nothing
-//! can leak.
+//! An address belongs to the object that records it: a service in its endpoint, a task in its attachments until it has fully stopped, a
+//! board in its places. Every other address is free. There is no separate ledger in the store, so nothing can leak.
 
 use super::ledger::Ledger;
 use super::memberships::{asked, virtual_in, virtual_wanted, wanted};
@@ -11,7 +10,7 @@ use model::{NetworkAttachment, NetworkId, Node, NodeId, Service, ServiceId, Task
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Gives addresses to services, tasks and boards that lack some, and takes back those of others.
+/// Allocates missing addresses to services, tasks and boards, and releases unneeded ones.
 pub fn apply(draft: &mut Draft<'_>) {
     let boards = boards_to_change(draft);
     let services: Vec<_> = draft
@@ -72,7 +71,7 @@ pub fn lacks_only_those_of(draft: &Draft<'_>, task: &Task, holder: &Task) -> boo
     !full.is_empty() && full.iter().all(is_held)
 }
 
-/// True if somebody else had the address that a task asks for, when it was given another one.
+/// True if the address that a task requested was in use, and the task got another one.
 fn lacks_own_address(task: &Task) -> bool {
     let lacks = |held: &NetworkAttachment| {
         let asked = asked(task, &held.network.id);
@@ -164,7 +163,7 @@ fn for_service(draft: &mut Draft<'_>, ledger: &mut Ledger, service: &Service) {
     });
 }
 
-/// Gives a task all its addresses or none; without, it waits, and the scheduler says for what.
+/// Allocates all of a task's addresses or none; without them the task waits, and the scheduler reports why.
 fn for_task(draft: &mut Draft<'_>, ledger: &mut Ledger, task: &Task) {
     let networks = wanted(
         draft,
@@ -195,7 +194,7 @@ fn for_task(draft: &mut Draft<'_>, ledger: &mut Ledger, task: &Task) {
                 given.push(held.clone());
                 continue;
             }
-            // Another one, until the one that is asked for is free: so a container can be made before it takes another's place.
+            // Use a temporary address until the requested one is free, so that a container can be created before it replaces another.
             (None, None) => match ledger.take(network, 1) {
                 Some((address, _)) => address,
                 None => return,

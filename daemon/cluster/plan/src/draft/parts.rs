@@ -1,6 +1,7 @@
-//! A plan as transactions of bounded size.
+//! Splits a plan into transactions of bounded size.
 //!
-//! A leader may end after any of them, and the next one plans from what is there. So the order matters, and some changes go together:
+//! A failover may happen after any transaction, and the next leader plans from the committed state. So the order matters, and some
+//! changes must be committed together:
 //!
 //! 1. Networks and boards, which tasks refer to, and services that go: a standalone container whose task went first would be made again.
 //! 2. Service by service, the one with the least to write first, so that neither large tasks nor thousands of them keep others
@@ -10,8 +11,8 @@
 //!
 //! In a plan that changes an operation, all changes but those of tasks go together: the operation's commit is atomic.
 //!
-//! A task that no transaction can hold is kept without its spec, as rejected: `docker service ps` tells why, and it is tried again as any
-//! other that fails.
+//! A task too large for any transaction is stored without its spec, as rejected: `docker service ps` shows why, and it is retried like
+//! any failed task.
 
 use crate::draft::SlotKey;
 use model::{ContainerSpec, Labels, ServiceId, Task, TaskOrigin, TaskSpec, TaskState, TaskStatus};
@@ -21,7 +22,7 @@ use std::collections::{BTreeMap, VecDeque};
 /// Largest sizes of transactions, in bytes of their JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Changes are gathered up to this size. With 0 nothing shares a transaction that need not.
+    /// Changes are batched up to this size. With 0, only changes that belong together share a transaction.
     pub usual: usize,
     /// Changes that belong together may be as large as this.
     pub most: usize,
@@ -36,9 +37,9 @@ pub enum Part {
     TooLarge(Key, usize),
 }
 
-/// Bytes that surround changes in a transaction's JSON, and more.
+/// An upper bound on the JSON overhead of a transaction, in bytes.
 const FRAME: usize = 64;
-/// Tasks of this size and larger ones count as equally large, in bytes: to measure megabytes of them with each plan would take a leader's time.
+/// Tasks of at least this many bytes count as equally large: measuring megabytes of them in every plan would be too slow.
 const LARGE: usize = 64 << 10;
 
 /// Cuts a plan into transactions, each when it is asked for.
@@ -83,7 +84,7 @@ impl Iterator for Parts {
             if let Some(change) = unit.iter().find(|change| size(change) >= most) {
                 return Some(Part::TooLarge(change.key(), size(change)));
             }
-            // Better one after the other than never.
+            // Committing them separately is better than never committing them.
             unit.into_iter()
                 .rev()
                 .for_each(|change| self.units.push_front(vec![change]));
@@ -92,7 +93,7 @@ impl Iterator for Parts {
     }
 }
 
-/// The change, or if it is of a task that is too large and does not run yet, what can be kept of that.
+/// The change, or for an oversized task that is not running yet, the part of it that can be stored.
 fn bounded(change: Change, most: usize) -> Change {
     let size = size(&change);
     match change {
@@ -148,7 +149,7 @@ struct Group {
 }
 
 impl Group {
-    /// About as many bytes as its tasks take: they are alike, and to measure each would take longer than to write them.
+    /// The approximate size of the group's tasks. They are similar, and measuring each would take longer than writing them.
     fn weight(&self) -> usize {
         let mut tasks = self.places.values().flatten();
         let first = tasks.next().map_or(0, |task| size_up_to(task, LARGE));
@@ -168,7 +169,7 @@ fn units(changes: Transaction) -> VecDeque<Vec<Change>> {
                 let group = groups.entry(task.service_id.clone()).or_default();
                 let slot_key = group.places.entry(SlotKey::of(task)).or_default();
                 match change {
-                    // A successor first: should they have to part, it is better there twice than forgotten.
+                    // The replacement goes first: if the changes are split, a duplicate task is better than a lost one.
                     Change::Create(_) => slot_key.insert(0, change),
                     _ => slot_key.push(change),
                 }

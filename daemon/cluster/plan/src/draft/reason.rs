@@ -4,14 +4,14 @@ use jiff::SignedDuration;
 use model::{TaskId, TaskState};
 use std::fmt;
 
-/// A cause for which a task can't stay where it is.
+/// The reason why a task can't stay on its board.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// It ended by itself.
     Ended {
         /// Its last state.
         state: TaskState,
-        /// In the node's words.
+        /// The error that the node reported.
         err: Option<String>,
     },
     /// Its board is down.
@@ -26,7 +26,7 @@ pub enum Cause {
     NoRoom,
     /// Its board can't open one of its volumes, and another one can.
     VolumeUnavailable,
-    /// Its volume is on another board now, or is being moved to one that has everything.
+    /// Its volume is on another board now, or is moving to a board with an up-to-date copy.
     VolumeMoves,
 }
 
@@ -34,14 +34,14 @@ pub enum Cause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are what the sentence below each says")]
 pub enum Reason {
-    /// A task gives its place to another.
+    /// A task is replaced.
     Replaced {
         task: String,
         cause: Cause,
         by: TaskId,
         delay: SignedDuration,
     },
-    /// A task leaves its place, and nothing takes it.
+    /// A task stops without a replacement.
     Stopped { task: String, cause: Cause },
     /// Tasks are made because the service wants more.
     ScaledUp { service: String, by: u64, to: u64 },
@@ -55,9 +55,9 @@ pub enum Reason {
         node: String,
         cause: Cause,
     },
-    /// A standalone container is no more: it was to go when it ended, or its board was removed.
+    /// A standalone container is removed: it exited with auto-remove set, or its board was removed.
     ContainerOver { container: String, board_gone: bool },
-    /// The service of a task is no more.
+    /// A task's service was removed.
     ServiceGone { task: String },
     /// A job starts over.
     JobAgain { service: String, iteration: u64 },
@@ -67,7 +67,7 @@ pub enum Reason {
     Placed { task: String, id: TaskId, node: String },
     /// A task has no board.
     Unplaced { task: String, err: String },
-    /// An update or rollback came to another state.
+    /// An update or rollback changed its state.
     Update { service: String, message: String },
     /// An update takes the next slot.
     Updated { task: String, by: TaskId },
@@ -75,9 +75,9 @@ pub enum Reason {
     Outlived { task: String },
     /// An update's new task is ready to start, so the old one stops.
     HandsOver { task: String },
-    /// A task is to have a better board.
+    /// A task is rebalanced to a better board.
     Moves { task: String, from: String, by: TaskId },
-    /// The task that was to take another's place on a better board did not come to it.
+    /// A rebalancing was abandoned because the replacement did not start.
     StaysPut { task: String },
     /// A job's schedule led to this.
     Scheduled { service: String, message: String },
@@ -89,13 +89,13 @@ pub enum Reason {
     },
     /// No port is left to choose.
     NoPort { service: String, target: u16 },
-    /// A network was given its place.
+    /// A network was assigned its subnet and VNI.
     Network {
         network: String,
         subnet: String,
         vni: u32,
     },
-    /// A network was in the way of a board's LAN, and has another subnet.
+    /// A network overlapped a board's LAN, and got another subnet.
     Renumbered {
         network: String,
         from: String,
@@ -107,13 +107,13 @@ pub enum Reason {
     Operation { title: String, message: String },
     /// A task's board has been gone for too long.
     Orphaned { task: String, node: String },
-    /// A task is forgotten.
+    /// A task is deleted from the store.
     Reaped { task: String, id: TaskId },
     /// A board becomes a manager.
     Promoted { node: String, managers: usize },
     /// A board is no longer to be a manager.
     Demoted { node: String, managers: usize },
-    /// Planning was stopped after many rounds; the next plan goes on.
+    /// Planning hit its limit of rounds; the next plan continues.
     Unsettled,
 }
 

@@ -1,4 +1,4 @@
-//! Why a task can't run where its data is, and the ways on.
+//! Explains why a task can't run where its data is, and what the user can do.
 
 use super::{Anchor, Binding};
 use crate::Reports;
@@ -51,7 +51,7 @@ pub fn data_waits(view: &View, reports: &Reports, now: Timestamp, rng: &mut impl
     waits
 }
 
-/// The wait of a task that is not placed; none if its data lets the scheduler try.
+/// What an unplaced task waits for; `None` if its data does not block scheduling.
 pub(crate) fn wait(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Option<DataWait> {
     let first = binding.required.first()?;
     let is_lost = |anchor: &&Anchor| {
@@ -132,7 +132,7 @@ fn split(one: &Anchor, other: &Anchor) -> Words {
     (message, Some(advice))
 }
 
-/// The words for a task whose data is on a board that is drained, or that its constraints exclude.
+/// The message for a task whose data is on a board that is drained or excluded by its constraints.
 fn displaced(draft: &Draft<'_>, task: &Task, binding: &Binding, anchor: &Anchor) -> Option<Words> {
     let (title, board) = (anchor.volume.title(), &anchor.board);
     let cause = automatic::displacement(draft, task, &anchor.node)?;

@@ -1,6 +1,7 @@
-//! Moves that the leader starts: a service's volumes follow it from a board that is drained, or that its constraints exclude.
+//! Automatic moves, started by the leader: a service's volumes follow it off a board that is drained or excluded by its constraints.
 //!
-//! The task runs on while its files are copied. If no board can take them, the task stops, and its successor says why it waits.
+//! The task keeps running while its files are copied. If no board can take the files, the task stops, and its replacement reports why
+//! it is waiting.
 
 use super::{followers, lock_holder, moves};
 use crate::Reason;
@@ -15,7 +16,7 @@ use model::{
 use std::fmt;
 use std::sync::Arc;
 
-/// After a move that failed, before the same board is tried again; after one that a user cancelled, before any is.
+/// The backoff before retrying the same board after a failed move, or any board after a cancelled move.
 const BACKOFF: SignedDuration = SignedDuration::from_mins(10);
 
 /// The reason why a service can't stay on a board.
@@ -46,7 +47,7 @@ impl fmt::Display for Displacement {
 
 /// The reason why no move begins.
 pub(crate) enum Obstacle {
-    /// The operation with this title has one of the volumes.
+    /// The operation with this title has locked one of the volumes.
     Busy(String),
     /// The board is drained for an update of its system, and will be back.
     Updating,
@@ -81,7 +82,7 @@ fn is_active(task: &Task) -> bool {
     task.is_wanted() && !task.status.state.is_final()
 }
 
-/// True if all that the task needs is on one board, which answers and on which the task can't stay.
+/// True if all of the task's data is on one reachable board that the task has to leave.
 fn is_displaced(draft: &Draft<'_>, task: &Task, binding: &Binding) -> bool {
     binding.required.first().is_some_and(|first| {
         let is_ready = draft
@@ -91,7 +92,7 @@ fn is_displaced(draft: &Draft<'_>, task: &Task, binding: &Binding) -> bool {
     })
 }
 
-/// The reason why the task's service can't run on a board for good; none if it can.
+/// The reason why the task's service permanently can't run on a board; `None` if it can.
 pub(crate) fn displacement(draft: &Draft<'_>, task: &Task, node: &NodeId) -> Option<Displacement> {
     if draft.is_drained(node) {
         return Some(Displacement::Drained);
@@ -148,7 +149,7 @@ pub(crate) fn plan_move(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Re
     let mut spec = Move {
         volumes: volumes.map(|anchor| anchor.volume.name.clone()).collect(),
         from: from.id.clone(),
-        // Those that bind a task are refused below. The others are only read, and a task without volumes would leave them too.
+        // Folders that bind a task are rejected below. The others are only read, and a task without volumes would leave them behind too.
         same_folders: true,
         ..Move::default()
     };

@@ -1,4 +1,4 @@
-//! Scheduled backups: when the leader starts one, and what it notes of them in the labels of the secret of backups.
+//! Scheduled backups: when the leader starts one, and what it records about them in the labels of the backup secret.
 
 use super::backups;
 use crate::Reason;
@@ -10,11 +10,11 @@ use model::{Backup, Operation, OperationSpec};
 use spec::Schedule;
 use std::time::Duration;
 
-/// Before a backup that failed is retried: a server that was off, or a disk that was taken away, may be back.
+/// The backoff before retrying a failed backup: the server or disk may be back by then.
 const BACKOFF: [SignedDuration; 2] = [SignedDuration::from_hours(1), SignedDuration::from_hours(3)];
-/// An hour later the next backup is due, and a disk may hang for ever.
+/// The timeout of a backup: a disk may hang indefinitely, and the next backup is due an hour later.
 const MAX_DURATION: SignedDuration = SignedDuration::from_hours(23);
-/// The clock may be set meanwhile, so the schedule is looked at this often.
+/// The schedule is polled at this interval, as the clock may jump.
 const CHECK_INTERVAL: Duration = Duration::from_secs(300);
 /// Characters of a failure's reason that a label keeps.
 const MAX_REASON: usize = 1000;
@@ -44,7 +44,8 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
         return;
     }
     let (now, changed) = (draft.now, secret.meta.updated_at);
-    // Before the first backup, the labels were last changed when the schedule was set. Boards may be off at its time, every night.
+    // Before the first backup, the labels' last change is when the schedule was set. The boards may be off at the scheduled time every
+    // night.
     let last = draft
         .backup_label(LAST)
         .and_then(|last| last.parse().ok())
@@ -58,7 +59,7 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
         draft.set_backup_label(FAILURES, None);
         return begin(draft, "started on schedule");
     }
-    // A leader of an earlier release began it, or one that could not store the operation.
+    // Started by a leader of an earlier release, or by a leader that could not store the operation.
     if draft.backup_label(UNFINISHED).is_some() {
         return begin(draft, "restarted after an interruption");
     }

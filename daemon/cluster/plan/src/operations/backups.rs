@@ -4,11 +4,11 @@
 //!  checking → saving, board by board → saving the cluster → pruning
 //!  (nightly)                           (without names)      (nightly)
 //! ```
-//! The check comes first, so that the same night saves again what is damaged. A step that fails does not stop the others: the operation fails at
-//! its end, with all reasons. There is nothing to undo, as a snapshot exists either completely or not at all.
+//! The check runs first, so that the same backup replaces damaged data. A failed step does not stop the others: the operation fails at
+//! the end, with all errors. There is nothing to undo, as snapshots are atomic.
 //!
-//! The repository has all keys of the cluster, so workers that are not trusted get no step. That fails only a backup that names their volumes:
-//! a scheduled one would fail every night. The condition `backup-left-out` reports them instead.
+//! The repository contains all keys of the cluster, so untrusted workers get no step. That only fails a backup that names their
+//! volumes, as a scheduled backup would otherwise fail every night. The condition `backup-left-out` reports them instead.
 
 use super::{Next, Outcome, add_note, backup_schedule, lock_holder, present};
 use crate::draft::Draft;
@@ -176,7 +176,7 @@ fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, step: &Step, outcome
     };
     if operation.status.phase == Phase::Checking {
         record_damage(draft, &output);
-        // No failure: this backup heals it, and a retry would clear the label within the hour.
+        // Not a failure: this backup repairs the damage, and a retry would clear the label within the hour.
         return output
             .failures
             .into_iter()
@@ -260,7 +260,7 @@ fn unattempted(draft: &Draft<'_>, spec: &Backup, status: &BackupStatus) -> Vec<S
         .collect()
 }
 
-/// True if the board may have some of the volumes. The store does not know those without a name, so all boards may have an unknown one.
+/// True if the board may have some of the volumes. The store does not track anonymous volumes, so any board may have an unknown one.
 fn may_have(draft: &Draft<'_>, spec: &Backup, node: &NodeId) -> bool {
     let has = |name: &String| match (draft.volume_named(name), draft.local_volume(name)) {
         (Some(replicated), _) => replicated.writer.as_ref() == Some(node),
@@ -370,7 +370,7 @@ fn report_untrusted(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup)
         let mut names = volumes_saved_by(&node.id, draft.local_volumes(), draft.volumes());
         if is_named {
             names.retain(|name| spec.volumes.contains(name));
-            // Also those without files, which have no other board either.
+            // Includes volumes without files, which have no other board either.
             let homed = unsaved
                 .iter()
                 .filter(|name| home(draft, name).as_ref() == Some(&node.id));
@@ -399,7 +399,7 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
         .flat_map(|volume| &volume.copies);
     let has = |contents: Contents| copies.clone().any(|copy| copy.contents == contents);
     match home(draft, name) {
-        // Nothing changes in it, and the backup would fail every night.
+        // A closed volume does not change, and failing would fail the backup every night.
         None if is_replicated => (
             format!("{name} was not saved: a replicated volume is only open while a container uses it"),
             false,

@@ -13,8 +13,8 @@ pub(super) fn mounts_any(task: &Task, volumes: &[String]) -> bool {
         || volumes.iter().any(|name| task.spec.mounts_volume(name))
 }
 
-/// The wanted tasks that mount one of the volumes, with the placement that their successors will have. A service without tasks is represented by a task
-/// as it would have it.
+/// The wanted tasks that mount one of the volumes, with the placement that their replacements will have. A service without tasks is
+/// represented by a task built from its template.
 pub(super) fn users(draft: &Draft<'_>, volumes: &[String]) -> Vec<Task> {
     let mut users = Vec::new();
     for service in draft.services() {
@@ -70,7 +70,7 @@ pub(super) fn newest(tasks: &[Task]) -> Vec<Task> {
         .collect()
 }
 
-/// The images that a board needs for these tasks. One that needs credentials and runs nowhere yet is left to its task.
+/// The images that a board needs for these tasks. An image that needs credentials and runs nowhere yet is left for its task to pull.
 pub(super) fn images(tasks: &[Task]) -> Vec<String> {
     let newest = newest(tasks).into_iter();
     let available = newest.filter(|task| task.node_id.is_some() || !task.origin.registry_auth);
@@ -107,7 +107,7 @@ pub(super) fn assign_folders(draft: &mut Draft<'_>, tasks: &[Task], to: &NodeId)
     }
 }
 
-/// Lets constraints that name the old board name the new one.
+/// Rewrites constraints that name the old board to name the new one.
 pub(super) fn retarget(placement: &mut Option<Placement>, from: &Node, to: &Node) {
     let constraints = placement
         .iter_mut()

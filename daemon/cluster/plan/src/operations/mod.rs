@@ -1,7 +1,7 @@
-//! Operations, from step to step. The rule of each kind says what comes next, and which steps undo what was done so far. The rest is the same for all.
+//! The state machine shared by all operations. Each kind has a rule that chooses the next step, and the steps that undo its work.
 //!
-//! A rule commits by changing other objects and returning [`Next::Finish`]: `plan` ends there, and all of that is one transaction. Before it, an
-//! operation can be undone at any moment; after it, only clean-up steps remain.
+//! A rule commits by changing other objects and returning [`Next::Finish`]: `plan` stops there, so the commit is one transaction.
+//! Before the commit, an operation can be undone at any point; after it, only clean-up steps remain.
 
 pub(crate) mod automatic;
 mod backup_schedule;
@@ -127,7 +127,7 @@ pub(crate) fn opens(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Option<Node
     running.find_map(|operation| replicate::opens(operation, volume))
 }
 
-/// The operation that has one of these volumes for itself, with that volume.
+/// The operation that has locked one of these volumes, and that volume.
 fn lock_holder<'d>(draft: &'d Draft<'_>, volumes: &'d [String]) -> Option<(&'d String, &'d Arc<Operation>)> {
     let holder = |volume: &'d String| Some((volume, draft.operations().find(|one| one.locks(volume))?));
     volumes.iter().find_map(holder)
@@ -192,7 +192,7 @@ fn add_note(status: &mut OperationStatus, note: String) {
     }
 }
 
-/// Has the remaining steps performed by the boards that are there, and ends the operation without waiting for the others.
+/// Runs the remaining steps on the reachable boards, and ends the operation without waiting for the others.
 fn clean_up(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcome>) {
     let status = &mut operation.status;
     if let (Some(outcome), Some(step)) = (outcome, status.step.clone()) {

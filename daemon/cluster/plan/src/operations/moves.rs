@@ -4,7 +4,8 @@
 //!  measuring → pulling → copying → stopping → syncing → commit → settle (both) → start containers (new)
 //!  (old board) (new)     (new)     (old)      (new)
 //! ```
-//! The commit makes the new copies the volumes. Tasks of services follow by the scheduler's rule, and standalone containers are recreated there.
+//! The commit makes the new copies authoritative. The scheduler moves the services' tasks after them, and standalone containers are
+//! recreated on the new board.
 
 use super::{Next, Outcome, capable, followers, present};
 use crate::draft;
@@ -60,7 +61,7 @@ fn check_copies(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<()
                 "volume {name} stores its files externally: create it on the other board with the same options"
             ));
         }
-        // A superseded copy may be gone by now. The board refuses a user's move if it is not.
+        // A superseded copy may be gone by now. If it is not, the board rejects a move that a user requested.
         let twin = volume
             .copy_on(&spec.to)
             .filter(|copy| is_automatic || !copy.is_superseded);
@@ -230,8 +231,8 @@ fn commit(
         .collect()
 }
 
-/// True of a clean-up step that has to wait. Containers start once they are prepared, unless patience has run out. The old board frees the volumes'
-/// names once its tasks have ended: one that has not heard of the move would start with empty volumes.
+/// True if a clean-up step has to wait. Containers start once they are prepared, or after a timeout. The old board releases the
+/// volumes' names only after its tasks have stopped: a task that is unaware of the move would start with empty volumes.
 pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is_patient: bool) -> bool {
     let OperationSpec::Move(spec) = spec else {
         return false;

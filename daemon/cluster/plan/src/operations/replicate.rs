@@ -1,10 +1,10 @@
-//! A local volume becomes a replicated one.
+//! Conversion of a local volume into a replicated volume.
 //!
 //! ```text
 //!  measuring → creating → opening → copying → stopping → syncing → closing → commit → settle
 //! ```
-//! The new volume has the operation's id and a temporary name, and is opened on the board of the local one. The commit gives it the local volume's
-//! name, and the containers go on where they are.
+//! The new volume has the operation's ID and a temporary name, and is opened on the local volume's board. The commit gives it the local
+//! volume's name, and the containers continue on the same board.
 
 use super::{Next, Outcome, capable, followers, present};
 use crate::draft::Draft;
@@ -17,7 +17,7 @@ use model::{
 use std::sync::Arc;
 
 const GIB: u64 = 1 << 30;
-/// For the board to open or close the new volume.
+/// The timeout for the board to open or close the new volume.
 const DEVICE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 fn volume_id(operation: &Operation) -> VolumeId {
@@ -28,7 +28,7 @@ fn temporary_name(operation: &Operation, spec: &Replicate) -> String {
     replicating_name(&spec.node, operation.id.as_str())
 }
 
-/// The spec of the new volume. By default it is half as large again as the files.
+/// The spec of the new volume. Its default size is 1.5 times the size of the files.
 fn volume_spec(
     name: &str,
     spec: &Replicate,

@@ -25,7 +25,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String>
         ));
     }
     let (name, board) = (&spec.volume, draft.node_name(&node.id));
-    // Whether a volume is in the way is up to the board: the store may still list one that was just removed.
+    // The board decides whether an existing volume conflicts: the store may still list one that was just removed.
     match draft.volume_named(name) {
         Some(replicated) if replicated.writer.as_ref() != Some(&spec.node) => Err(format!(
             "{name} is a replicated volume and is not open on {board}"
@@ -72,7 +72,7 @@ pub(super) fn next(
 fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
     let staged = draft.volume_named(&spec.volume).is_none() && capable(draft, &spec.node).is_ok();
     let mut restore = spec.clone();
-    // An empty namesake of a volume that is elsewhere is not worth a question.
+    // An empty volume with the name of a volume on another board needs no confirmation.
     let there = draft
         .local_volume(&spec.volume)
         .and_then(|volume| volume.copy_on(&spec.node));

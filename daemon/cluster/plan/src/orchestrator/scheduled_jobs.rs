@@ -1,9 +1,8 @@
 //! Jobs that run at given times (`bramble.schedule`).
 //!
-//! The state of such a job is its `JobStatus`: when it is due, and what became of runs that did not happen. A run
-//! begins when its time comes. If the one before still goes on then, it is left out; if nobody led the cluster when its
-//! time came, it is made up for as soon as somebody does, once, however many were missed. Both are said in
-//! `JobStatus.BrambleSchedule.Message`. An update by force (`docker service update --force`) starts a run by hand.
+//! The job's `JobStatus` holds its next due time and what happened to runs that did not start. A run is skipped if the previous run is
+//! still active. Runs missed while the cluster had no leader are replaced by a single run as soon as it has one. Both cases are
+//! reported in `JobStatus.BrambleSchedule.Message`. `docker service update --force` starts a run manually.
 
 use crate::Reason;
 use crate::draft::Draft;
@@ -14,24 +13,24 @@ use jiff::SignedDuration;
 use model::{JobStatus, ScheduleStatus, Service, Timestamp, Version};
 use spec::Schedule;
 
-/// A run that begins within this time of its own is on time.
+/// A run that starts at most this late is on time.
 const ON_TIME: SignedDuration = SignedDuration::from_mins(1);
-/// Runs that did not happen are counted up to here.
+/// The limit for counting missed runs.
 const MAX_MISSED: usize = 1_000;
 
 /// The state of the job's current run.
 pub(super) enum Run {
-    /// None was begun.
+    /// No run has started.
     None,
-    /// It goes on.
+    /// The run is active.
     Going,
-    /// All that is to happen has happened, by this time.
+    /// The run finished at this time.
     Over(Timestamp),
 }
 
-/// Begins a run if it is time to; asks to be woken when it will be.
+/// Starts a run if one is due; otherwise requests a wake-up at the due time.
 pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &Run) {
-    // One that can't be read was refused when it was written.
+    // Invalid schedules are rejected when the service is created or updated.
     let Ok(schedule) = &Schedule::parse(text) else {
         return;
     };
@@ -42,7 +41,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &
         .and_then(|known| known.due)
         .filter(|due| *due > draft.now)
     {
-        // A time later than the next one was found by a clock that was ahead then: the job would not run until that comes.
+        // A due time beyond the next occurrence comes from clock skew, and would keep the job from running until then.
         let soon = after(draft.now, SKEW);
         match schedule.after(soon) {
             Some(next) if next < due => {}
@@ -84,7 +83,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &
                 )
             });
             begin(draft, service, matches!(run, Run::None));
-            // A word on what was left out stays until something else is to be said.
+            // The message about skipped runs stays until another one replaces it.
             set_status(
                 draft,
                 service,
@@ -138,7 +137,7 @@ fn set_status(
     });
 }
 
-/// `3 runs`: how many times there are from `first`, which is one, to `last`.
+/// `3 runs`: the number of occurrences from `first`, itself an occurrence, to `last`.
 fn runs(schedule: &Schedule, first: Timestamp, last: Timestamp) -> String {
     let times = std::iter::successors(Some(first), |time| schedule.after(*time));
     match times.take_while(|time| *time <= last).take(MAX_MISSED).count() {
@@ -148,14 +147,14 @@ fn runs(schedule: &Schedule, first: Timestamp, last: Timestamp) -> String {
     }
 }
 
-/// A time without parts of a second.
+/// Formats a time in whole seconds.
 fn shown(time: Timestamp) -> String {
     Timestamp::from_second(time.as_second())
         .unwrap_or(time)
         .to_string()
 }
 
-/// The state of the run whose tasks these are; `total` places are to be filled, if it is known how many.
+/// The state of the run that these tasks belong to; `total` is the number of slots to fill, if known.
 pub(super) fn run(service: &Service, slots: &Slots, total: Option<u64>, now: Timestamp) -> Run {
     let status = service.job_status.as_ref();
     let Some(begun) = status.and_then(|status| status.last_execution) else {
@@ -174,6 +173,6 @@ pub(super) fn run(service: &Service, slots: &Slots, total: Option<u64>, now: Tim
         .values()
         .flat_map(|slot| &slot.0)
         .map(|task| task.status.timestamp);
-    // A clock that was ahead may have noted an end that is to come.
+    // Clock skew may have produced an end time in the future.
     Run::Over(ends.max().unwrap_or(begun).min(now))
 }

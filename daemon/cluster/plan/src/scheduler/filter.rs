@@ -1,4 +1,4 @@
-//! Which boards won't do, and why, in Swarm's words: a user sees them in `docker service ps`.
+//! Scheduler filters: which boards are unsuitable and why, in Swarm's wording, as shown by `docker service ps`.
 
 use super::node_info::NodeInfo;
 use super::requirements::Requirements;
@@ -9,36 +9,36 @@ use model::errdefs::Reason;
 use model::{Ailment, Protocol};
 use std::collections::BTreeMap;
 
-/// The reason why a node won't do; the first of these that holds is the one that counts.
+/// The reason why a node is unsuitable; the first one that applies is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rejection {
     /// The task's data is on another board.
     DataElsewhere,
-    /// It has a superseded copy of a local volume: the one at this place among the forbidden ones.
+    /// It has a superseded copy of a local volume, given by its index among the forbidden copies.
     Superseded(usize),
     /// Down, paused or drained.
     NotReady,
-    /// Not well.
+    /// Unhealthy.
     Unfit(Ailment),
-    /// Too little is left unreserved.
+    /// Too few unreserved resources.
     Resources,
     /// It does not meet the constraints.
     Constraints,
-    /// It has not all devices that the service asks for.
+    /// It lacks a device that the service requires.
     Devices,
     /// Its kernel has no WireGuard, and the task is in an encrypted network.
     Encryption,
-    /// Its release would take a range of ports for the first of them.
+    /// Its release would treat a port range as only its first port.
     PortRanges,
     /// The image does not run on it.
     Platform,
-    /// Tasks on another board use a replicated volume: the one at this place in the requirements.
+    /// Tasks on another board use a replicated volume, given by its index in the requirements.
     VolumeInUse(usize),
-    /// It has no copy of a replicated volume that has everything.
+    /// It has no up-to-date copy of a replicated volume.
     VolumeOutdated(usize),
     /// A port is taken on it.
     HostPort,
-    /// The service has as many tasks on it as it may.
+    /// It already runs the service's maximum number of tasks per node.
     MaxReplicas,
 }
 
@@ -75,7 +75,7 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
     }
 }
 
-/// The reason why the node won't do now; none if it will.
+/// The reason why the node is unsuitable now; `None` if it is suitable.
 pub(crate) fn rejection(
     node_info: &NodeInfo,
     requirements: &Requirements,
@@ -140,7 +140,7 @@ pub(crate) fn explain(rejections: &[Rejection], requirements: &Requirements) -> 
     }
 }
 
-/// The reason in words; `count` boards have it.
+/// Describes a rejection that applies to `count` boards.
 pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requirements) -> String {
     let (volumes, binding) = (&requirements.volumes, &requirements.binding);
     let volume = |at: usize| {

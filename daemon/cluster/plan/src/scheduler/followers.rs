@@ -1,6 +1,6 @@
-//! Tasks that follow their volumes to the board that a person has named for these ([`ReplicatedVolume::move_to`]).
+//! Tasks that follow their volumes to the board that a user has chosen ([`ReplicatedVolume::move_to`]).
 //!
-//! They are stopped on their board once the board that is named has everything, and only if all of them can run there.
+//! The tasks are stopped once the target board has an up-to-date copy, and only if all of them can run there.
 
 use super::filter::{permanent_rejection, rejection, words};
 use super::node_info::NodeSet;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 type Tasks = BTreeMap<TaskId, Arc<Task>>;
 
-/// The tasks that are to leave their boards now. Only those of one move at a time: each changes what is free on a board.
+/// The tasks that must leave their boards now. Handles one move at a time, as each move changes the free resources of a board.
 pub(crate) fn followers(draft: &Draft<'_>) -> BTreeSet<TaskId> {
     let mut moving = draft
         .volumes()
@@ -61,7 +61,7 @@ fn elsewhere(draft: &Draft<'_>, volume: &ReplicatedVolume, target: &NodeId) -> T
     tasks.map(|task| (task.id.clone(), task.clone())).collect()
 }
 
-/// The same, with the tasks that share other volumes with these: a volume is open on one board, so all have to go together.
+/// The same, plus the tasks that share other volumes with them: a volume is open on only one board, so they all move together.
 ///
 /// # Errors
 /// The reason why `target` can't open one of the volumes.

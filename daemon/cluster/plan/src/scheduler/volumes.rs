@@ -8,17 +8,17 @@ use model::{NodeId, Task};
 /// A replicated volume that tasks of one spec mount.
 pub(crate) struct MountedVolume {
     pub(crate) name: String,
-    /// False while no board has room for it, say.
+    /// False while, for example, no board has room for the volume.
     has_copies: bool,
     /// The board on which other tasks use it, and its name.
     in_use: Option<(NodeId, String)>,
-    /// Boards whose copies have everything, and their names.
+    /// The boards with up-to-date copies, and their names.
     in_step: Vec<(NodeId, String)>,
     /// The names of a board whose copy may lack the last writes, and of the board that has them.
     waiting: Option<(String, String)>,
     /// The board that has it open.
     open: Option<NodeId>,
-    /// The board that a person has named for it, once that has everything.
+    /// The board that a user has chosen for the volume, once its copy is up to date.
     target: Option<NodeId>,
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn mounted(draft: &Draft<'_>, task: &Task) -> Vec<MountedVolume> {
         .collect()
 }
 
-/// The reason why a volume can't be had on a board.
+/// The reason why a volume is unavailable on a board.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unavailable {
     InUse,
@@ -75,7 +75,7 @@ impl MountedVolume {
             .map_or("another node", |(_, name)| name.as_str())
     }
 
-    /// Says where copies with everything are, for a task that can't be there.
+    /// Explains where the up-to-date copies are, for a task that can't run there.
     pub(crate) fn explain_copies(&self) -> String {
         if let Some((copy, writer)) = &self.waiting {
             return format!(
@@ -97,7 +97,7 @@ impl MountedVolume {
         }
     }
 
-    /// The reason why it can't be had on a board; none if it can.
+    /// The reason why the volume is unavailable on a board; `None` if it is available.
     pub(crate) fn unavailable_on(&self, node: &NodeId) -> Option<Unavailable> {
         match &self.in_use {
             Some((other, _)) if other != node => Some(Unavailable::InUse),

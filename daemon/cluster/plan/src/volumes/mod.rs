@@ -11,9 +11,9 @@
 //!          A, which is down ── a task is placed on B ──→ B, and A's copy is outdated
 //!          A, which is down, and B has restarted too ──→ still A, for some minutes (`last_writer`)
 //! ```
-//! Two boards never may write at the same time, and a board whose copy lacks something that was acknowledged never may: each
-//! step rests on what the store says, and a writer that loses the other copy has that one marked as outdated there before it goes on
-//! ([`ReplicatedVolume::with_outdated_peer`]). Both change the same object, so of two that meet one fails and looks again.
+//! Two boards must never write at the same time, and a board whose copy lacks an acknowledged write must never write. Each step depends
+//! only on the store, and a writer that loses its peer has the peer's copy marked outdated in the store before it continues
+//! ([`ReplicatedVolume::with_outdated_peer`]). Both change the same object, so in a race one of them fails and retries.
 
 pub(crate) mod copies;
 pub(crate) mod last_writer;
@@ -60,9 +60,9 @@ fn mounts(service: &Service, volume: &ReplicatedVolume) -> bool {
     service.spec.task_template.mounts_volume(&volume.spec.name)
 }
 
-/// True if the task can't run elsewhere yet, because the other copy of its volume is still catching up: on a drained board it goes on
-/// until then. So boards can be updated one after the other. Of a volume with one copy, another one has to be made first: that may take
-/// long, and the task could run nowhere meanwhile.
+/// True if the task can't run elsewhere yet because the other copy of its volume is still syncing. On a drained board the task keeps
+/// running until then, which allows rolling updates of boards. A single-copy volume needs a second copy first, which may take long, and
+/// meanwhile the task could run nowhere else.
 pub(crate) fn waits_for_copy(draft: &Draft<'_>, task: &Task) -> bool {
     let Some(node) = task.node_id.as_ref().and_then(|id| draft.node(id)) else {
         return false;
@@ -81,7 +81,7 @@ pub(crate) fn waits_for_copy(draft: &Draft<'_>, task: &Task) -> bool {
     })
 }
 
-/// True if the only copy of a volume is to go from a drained board to another one, which does not have everything yet.
+/// True if the only copy of a volume is moving from a drained board to a board that is not up to date yet.
 fn only_copy_leaves(draft: &Draft<'_>, volume: &ReplicatedVolume, from: &NodeId) -> bool {
     let mut others = volume.copies.iter().filter(|copy| copy.node != *from);
     if wanted_copies(volume) > 1 || others.any(|copy| copy.state == CopyState::InStep) {
@@ -92,8 +92,8 @@ fn only_copy_leaves(draft: &Draft<'_>, volume: &ReplicatedVolume, from: &NodeId)
     placement::leaves_at_once(draft, volume, &users)
 }
 
-/// True if one of the task's volumes can't be used on its board, whose card has failed, say, and can on another one. A volume that nobody
-/// can open now is waited for.
+/// True if one of the task's volumes is unusable on its board (after a card failure, for example) but usable on another. If no board
+/// can open the volume, the task waits.
 pub(crate) fn is_elsewhere(draft: &Draft<'_>, task: &Task) -> bool {
     let Some(node) = &task.node_id else {
         return false;
@@ -123,14 +123,14 @@ pub(crate) fn report<'d>(
     draft.reports.volumes.get(node)?.copies.get(&volume.id)
 }
 
-/// True if the board can't write any more, or nobody will wait for it: it is down, or out of the cluster.
+/// True if the board is down or removed: it can no longer write, and nothing waits for it.
 fn is_gone(draft: &Draft<'_>, node: &NodeId) -> bool {
     draft
         .node(node)
         .is_none_or(|node| node.status.state == NodeState::Down)
 }
 
-/// Puts a changed volume into the draft, and says what is new.
+/// Puts a changed volume into the draft, with reasons for the changes.
 pub(crate) fn put(draft: &mut Draft<'_>, old: &ReplicatedVolume, mut new: ReplicatedVolume) {
     if new == *old {
         return;

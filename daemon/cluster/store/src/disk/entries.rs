@@ -29,9 +29,10 @@ impl Disk {
             .transpose()
     }
 
-    /// Gives every entry to `each`, in their order: a damaged or missing one is found when the store is opened, and not when it is needed.
+    /// Passes every entry to `each`, in order, so that a corrupt or missing entry is detected when the store is opened rather than when
+    /// it is needed.
     pub fn read_entries(&self, mut each: impl FnMut(Entry)) -> Result<()> {
-        // In earlier releases a power cut left it so while a snapshot came from the leader.
+        // Earlier releases could leave this state after a power cut while receiving a snapshot.
         let held = self.held()?;
         if self.purged()? > held {
             return Err(Failure::Damaged(
@@ -54,7 +55,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Bytes of entries that were found or written. Whoever cuts the log short sets it to 0.
+    /// The size of the entries read or written. Reset to 0 by the code that compacts the log.
     pub fn log_bytes(&self) -> Arc<AtomicU64> {
         self.log_bytes.clone()
     }
@@ -81,7 +82,7 @@ impl Disk {
         Ok(entries)
     }
 
-    /// Adds entries, and what was committed before them; on disk when it returns. Gives their sizes there.
+    /// Durably appends entries, with the commit index before them. Returns their sizes on disk.
     pub fn append(&self, entries: &[Entry], committed: Option<&LogId>) -> Result<Vec<usize>> {
         let committed = committed
             .map(|committed| self.sealed(b"committed", committed))
@@ -89,7 +90,7 @@ impl Disk {
         self.append_with(entries, committed.map(|sealed| ("committed", sealed)))
     }
 
-    /// Adds entries and changes the vote, both or neither.
+    /// Atomically appends entries and saves the vote.
     pub fn append_voting(&self, entries: &[Entry], vote: &Vote) -> Result<()> {
         let vote = self.sealed(b"vote", vote)?;
         self.append_with(entries, Some(("vote", vote))).map(drop)
@@ -128,8 +129,8 @@ impl Disk {
         transaction.commit().map_err(failed)
     }
 
-    /// Removes entries up to and with `last`, if the snapshot holds what they did. openraft also asks for it while it still reads the
-    /// snapshot that a leader has sent: a power cut would leave neither that one nor the entries.
+    /// Removes entries up to and including `last`, if the snapshot covers them. openraft also requests this while it is still
+    /// installing a leader's snapshot: a power cut would then lose both the snapshot and the entries.
     pub fn purge(&self, last: &LogId) -> Result<()> {
         if self.held()? < Some(*last) {
             return Ok(());
@@ -139,7 +140,7 @@ impl Disk {
         transaction.commit().map_err(failed)
     }
 
-    /// Removes entries up to and with `last` as a part of a transaction.
+    /// Removes entries up to and including `last`, within a transaction.
     pub(super) fn purge_in(&self, transaction: &WriteTransaction, last: &LogId) -> Result<()> {
         let sealed = self.sealed(b"purged", last)?;
         transaction

@@ -1,7 +1,7 @@
-//! The thread that the store's disk has to itself.
+//! The dedicated thread for the store's disk I/O.
 //!
-//! A card may take seconds for a write, and clients may hold the threads that other blocking work shares for as long as they
-//! like: neither may keep the store from writing, nor the daemon from anything else.
+//! A card may take seconds for a write, and clients can occupy the shared blocking threads indefinitely. Neither may block the store's
+//! writes or the rest of the daemon.
 
 use super::Disk;
 use crate::failure::{Failure, Result};
@@ -11,15 +11,14 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
-/// Pieces of work that may wait; whoever has more to do waits for its turn.
+/// The queue's capacity; further callers wait.
 const WAITING: usize = 64;
-/// A card pauses for seconds now and then. One that takes longer counts as failing until it answers.
+/// Cards occasionally stall for seconds. After this long, the card counts as failing until it responds.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 type Work = Box<dyn FnOnce(&Disk) + Send>;
 
-/// A disk, and the thread that works on it in the order of what it is given. Cheap to clone; the thread ends with the last one,
-/// and the file is closed then.
+/// A disk and the thread that runs its work in order. Cheap to clone; dropping the last clone ends the thread and closes the file.
 #[derive(Clone)]
 pub(crate) struct DiskThread {
     work: mpsc::Sender<Work>,
@@ -71,13 +70,13 @@ impl DiskThread {
         done.unwrap_or_else(gone).inspect_err(|error| self.note(error))
     }
 
-    /// Waits for work on the disk, and notes that the disk hangs for as long as that takes too long.
+    /// Waits for disk work, and reports the disk as hung while the work is overdue.
     async fn note_hang<T>(&self, work: impl Future<Output = T>) -> T {
         tokio::pin!(work);
         let done = loop {
             match timeout(MAX_PAUSE, &mut work).await {
                 Ok(done) => break done,
-                // Noted each time: other work that the disk has done meanwhile has withdrawn it.
+                // Report it each time: other work that completed in the meantime has cleared the report.
                 Err(_) => {
                     let text = format!(
                         "a write has been blocked for more than {} seconds",
@@ -94,8 +93,8 @@ impl DiskThread {
         done
     }
 
-    /// Does work on snapshots' files, on another thread: they may be large, and commits don't wait for them. The database can be used after
-    /// a failure: whether the store can go on is for the caller to say, by [`DiskThread::note`].
+    /// Runs work on snapshot files on another thread, so that commits don't wait for large files. A failure leaves the database usable:
+    /// the caller decides whether it is fatal, and reports it with [`DiskThread::note`].
     pub async fn run_off_thread<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Files) -> Result<T> + Send + 'static,
@@ -110,7 +109,7 @@ impl DiskThread {
         &self.files
     }
 
-    /// Notes a failure that ends the store. The first one tells the cause: the file stays closed after it.
+    /// Records a fatal failure. Only the first one is kept: it is the cause, and the file stays closed after it.
     pub fn note(&self, error: &Failure) {
         let fault = match error {
             Failure::Disk(fault) => fault.clone(),
@@ -124,12 +123,12 @@ impl DiskThread {
         }
     }
 
-    /// Tells of the first failure. The file can't be used after it, and has to be opened again.
+    /// Watches for the first failure, after which the file has to be reopened.
     pub fn failure(&self) -> watch::Receiver<Option<DiskFault>> {
         self.failure.subscribe()
     }
 
-    /// Tells of a disk that hangs, for as long as it does. The file stays open.
+    /// Watches whether the disk is hung. The file stays open.
     pub fn hang(&self) -> watch::Receiver<Option<DiskFault>> {
         self.hang.subscribe()
     }

@@ -1,4 +1,4 @@
-//! A snapshot's file: pieces that are sealed one by one, each after its length.
+//! The snapshot file format: individually sealed chunks, each prefixed by its length.
 
 use crate::reserve::Reserve;
 use crate::seal::Seal;
@@ -12,11 +12,11 @@ use std::sync::Arc;
 pub(crate) const PIECE_SIZE: usize = 512 << 10;
 /// Bytes that sealing may add to a piece.
 const SEAL_OVERHEAD: usize = 4 << 10;
-/// After so many pieces the card has to take them: a commit may have to wait for all that is on its way there.
+/// Sync after this many chunks: a commit may have to wait for all unsynced data.
 const SYNC_EVERY: u64 = 8;
-/// A file of so many bytes is on the card in part. A shorter one that is removed at once never gets there.
+/// A file of this size is partly synced. A smaller file that is removed immediately never reaches the card.
 pub(super) const SYNCED_SIZE: u64 = SYNC_EVERY * PIECE_SIZE as u64;
-/// Names of snapshots' files begin so.
+/// The prefix of snapshot file names.
 const PREFIX: &str = "snapshot-";
 
 /// The folder with the store's files. Cheap to clone.
@@ -68,7 +68,7 @@ impl Files {
     /// Opens the file that has this id and holds `size` bytes.
     pub fn open(&self, id: u64, size: u64) -> Result<SnapshotFile> {
         let file = File::open(self.path(id)).map_err(|error| match error.kind() {
-            // The database beside it is there.
+            // The database exists, so the file should too.
             ErrorKind::NotFound => damaged("the snapshot file is missing"),
             _ => error,
         })?;
@@ -80,7 +80,7 @@ impl Files {
         })
     }
 
-    /// Removes a file. Whoever has it open goes on reading it.
+    /// Removes a file. Open readers are unaffected.
     pub fn remove(&self, id: u64) {
         remove(&self.path(id));
     }
@@ -135,13 +135,13 @@ impl SnapshotFile {
         }
     }
 
-    /// Binds a piece to its place: in another file, or elsewhere in this one, it does not open.
+    /// The associated data that binds a chunk to its file and position.
     fn place(&self, piece: u64) -> [u8; 16] {
         (u128::from(self.id) << 64 | u128::from(piece)).to_be_bytes()
     }
 }
 
-/// A file that no database names yet: it is removed with this value, unless it is kept.
+/// A file that the database does not reference yet. It is removed on drop unless it is kept.
 pub(crate) struct Draft {
     pub data: SnapshotFile,
     path: Option<PathBuf>,
@@ -227,7 +227,7 @@ impl Write for Writer {
     }
 }
 
-/// Reads a snapshot's file, and finds all damage. Blocks.
+/// Reads a snapshot file and detects any corruption. Blocks.
 pub(crate) struct Reader {
     from: SnapshotFile,
     at: u64,

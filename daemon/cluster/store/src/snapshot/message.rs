@@ -1,4 +1,4 @@
-//! A piece of a snapshot on its way to another manager.
+//! The wire format of a snapshot chunk.
 //!
 //! The bytes follow a JSON head. openraft's own message would have a JSON number for each byte.
 

@@ -1,4 +1,4 @@
-//! The state of an update as a whole: it begins, stops, goes back, or is done.
+//! The overall state of an update: started, paused, rolled back or completed.
 
 use super::settings::Settings;
 use super::{Stage, Step};
@@ -12,19 +12,20 @@ use model::{
     FailureAction, NodeState, Service, TaskId, TaskState, UpdateState, UpdateStatus, Version, failure_ratio,
 };
 
-/// True if an update goes on; one begins here if there is something to do.
+/// True if an update is in progress; starts one if there is work to do.
 pub(super) fn is_going(draft: &mut Draft<'_>, service: &Service, steps: &[Step]) -> bool {
     let is_old = steps
         .iter()
         .any(|step| step.stage == Stage::Old && super::may_change(draft, &step.slot_key));
     match service.update_status.as_ref().map(|status| status.state) {
         Some(UpdateState::Updating | UpdateState::RollbackStarted) => true,
-        // It stays stopped until the next spec, which has no tasks yet; then its status is of the past.
+        // The update stays paused until a new spec arrives. That spec has no tasks yet, and makes the status obsolete.
         Some(UpdateState::Paused | UpdateState::RollbackPaused) if was_tried(draft, service) => false,
         state => {
             if is_old {
                 let (state, what) = match state {
-                    // Of a board that follows late. As an update it could fail, and all boards would go back to what was rolled back.
+                    // A board is catching up late. Treated as an update, this could fail and return all boards to the spec that was
+                    // rolled back.
                     Some(UpdateState::RollbackCompleted) => (UpdateState::RollbackStarted, "rollback"),
                     _ => (UpdateState::Updating, "update"),
                 };
@@ -50,7 +51,7 @@ fn was_tried(draft: &Draft<'_>, service: &Service) -> bool {
         .any(|task| task.origin.spec_version == version)
 }
 
-/// Ends the update if it is time to; true if it did, or turned back.
+/// Ends the update if it is finished; true if it ended or was rolled back.
 pub(super) fn judge(draft: &mut Draft<'_>, service: &Service, settings: &Settings, steps: &[Step]) -> bool {
     let Some(status) = draft
         .service(&service.id)
@@ -70,7 +71,7 @@ pub(super) fn judge(draft: &mut Draft<'_>, service: &Service, settings: &Setting
     is_over
 }
 
-/// A task that failed, if more slots did than the update allows.
+/// A failed task, if more slots have failed than the update tolerates.
 fn fatal_failure<'s>(settings: &Settings, steps: &'s [Step]) -> Option<&'s TaskId> {
     let failed = steps.iter().filter_map(|step| match &step.stage {
         Stage::Failed(task) => Some(task),
@@ -81,7 +82,7 @@ fn fatal_failure<'s>(settings: &Settings, steps: &'s [Step]) -> Option<&'s TaskI
     failed.last().copied().filter(|_| is_fatal)
 }
 
-/// Does what the service wants of an update that failed; false if it is to go on.
+/// Applies the service's failure action; false if the update continues.
 fn fail(
     draft: &mut Draft<'_>,
     service: &Service,
@@ -115,15 +116,15 @@ fn fail(
     true
 }
 
-/// True if there is a spec to go back to, and one with other tasks. After a scaling during the update it has those that fail.
+/// True if there is a previous spec, and its tasks differ. After scaling during an update, the previous spec has the failing tasks too.
 fn has_other_tasks_before(service: &Service) -> bool {
     let previous = service.previous_spec.as_ref();
     previous.is_some_and(|previous| spec::touches_tasks(previous, &service.spec))
 }
 
-/// True if every slot that can has had its turn, and has one task in the store, too. The service is committed before its tasks: should the
-/// leader end in between, the update would count as completed with a task too many. In a slot that failed, the old task runs on beside the
-/// retries of the new one.
+/// True if every eligible slot is updated, and has exactly one task in the store. The service is committed before its tasks, so after a
+/// failover in between, the update would otherwise complete with one task too many. In a failed slot, the old task keeps running beside
+/// the retries of the new one.
 fn is_through(draft: &Draft<'_>, steps: &[Step]) -> bool {
     let changed = steps
         .iter()
@@ -138,7 +139,7 @@ fn is_through(draft: &Draft<'_>, steps: &[Step]) -> bool {
 fn had_its_turn(draft: &Draft<'_>, step: &Step) -> bool {
     match step.stage {
         Stage::Settled | Stage::Failed(_) => true,
-        // It is watched to the end, even if its board takes no tasks meanwhile.
+        // The task is monitored to the end, even if its board stops accepting tasks.
         Stage::Young(_) => false,
         Stage::Old | Stage::Changing(_) => {
             !super::may_change(draft, &step.slot_key) && !is_unknown(draft, &step.slot_key)
@@ -176,7 +177,7 @@ fn complete(draft: &mut Draft<'_>, service: &Service, status: UpdateStatus) {
     set_status(draft, service, status, format!("{what} completed{why}"));
 }
 
-/// The failure of a task that an update failed by, in words.
+/// Describes the task failure that failed the update.
 fn why(draft: &Draft<'_>, settings: &Settings, id: &TaskId) -> Option<String> {
     let task = draft.task(id)?;
     let (state, err) = (task.status.state, task.status.err.clone());
@@ -188,7 +189,7 @@ fn why(draft: &Draft<'_>, settings: &Settings, id: &TaskId) -> Option<String> {
     Some(format!("it did not run within {limit} and is {state}{err}"))
 }
 
-/// Back to the spec before: a new version with old content, so that tasks which never left it are left alone.
+/// Rolls back to the previous spec: a new version with the old content, so that tasks still on that spec are left alone.
 fn roll_back(draft: &mut Draft<'_>, service: &Service, message: String) {
     let now = draft.now;
     draft.edit_service(&service.id, |service| {
