@@ -1,9 +1,10 @@
 //! Changes of the cluster's objects: nodes, services, the swarm itself.
 
 use anyhow::Context as _;
-use client::{ApiClient, status};
+use client::{ApiClient, reason};
 use http::Method;
 use model::Version;
+use model::errdefs::Reason;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -17,35 +18,27 @@ struct Object<S> {
     spec: S,
 }
 
-/// Changes the specification of the object at a path of the Engine API. If somebody else has changed it meanwhile, the change is made again.
+/// Changes the spec of the object at a path of the Engine API, and retries if a concurrent update wins.
 ///
 /// # Errors
-/// In the API's words.
+/// The API's error.
 pub async fn change<S: DeserializeOwned + Serialize>(
     api_client: &ApiClient,
     path: &str,
     apply: impl Fn(&mut S),
 ) -> anyhow::Result<()> {
-    let mut object: Object<S> = api_client.json(Method::GET, path, None).await?;
     let mut tries = 0;
     loop {
+        let mut object: Object<S> = api_client.json(Method::GET, path, None).await?;
         apply(&mut object.spec);
         let spec =
             serde_json::to_value(&object.spec).with_context(|| format!("the specification of {path}"))?;
         let update = format!("{path}/update?version={}", object.version.index);
         tries += 1;
-        let Err(error) = api_client.ask(Method::POST, &update, Some(spec)).await else {
-            return Ok(());
-        };
-        if tries == TRIES || status(&error) != Some(500) {
-            return Err(error);
+        match api_client.ask(Method::POST, &update, Some(spec)).await {
+            Err(error) if reason(&error) == Some(Reason::OutOfSequence) && tries < TRIES => {}
+            answer => return answer.map(drop),
         }
-        // Docker's API answers a conflict as it answers a fault. The object's version tells which of them it was.
-        let newest: Object<S> = api_client.json(Method::GET, path, None).await?;
-        if newest.version == object.version {
-            return Err(error);
-        }
-        object = newest;
     }
 }
 
@@ -86,6 +79,10 @@ mod tests {
             ready(
                 Response::builder()
                     .status(status)
+                    .header(
+                        model::errdefs::REASON_HEADER,
+                        if broken { "" } else { "out-of-sequence" },
+                    )
                     .body(Full::new(Bytes::from(body))),
             )
         };

@@ -2,6 +2,7 @@
 
 use axum::http::Method;
 use model::Version;
+use model::errdefs::Reason;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -24,23 +25,15 @@ pub(crate) async fn change<S: DeserializeOwned + Serialize>(
     path: &str,
     apply: impl Fn(&mut S) -> Result<(), Error> + Send + Sync,
 ) -> Result<S, Error> {
-    let mut object: Object<S> = engine.get(path).await?;
     let mut tries = 0;
     loop {
-        let Object { version, mut spec } = object;
+        let Object { version, mut spec } = engine.get::<Object<S>>(path).await?;
         apply(&mut spec)?;
         let update = format!("{path}/update?version={}", version.index);
         tries += 1;
         match engine.ask(Method::POST, &update, Some(to_json(&spec)?)).await {
-            Ok(_) => return Ok(spec),
-            // Docker's API answers a conflict as it answers a fault. The object's version tells which of them it was.
-            Err(Error::Internal(refused)) if tries < TRIES => {
-                object = engine.get(path).await?;
-                if object.version == version {
-                    return Err(Error::Internal(refused));
-                }
-            }
-            Err(error) => return Err(error),
+            Err(error) if error.is(Reason::OutOfSequence) && tries < TRIES => {}
+            answer => return answer.map(|_| spec),
         }
     }
 }
@@ -54,11 +47,11 @@ pub(crate) fn to_json(spec: &impl Serialize) -> Result<Value, Error> {
 mod tests {
     use super::*;
     use axum::extract::{Path, RawQuery};
-    use axum::http::StatusCode;
     use axum::routing::{get, post};
     use axum::{Json, Router};
     use model::{AccessRole, NodeSpec};
     use serde_json::json;
+    use server::http::HttpError;
     use std::future::ready;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -76,9 +69,11 @@ mod tests {
                 updated.store(8, Relaxed);
             }
             let newest = format!("version={}", updated.load(Relaxed));
-            ready(match id == "broken" || query != Some(newest) {
-                true => StatusCode::INTERNAL_SERVER_ERROR,
-                false => StatusCode::OK,
+            let failed = Error::internal("any words");
+            ready(match (id.as_str(), query == Some(newest)) {
+                ("broken", _) => Err(HttpError(failed)),
+                (_, false) => Err(HttpError(failed.because(Reason::OutOfSequence))),
+                (_, true) => Ok(()),
             })
         };
         let router = Router::new()
