@@ -4,6 +4,7 @@ use crate::credentials::Credentials;
 use crate::guesses::SignInThrottle;
 use crate::object::change;
 use crate::password;
+use crate::refusal::{Refusal, at};
 use crate::sessions::Sessions;
 use axum::http::{HeaderMap, header};
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, Timestamp};
@@ -124,21 +125,19 @@ impl Access {
         headers: &HeaderMap,
         from: IpAddr,
         form: NewPassword,
-    ) -> Result<bool, Error> {
+    ) -> Result<bool, Refusal> {
         // All users of a role share its password, so one of them could lock out the others.
         if self.role(headers).await? < AccessRole::Admin {
-            return Err(Error::Forbidden(
-                "Only administrators can change passwords.".to_owned(),
-            ));
+            return Err(Error::Forbidden("Only administrators can change passwords.".to_owned()).into());
         }
         let role = AccessRole::parse(&form.role)
             .ok_or_else(|| Error::Invalid(format!("Unknown role \"{}\".", form.role)))?;
         if form.new != form.again {
-            return Err(Error::Invalid("The new passwords do not match.".to_owned()));
+            return Err(at("again")(Error::invalid("The new passwords do not match.")));
         }
-        let (proven, _) = self.prove(form.password.reveal().clone(), from).await?;
-        if proven < AccessRole::Admin {
-            return Err(wrong());
+        let proven = self.prove(form.password.reveal().clone(), from).await;
+        if proven.map_err(at("password"))?.0 < AccessRole::Admin {
+            return Err(at("password")(wrong()));
         }
         let (known, working) = (
             self.credentials().await?,
@@ -153,7 +152,7 @@ impl Access {
             record
         });
         let record = record.await.map_err(|error| Error::Internal(error.to_string()))?;
-        let record = record.map_err(Error::Invalid)?;
+        let record = record.map_err(Error::Invalid).map_err(at("new"))?;
         let set = |spec: &mut ClusterSpec| {
             let labels = spec.labels.get_or_insert_default();
             labels.insert(password::label(role), record.clone());

@@ -210,7 +210,7 @@ async fn administrators_change_passwords_by_their_own() {
             "Only administrators",
         ),
     ] {
-        let refused = access.change_password(who, FROM, wrong).await.unwrap_err();
+        let refused = access.change_password(who, FROM, wrong).await.unwrap_err().error;
         assert!(refused.to_string().contains(said), "{refused}");
     }
     assert_eq!(*taken.lock().unwrap(), Value::Null);

@@ -16,6 +16,13 @@ pub(crate) struct Form {
     value: String,
 }
 
+impl Form {
+    /// The field at which mistakes are shown, if the form has one for text.
+    pub fn field(&self) -> Option<&'static str> {
+        (self.act == "image").then_some("value")
+    }
+}
+
 /// A change of a service's specification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SpecChange {

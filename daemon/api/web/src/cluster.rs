@@ -188,7 +188,7 @@ impl Observer {
             Ok(nodes) => nodes,
             Err(error) => {
                 return ClusterState {
-                    silence: Some(readable(error.to_string())),
+                    silence: Some(readable(error.to_string(), error.reason())),
                     ..state
                 };
             }
@@ -216,7 +216,7 @@ impl Observer {
             },
             // Otherwise the page would look as if nothing were running.
             (Err(error), _) | (_, Err(error)) => ClusterState {
-                silence: Some(readable(error.to_string())),
+                silence: Some(readable(error.to_string(), error.reason())),
                 ..state
             },
         }

@@ -42,7 +42,7 @@ pub(crate) async fn guard(request: Request, next: Next) -> Response {
     };
     let mut response = match taken {
         Ok(request) => next.run(request).await,
-        Err(error) => Refusal(error).into_response(),
+        Err(error) => Refusal::from(error).into_response(),
     };
     for (name, value) in HEADERS {
         response

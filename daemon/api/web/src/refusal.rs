@@ -1,46 +1,66 @@
-//! Errors as the page's script shows them.
+//! Errors as the page shows them.
 
 use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use model::errdefs::{Reason, without_grpc_prefixes};
 use server::Error;
 
-/// An error: its text alone.
-pub(crate) struct Refusal(pub Error);
+/// The response header with the name of the form field at which the script shows the error.
+const FIELD_HEADER: &str = "bramble-field";
+
+/// An error response for the page's script: the message as plain text.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Refusal {
+    pub error: Error,
+    /// The form field that has the mistake, if it is known.
+    pub field: Option<&'static str>,
+}
+
+/// Attributes an error to a form field.
+pub(crate) fn at(field: &'static str) -> impl Fn(Error) -> Refusal {
+    move |error| Refusal {
+        error,
+        field: Some(field),
+    }
+}
+
+/// Attributes an error to a form's only field, if the input is invalid or names something that does not exist.
+pub(crate) fn mistake(error: Error, field: Option<&'static str>) -> Refusal {
+    let field = field.filter(|_| matches!(error.kind(), Error::Invalid(_) | Error::NotFound(_)));
+    Refusal { error, field }
+}
 
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
-        Self(error)
+        Self { error, field: None }
     }
 }
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
-        let status = StatusCode::from_u16(self.0.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        (status, readable(self.0.to_string())).into_response()
+        let status = StatusCode::from_u16(self.error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let field = AppendHeaders(self.field.map(|field| (FIELD_HEADER, field)));
+        (
+            status,
+            field,
+            readable(self.error.to_string(), self.error.reason()),
+        )
+            .into_response()
     }
 }
 
-/// An error without what the docker command prints for programmers: the prefixes of gRPC, `rpc error: code = … desc = `, and a registry's
-/// code for "not found" behind these words. One about an image for other processors gets an explanation.
-pub(crate) fn readable(mut text: String) -> String {
-    const END: &str = " desc = ";
-    const NOT_FOUND: &str = ": manifest unknown: manifest unknown";
-    // The managers' words, and those of a board.
-    const OTHER_PLATFORM: [&str; 2] = ["unsupported platform on ", "no matching manifest for "];
-    while let Some(start) = text.find("rpc error: code = ")
-        && let Some(length) = text[start..].find(END)
-    {
-        text.replace_range(start..start + length + END.len(), "");
+/// A message without gRPC's prefixes and a registry's error code, and with advice if the reason calls for some.
+pub(crate) fn readable(text: String, reason: Option<Reason>) -> String {
+    let text = without_grpc_prefixes(text);
+    let text = text.trim_end_matches(": manifest unknown: manifest unknown");
+    match reason {
+        Some(Reason::UnsupportedPlatform) => {
+            format!(
+                "{text}. The image is not made for the boards' processors: a Raspberry Pi needs one for arm64."
+            )
+        }
+        _ => text.to_owned(),
     }
-    if text.ends_with(NOT_FOUND) {
-        text.truncate(text.len() - NOT_FOUND.len());
-    }
-    if OTHER_PLATFORM.iter().any(|words| text.contains(*words)) {
-        text.push_str(
-            ". The image is not made for the boards' processors: a Raspberry Pi needs one for arm64.",
-        );
-    }
-    text
 }
 
 #[cfg(test)]
@@ -48,25 +68,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_read_what_they_need_and_no_more() {
+    fn codes_for_programmers_are_removed() {
         for (text, shown) in [
             (
                 "rpc error: code = InvalidArgument desc = port '80' is taken",
                 "port '80' is taken",
             ),
-            ("creating a: rpc error: code = A desc = b", "creating a: b"),
             ("rpc error: code = A", "rpc error: code = A"),
             (
                 "manifest for nginx:9 not found: manifest unknown: manifest unknown",
                 "manifest for nginx:9 not found",
             ),
-            (
-                "no suitable node (unsupported platform on 2 nodes)",
-                "no suitable node (unsupported platform on 2 nodes). The image is not made for the boards' processors: a Raspberry Pi needs one \
-                 for arm64.",
-            ),
         ] {
-            assert_eq!(readable(text.to_owned()), shown);
+            assert_eq!(readable(text.to_owned(), None), shown);
         }
+    }
+
+    #[test]
+    fn the_response_names_the_field() {
+        let response = at("image")(Error::invalid("any words")).into_response();
+        assert_eq!(response.headers()[FIELD_HEADER], "image");
     }
 }

@@ -10,7 +10,7 @@ use crate::history::{self, Day, History};
 use crate::html;
 use crate::image;
 use crate::logs::{Frames, RAW};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, at, mistake};
 use crate::shell::{Shells, Size};
 use crate::stack::{self, Stacks};
 use crate::start::Start;
@@ -140,7 +140,9 @@ async fn authority(State(page): State<Arc<Page>>) -> Response {
     let kind = HeaderValue::from_static("application/x-x509-ca-cert");
     match certificate {
         Some(certificate) => ([(header::CONTENT_TYPE, kind)], certificate).into_response(),
-        None => Refusal(Error::NotFound("This board has no CA certificate.".to_owned())).into_response(),
+        None => {
+            Refusal::from(Error::NotFound("This board has no CA certificate.".to_owned())).into_response()
+        }
     }
 }
 
@@ -282,11 +284,13 @@ async fn act(
     Form(form): Form<actions::Form>,
 ) -> Result<String, Refusal> {
     let engine = page.engine.with_role(page.access.role(&headers).await?);
+    let field = form.field();
     // Spawned, so that the action completes if the browser disconnects.
     let done = tokio::spawn(async move { actions::act(&engine, &kind, &id, &form).await }).await;
     // Also after an error, which may have rolled something back.
     page.observer.note_change();
-    Ok(done.map_err(|error| Error::Internal(error.to_string()))??)
+    done.map_err(Error::internal)?
+        .map_err(|error| mistake(error, field))
 }
 
 /// Starts a service.
@@ -296,8 +300,11 @@ async fn start(
     Form(form): Form<Start>,
 ) -> Result<&'static str, Refusal> {
     let engine = page.engine.with_role(page.access.role(&headers).await?);
-    let spec = Some(form.spec(&image::find(&engine, &form.image).await?)?);
-    engine.ask(Method::POST, "/services/create", spec).await?;
+    let image = image::find(&engine, &form.image).await.map_err(at("image"))?;
+    let created = engine
+        .ask(Method::POST, "/services/create", Some(form.spec(&image)?))
+        .await;
+    created.map_err(Start::refusal)?;
     page.observer.note_change();
     Ok("It starts once the boards have pulled its image, which may take a few minutes.")
 }
@@ -341,7 +348,9 @@ async fn update(
 ) -> Result<Response, Refusal> {
     let role = page.access.role(&headers).await?;
     if form.act != "start" {
-        let plan = page.updates.check(role, &form.url).await?;
+        let field = Some("url").filter(|_| !form.url.trim().is_empty());
+        let plan = page.updates.check(role, &form.url).await;
+        let plan = plan.map_err(|error| mistake(error, field))?;
         return Ok(markup(html::update::plan(&plan)));
     }
     page.updates.start(role, &form.url, &form.version).await?;

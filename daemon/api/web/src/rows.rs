@@ -100,11 +100,14 @@ fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestam
             let age = now.as_second() - task.status.timestamp.as_second();
             task.is_wanted() || task.is_job() || age < RECENT
         };
-        let error = |task: &&Task| task.status.err.clone().filter(|error| !error.is_empty());
+        let error = |task: &&Task| {
+            let text = task.status.err.clone().filter(|error| !error.is_empty())?;
+            Some(readable(text, task.status.reason))
+        };
         let error = tasks.iter().rev().filter(recent).find_map(error);
         if let Some(error) = error {
             level = Level::Bad;
-            notes.push(readable(error));
+            notes.push(error);
         } else if let Some(doing) = tasks.iter().rev().find_map(|task| starting(task)) {
             level = Level::Quiet;
             if running.is_empty() {

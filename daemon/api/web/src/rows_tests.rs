@@ -110,19 +110,22 @@ fn a_service_may_name_its_page() {
 
 #[test]
 fn a_service_that_does_not_run_says_why() {
-    for (state_of_task, error, said) in [
+    for (state_of_task, error, reason, said) in [
         (
             "rejected",
             "No such image: nginx:1.27",
+            None,
             "No such image: nginx:1.27",
         ),
         (
             "pending",
-            "no suitable node (unsupported platform on 1 node)",
+            "any words",
+            Some("unsupported-platform"),
             "not made for the boards' processors",
         ),
     ] {
-        let tasks = json!([task("t1", "n1", state_of_task, error)]);
+        let mut tasks = json!([task("t1", "n1", state_of_task, error)]);
+        tasks[0]["Status"]["BrambleReason"] = json!(reason);
         let rows = services(&state(json!([service(0, 1)]), tasks), "h", Timestamp::UNIX_EPOCH);
         assert_eq!(
             (rows[0].level, rows[0].state.as_str()),

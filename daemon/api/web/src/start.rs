@@ -1,6 +1,8 @@
 //! Starting a service: a form becomes the specification that `docker service create` would send. Pure.
 
 use crate::image::Image;
+use crate::refusal::{Refusal, at};
+use model::errdefs::Reason;
 use model::{BindOptions, Mount};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -28,15 +30,18 @@ impl Start {
     ///
     /// # Errors
     /// If a field cannot be read.
-    pub fn spec(&self, image: &Image) -> Result<Value, Error> {
+    pub fn spec(&self, image: &Image) -> Result<Value, Refusal> {
         let copies = number(&self.copies, "number of replicas")?.unwrap_or(1);
         let (inside, outside) = (number(&self.inside, "port")?, number(&self.outside, "port")?);
         let port = inside.or(outside).map(|target| {
             json!({ "Protocol": "tcp", "TargetPort": target, "PublishedPort": outside.unwrap_or(target), "PublishMode": "ingress" })
         });
-        let mounts = lines(&self.volumes).map(mount).collect::<Result<Vec<_>, _>>()?;
+        let mounts = lines(&self.volumes).map(mount).collect::<Result<Vec<_>, _>>();
+        let mounts = mounts.map_err(at("volumes"))?;
         let variables = lines(&self.environment).map(variable);
-        let variables = variables.collect::<Result<Vec<_>, _>>()?;
+        let variables = variables
+            .collect::<Result<Vec<_>, _>>()
+            .map_err(at("environment"))?;
         // On another board its volumes would be empty.
         let labels = (!mounts.is_empty()).then(|| json!({ "bramble.volume_affinity": "true" }));
         Ok(json!({
@@ -54,6 +59,16 @@ impl Start {
             "Mode": { "Replicated": { "Replicas": copies } },
             "EndpointSpec": { "Ports": port.into_iter().collect::<Vec<_>>() },
         }))
+    }
+
+    /// Attributes the Engine API's error for the specification to a field.
+    pub fn refusal(error: Error) -> Refusal {
+        let field = match (error.reason(), error.kind()) {
+            (Some(Reason::InvalidName), _) | (_, Error::Conflict(_)) => Some("name"),
+            (Some(Reason::InvalidMount), _) => Some("volumes"),
+            _ => None,
+        };
+        Refusal { error, field }
     }
 }
 
@@ -169,7 +184,7 @@ mod tests {
                 environment: environment.to_owned(),
                 ..Start::default()
             };
-            form.spec(&Image::default()).unwrap_err().to_string()
+            form.spec(&Image::default()).unwrap_err().error.to_string()
         };
         let volume = refused("data:/data\ndata:x", "");
         assert!(
@@ -184,8 +199,23 @@ mod tests {
     #[test]
     fn what_is_no_number_is_named() {
         for wrong in [start("two", "", ""), start("", "99999", "")] {
-            let refused = wrong.spec(&Image::default());
+            let refused = wrong.spec(&Image::default()).map_err(|refusal| refusal.error);
             assert!(matches!(refused, Err(Error::Invalid(_))), "{wrong:?}");
         }
+    }
+
+    #[test]
+    fn the_field_follows_from_the_reason_whatever_the_message() {
+        let field = |error: Error| Start::refusal(error).field;
+        assert_eq!(field(Error::exists("any words")), Some("name"));
+        assert_eq!(
+            field(Error::invalid("any words").because(Reason::InvalidName)),
+            Some("name")
+        );
+        assert_eq!(
+            field(Error::invalid("any words").because(Reason::InvalidMount)),
+            Some("volumes")
+        );
+        assert_eq!(field(Error::invalid("name of a volume")), None);
     }
 }

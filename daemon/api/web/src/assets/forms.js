@@ -27,6 +27,7 @@ async function send(form, button) {
         if (bundle?.files[0] && button.value === "check") await upload(bundle);
         const answer = await ask(form.getAttribute("action"), { method: "POST", body });
         const text = await answer.text();
+        const field = answer.headers.get("Bramble-Field");
         const isMarkup = answer.headers.get("Content-Type")?.startsWith("text/html");
         // The user has opened something else, which stays open.
         if (!form.isConnected) return isMarkup ? undefined : report(text, answer.ok);
@@ -41,7 +42,7 @@ async function send(form, button) {
             // The button that had the focus is gone.
             plan.firstElementChild.tabIndex = -1;
             plan.firstElementChild.focus({ preventScroll: true });
-        } else if (answer.ok || !panel.open || !(await import("/mistakes.js")).pointOut(form, text)) {
+        } else if (answer.ok || !panel.open || !(await import("/mistakes.js")).pointOut(form, text, field)) {
             report(text, answer.ok);
         }
     } catch (error) {

@@ -1,13 +1,16 @@
 // Mistakes in forms, each shown where it is.
 
-/** Says what is wrong at the field that it is about: the one whose value or variable the text names, that knows its words, or the file. */
-export function pointOut(form, text) {
+/**
+ * Shows an error at the field that the response names. Errors of the docker command name none: they are shown at the field whose value or
+ * variable they quote, or else at the stack file.
+ */
+export function pointOut(form, text, name) {
     const fields = [...form.querySelectorAll("input:not([type=file], [type=hidden]), textarea")];
     const quoted = /['"]([^'"]+)['"]/.exec(text)?.[1];
     const field =
+        fields.find((one) => one.name === name) ??
         fields.findLast((one) => quoted && one.value.trim() === quoted) ??
         fields.find((one) => text.includes(`variable ${one.name} `)) ??
-        fields.find((one) => one.dataset.about && new RegExp(one.dataset.about).test(text)) ??
         fields.find((one) => one.name === "file");
     if (!field) return false;
     const note = document.createElement("span");
@@ -33,7 +36,7 @@ export function pointOut(form, text) {
 function select(field, text) {
     const lines = field.value.split("\n");
     let line = Number(/line (\d+)/.exec(text)?.[1] ?? 0) - 1;
-    const port = /port '(\d+)'/.exec(text)?.[1];
+    const port = /'(\d+)'/.exec(text)?.[1];
     if (port) line = lines.findIndex((one) => new RegExp(`\\b${port}\\b`).test(one));
     if (line < 0) {
         const keys = (/^\S*\.\S+/.exec(text)?.[0] ?? "").split(".").filter((key) => key && !/^\d+$/.test(key));

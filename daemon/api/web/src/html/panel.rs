@@ -127,7 +127,7 @@ fn change_image(to: &str, image: &str) -> Markup {
         form.line method="post" action=(to) {
             label {
                 "Image"
-                input name="value" value=(image.split('@').next().unwrap_or(image)) required data-about=(stack::IMAGE_ERRORS);
+                input name="value" value=(image.split('@').next().unwrap_or(image)) required;
             }
             button name="act" value="image" { "Update" }
         }

@@ -19,17 +19,15 @@ pub(super) fn panel() -> Markup {
             }
             label {
                 "Your current password"
-                input type="password" name="password" autocomplete="current-password" required
-                    data-about="^(Wrong password|Too many)";
+                input type="password" name="password" autocomplete="current-password" required;
             }
             label {
                 "New password"
-                input type="password" name="new" autocomplete="new-password" minlength=(MIN_LENGTH) required
-                    data-about="^(a password must|Another role)";
+                input type="password" name="new" autocomplete="new-password" minlength=(MIN_LENGTH) required;
             }
             label {
                 "Repeat the new password"
-                input type="password" name="again" autocomplete="new-password" required data-about="^The new passwords";
+                input type="password" name="again" autocomplete="new-password" required;
             }
             p.quiet { "Everyone who signed in with the old password has to sign in again." }
             button.first { "Change" }

@@ -8,9 +8,6 @@ use crate::stack::{self, Plan, Ready};
 use maud::{Markup, html};
 use model::{Availability, Node, NodeState, ServiceSpec};
 
-/// The beginnings of errors that are about an image.
-pub(super) const IMAGE_ERRORS: &str = "^(invalid (reference|image)|manifest |repository |pull access)";
-
 /// `id`: "service", "image", "stack", or the name of a ready service.
 pub(super) fn panel(state: &ClusterState, id: &str) -> Option<Markup> {
     match id {
@@ -46,20 +43,18 @@ fn image() -> Markup {
         form.fields method="post" action="/start" {
             label {
                 "Image"
-                input name="image" placeholder="nginx:1.27" autocapitalize="none" required data-about=(IMAGE_ERRORS);
+                input name="image" placeholder="nginx:1.27" autocapitalize="none" required;
             }
-            label { "Name" input name="name" data-about="^name" placeholder="automatic" autocapitalize="none"; }
+            label { "Name" input name="name" placeholder="automatic" autocapitalize="none"; }
             label { "Container port" input name="inside" inputmode="numeric" placeholder="80"; }
             label { "Published port, on every board" input name="outside" inputmode="numeric" placeholder="same as the container port"; }
             label {
                 "Volumes, on the board that runs the service, one per line"
-                textarea name="volumes" rows="2" placeholder="data:/var/lib/mysql" spellcheck="false" autocapitalize="none"
-                    data-about="volume|mount|destination" {}
+                textarea name="volumes" rows="2" placeholder="data:/var/lib/mysql" spellcheck="false" autocapitalize="none" {}
             }
             label {
                 "Environment variables, one per line"
-                textarea name="environment" rows="2" placeholder="TZ=Europe/London" spellcheck="false" autocapitalize="none"
-                    data-about="environment variable" {}
+                textarea name="environment" rows="2" placeholder="TZ=Europe/London" spellcheck="false" autocapitalize="none" {}
             }
             label { "Replicas" input type="number" name="copies" min="0" max="1000" value="1"; }
             button.first { "Start" }
@@ -72,7 +67,7 @@ fn file() -> Markup {
         (head("From a file", Level::Quiet, ""))
         form.fields method="post" action="/stack" {
             label { "Drop a stack or compose file here, or choose one" input type="file" accept=".yml,.yaml,text/yaml"; }
-            label { "Name" input name="name" autocapitalize="none" required data-about="stack name"; }
+            label { "Name" input name="name" autocapitalize="none" required; }
             label { "File" textarea name="file" rows="12" spellcheck="false" autocapitalize="none" required {} }
             button.first name="act" value="check" { "Check" }
             div data-plan {}

@@ -37,7 +37,7 @@ fn form() -> Markup {
         form.fields method="post" action="/update" data-again {
             p { "A bundle is a system image for your boards, built by " code { "image/bundle" } "." }
             label { "Bundle file (.raucb)" input type="file" accept=".raucb" data-upload="/update/bundle"; }
-            label { "Or the bundle's URL" input name="url" type="url" placeholder="https://…" data-about="^Choose a bundle|https?://"; }
+            label { "Or the bundle's URL" input name="url" type="url" placeholder="https://…"; }
             button.first name="act" value="check" { "Check" }
             div data-plan {}
         }

@@ -12,6 +12,7 @@ use axum::response::{IntoResponse as _, Response};
 use model::{Service, ServiceSpec};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use server::http::HttpError;
 use server::http::body::incoming;
 use server::http::read_list;
 use server::{Engine, Error};
@@ -96,10 +97,7 @@ impl DryRun {
             (&Method::POST, [kind, _, "update"]) => this.note(kind, true, request).await,
             _ => Err(Error::Forbidden("this is only a dry run".to_owned())),
         };
-        answer.unwrap_or_else(|error| {
-            let status = StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-            (status, Json(json!({ "message": error.to_string() }))).into_response()
-        })
+        answer.unwrap_or_else(|error| HttpError(error).into_response())
     }
 
     async fn note(&self, kind: &str, changes: bool, request: Request) -> Result<Response, Error> {
@@ -145,7 +143,7 @@ impl DryRun {
         let text = said["message"]
             .as_str()
             .or(warning)
-            .map(|text| readable(text.to_owned()));
+            .map(|text| readable(text.to_owned(), None));
         let new = text.filter(|text| !missing.contains(text));
         missing.extend(new);
         drop(missing);
