@@ -5,6 +5,7 @@ mod data;
 mod found;
 mod inventory;
 mod mixed;
+mod recorded;
 
 use std::{path::Path, process::Command};
 
@@ -25,17 +26,22 @@ use inventory::Inventory;
 
 /// The release whose clusters must go on with today's daemon.
 const RELEASED: &str = "1af505fb";
+/// Older releases. Their nodes don't work beside today's, but their stored state must open.
+const RECORDED: [&str; 1] = ["cbcde2f"];
 
 /// Update a cluster of an earlier commit to today's daemon, board by board and all at once
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cargo lab upgrade                       from the last release, as CI does\n  \
-    cargo lab upgrade --from HEAD~20        from an earlier commit; its daemon is built once and kept\n  \
+    cargo lab upgrade --from HEAD~20        from another commit; its daemon is built once and kept\n  \
     LAB_KEEP=1 cargo lab upgrade            the cluster stays up, also after a failure: cargo lab sh 1 --name upgrade")]
 pub struct Upgrade {
     /// The commit whose daemon founds the cluster
     #[arg(long, value_name = "REV", default_value = RELEASED)]
     from: String,
+    /// Only save a state folder that this daemon writes, in tests/lab/recorded
+    #[arg(long)]
+    record: bool,
 }
 
 /// Builds the daemon of the last release by a command that `run` runs. Gives false if this clone's history does not reach back to it.
@@ -56,6 +62,14 @@ impl Upgrade {
         let old = story.step(&format!("the daemon of {}", self.from), log, || {
             history::daemon_of(&self.from, |build| run(build).ok().map(drop))
         })?;
+        if self.record {
+            return recorded::record(&self.from, &old);
+        }
+        for revision in RECORDED {
+            story.step(&format!("state that {revision} wrote opens"), log, || {
+                recorded::opens(revision)
+            })?;
+        }
         let lab = Lab::owned(
             "upgrade",
             Options {

@@ -23,8 +23,7 @@ pub struct Data {
     page: String,
     /// The service's node.
     node: Value,
-    /// None if the old daemon has no backups.
-    backups: Option<Backups>,
+    backups: Backups,
 }
 
 struct Backups {
@@ -56,8 +55,7 @@ impl Data {
         let page = until(lab, board, READ, |page| !page.is_empty() && page != stale)?;
         let node = task(lab, None)?["NodeID"].clone();
         update("--constraint-rm node.hostname==board-3")?;
-        let has_backups = bramble(board, &["backup", "--help"]).success();
-        let backups = has_backups.then(|| Backups::make(lab)).transpose()?;
+        let backups = Backups::make(lab)?;
         Ok(Data { page, node, backups })
     }
 
@@ -81,10 +79,7 @@ impl Data {
         task(lab, Some(&before))?;
         docker(board, "service rm ballast")?;
         self.is_in_place(lab)?;
-        match &self.backups {
-            Some(backups) => backups.check(lab.board(2), &self.page),
-            None => Ok(()),
-        }
+        self.backups.check(lab.board(2), &self.page)
     }
 }
 

@@ -70,7 +70,7 @@ impl Inventory {
                 let name = volume["Name"]
                     .as_str()
                     .context("there is no name in the answer")?;
-                // Which twin has the plain name may change. Early releases list only the volumes of the board that is asked.
+                // Which twin has the plain name may change.
                 let name = name.rsplit('/').next().unwrap_or(name);
                 let home = volume["Status"]["Board"]
                     .as_str()
