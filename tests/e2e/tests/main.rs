@@ -53,6 +53,7 @@ mod page_stacks;
 mod page_update;
 mod prune;
 mod quickstart;
+mod reasons;
 mod registry;
 mod roles;
 mod secrets_configs;

@@ -4,7 +4,7 @@ use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
     containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
     networks, orchestration, page_address, page_lost, page_roles, page_shell, page_size, page_slow,
-    page_stacks, prune, quickstart, registry, secrets_configs, stacks, standalone,
+    page_stacks, prune, quickstart, reasons, registry, secrets_configs, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{manager_and_worker, part, script, until};
@@ -110,6 +110,8 @@ fn two_boards_answer_alike() -> Result<()> {
     part("containers", || {
         containers_of_all_boards::containers_are_shown_alike_on_all_boards(lab)
     })?;
+    clear(lab)?;
+    part("reasons of errors", || reasons::reasons_survive_forwarding(lab))?;
     clear(lab)?;
     part("a worker", || any_board::a_worker_answers_like_a_manager(lab))
 }

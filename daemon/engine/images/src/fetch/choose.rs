@@ -59,13 +59,13 @@ pub(super) async fn choose(fetch: &Fetch<'_>) -> Result<SourceImage, Error> {
             }
         }
     }
-    Err(Error::Because(
-        Reason::UnsupportedPlatform,
-        format!(
-            "no matching manifest for {} in the manifest list entries",
-            fetch.platform
-        ),
-    ))
+    Err(no_manifest(fetch.platform))
+}
+
+/// Docker's message, which the web page of 1af505fb reads.
+fn no_manifest(platform: &Platform) -> Error {
+    let text = format!("no matching manifest for {platform} in the manifest list entries");
+    Error::Because(Reason::UnsupportedPlatform, text)
 }
 
 fn chosen(
@@ -90,4 +90,19 @@ async fn runs(fetch: &Fetch<'_>, manifest: &ImageManifest) -> Result<bool, Error
         .await?;
     let config: Option<ImageConfig> = serde_json::from_slice(&config).ok();
     Ok(config.is_some_and(|config| rank(&config.platform(), fetch.platform).is_some()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_platform_has_its_reason_and_dockers_message() {
+        let error = no_manifest(&Platform::default());
+        assert_eq!(error.reason(), Some(Reason::UnsupportedPlatform));
+        assert!(
+            error.to_string().starts_with("no matching manifest for "),
+            "{error}"
+        );
+    }
 }
