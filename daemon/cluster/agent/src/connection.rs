@@ -68,6 +68,9 @@ pub async fn run(
         let trouble = Some(ended.message().to_owned());
         session_state.send_if_modified(|state| {
             let news = state.connected || state.trouble != trouble;
+            if state.connected || state.lost_at.is_none() {
+                state.lost_at = Some(Instant::now());
+            }
             state.connected = false;
             state.trouble = trouble;
             state.volume_names.clear();

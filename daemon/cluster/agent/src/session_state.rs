@@ -20,6 +20,8 @@ pub struct SessionState {
     pub volume_names: BTreeSet<String>,
     /// True while there is a session.
     pub connected: bool,
+    /// When the last session ended, or the first attempt at one failed.
+    pub lost_at: Option<tokio::time::Instant>,
     /// The reason why there is none.
     pub trouble: Option<String>,
 }

@@ -30,6 +30,7 @@ mod engine_fault;
 mod join_key;
 pub mod join_requests;
 mod joining;
+mod leader;
 pub mod life;
 pub mod listening;
 pub mod lock;

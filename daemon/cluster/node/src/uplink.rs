@@ -172,7 +172,7 @@ impl Uplink {
         // One that was removed while it was cut off takes itself for the leader still. Whoever else is asked says what has become of it.
         let store = node.store();
         let store = store.filter(|store| !is_removed(node.removed_manager.borrow().as_ref(), store));
-        let leader = store.and_then(|store| Some(store.status().borrow().leader.as_ref()?.to_string()));
+        let leader = store.and_then(|_| node.leader());
         let at = match &leader {
             // It needs no network to talk to itself.
             Some(leader) if leader == node.identity.borrow().node_id() => {
