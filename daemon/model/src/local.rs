@@ -1,11 +1,13 @@
 //! The containers and images of a board, as its runtime knows them. Not stored, not sent: the API renders them.
 
 use crate::{CreateRequest, Labels, Task, Timestamp};
+use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 /// The state of a container.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub enum LocalState {
     /// Made, never started.
     #[default]
@@ -129,7 +131,8 @@ pub struct LocalProbe {
 }
 
 /// Something mounted in a container.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
 pub struct LocalMount {
     /// `bind`, `volume` or `tmpfs`.
     pub kind: String,

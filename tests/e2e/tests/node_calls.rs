@@ -29,7 +29,7 @@ const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-const TABLE: [(&str, &str, &str); 23] = [
+const TABLE: [(&str, &str, &str); 22] = [
     ("Raft/Call", "+DDDRU", "-DD-RU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -41,7 +41,6 @@ const TABLE: [(&str, &str, &str); 23] = [
     ("Membership/Version", "++++++", "++++++"),
     ("Door/Pass", "++DDRU", "+---RU"),
     ("Door/Ready", "++DDRU", "----RU"),
-    ("Containers/Create", "++DDRU", "+---RU"),
     ("Containers/CreateOnce", "++DDRU", "+---RU"),
     ("Containers/Discard", "++DDRU", "----RU"),
     ("Containers/Status", "++DDRU", "+---RU"),

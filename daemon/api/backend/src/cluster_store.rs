@@ -11,6 +11,7 @@ use model::{
     Standalone, Task, VolumeDriver, VolumeId, container_id,
 };
 use server::Error;
+use server::peers::{Target, calls};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,9 +48,8 @@ fn containers_in(seen: &ClusterView, me: &str, wanted: Option<&str>) -> Vec<Clus
 impl Backend {
     async fn known_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>> {
         if self.is_worker() {
-            let known: Result<Vec<ClusterContainer>, Error> =
-                self.get_from_leader(&server::standalone_path(wanted)).await;
-            let mut known = known.ok()?;
+            let call = calls::standalone_containers(wanted);
+            let mut known = self.peers().call(Target::Leader, call).await.ok()?;
             for one in &mut known {
                 one.here = one.node.id.as_str() == self.node.identity.borrow().node_id();
             }
@@ -133,7 +133,7 @@ impl Cluster for Backend {
 
     async fn members(&self) -> Result<Vec<Node>, Error> {
         if self.is_worker() {
-            return self.get_from_leader("/nodes").await;
+            return self.peers().call(Target::Leader, calls::nodes()).await;
         }
         let seen = self.manager()?.seen();
         Ok(seen.view.nodes().map(|node| seen.node(node)).collect())

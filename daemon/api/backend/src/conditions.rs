@@ -1,14 +1,14 @@
 //! The list of conditions that every display shows: this board's own, and the leader's for the rest of the cluster.
 
 use crate::Backend;
-use crate::peers::Unready;
 use appliance::conditions::Source;
 use controlapi::conditions::{self, Unknown};
 use model::errdefs;
-use model::{CONDITIONS_ROUTE, Condition, ConditionKind, NodeId};
+use model::{Condition, ConditionKind, NodeId};
 use node::statedir::set_aside::{self, Reason};
 use node::{LocalNodeState, Node, neighbours};
 use server::Error;
+use server::peers::{Target, calls};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -83,12 +83,12 @@ impl Backend {
     }
 
     async fn ask_for_conditions(&self) -> Result<Vec<Condition>, Error> {
-        if self.is_worker() && matches!(self.leader_for_worker().await, Err(Unready::Refused)) {
+        if self.is_untrusted().await {
             return Ok(vec![Unknown::NotTrusted.condition()]);
         }
-        match self.get_from_leader(CONDITIONS_ROUTE).await {
+        match self.peers().call(Target::Leader, calls::conditions()).await {
             Err(Error::Because(errdefs::Reason::UnknownRoute, _)) => {
-                let nodes: Vec<model::Node> = self.get_from_leader("/nodes").await?;
+                let nodes = self.peers().call(Target::Leader, calls::nodes()).await?;
                 Ok(conditions::of_earlier_leader(&nodes))
             }
             answer => answer,

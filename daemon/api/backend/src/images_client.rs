@@ -122,14 +122,10 @@ impl Backend {
         boards
     }
 
-    /// The node that leads, as far as this one knows.
+    /// The leader as a source of images.
     pub(super) fn image_leader(&self) -> Option<Board> {
-        let leader = match self.node.store() {
-            Some(store) => store.status().borrow().leader.as_ref().map(ToString::to_string),
-            None => candidates::managers_by_id(&self.node).into_iter().next(),
-        };
-        leader.map(|node| Board {
-            node,
+        Some(Board {
+            node: self.node.leader()?,
             ..Board::default()
         })
     }

@@ -1,7 +1,7 @@
 //! The manager of this board, and the one that leads.
 
 use super::Backend;
-use super::peers::NOT_A_MANAGER;
+use super::peers::Unready;
 use manager::Manager;
 use node::LocalNodeState;
 use server::{Error, Place};
@@ -9,6 +9,10 @@ use server::{Error, Place};
 /// Swarm's words outside of a cluster.
 pub(super) const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this \
      node to swarm and try again.";
+
+/// Swarm's refusal on a worker.
+pub(super) const NOT_A_MANAGER: &str = "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. \
+     Please run this command on a manager node or promote the current node to a manager.";
 
 /// The reason why this board has no manager that answers.
 pub(super) enum NoManager {
@@ -58,36 +62,48 @@ impl Backend {
             })
     }
 
-    /// The manager that can answer for the cluster.
+    /// True if this node is a member that is not, and is not to become, a manager.
+    pub(super) fn is_worker(&self) -> bool {
+        matches!(self.manager(), Err(NoManager::Worker))
+    }
+
+    /// Where the leader is. During an election this waits for the result.
     pub(super) async fn find_leader(&self) -> Place {
         let manager = match self.manager() {
             Ok(manager) => manager,
-            Err(_) if self.is_worker() => return self.place_of_worker().await,
+            // Only the leader can tell whether it answers this worker.
+            Err(NoManager::Worker) => {
+                return match self.leader_channel().await {
+                    Ok(_) => Place::Elsewhere,
+                    // The session has not noticed the failure yet: the caller's retries wait for the next leader.
+                    Err(Unready::Silent(_)) if self.node.wait_for_leader().await.is_some() => {
+                        Place::Elsewhere
+                    }
+                    Err(unready) => Place::Nobody(unready.into()),
+                };
+            }
             Err(reason) => return Place::Nobody(reason.into()),
         };
-        let nobody = || {
-            let why = self.node.session_error();
-            let here = why
-                .map(|why| format!(" This board says: {why}."))
-                .unwrap_or_default();
-            Place::Nobody(Error::Unavailable(format!(
-                "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than \
-                 half of the managers are online (running tasks keep running meanwhile).{here}"
-            )))
-        };
-        match manager.store().wait_for_leader().await {
-            _ if manager.leads() => Place::Here,
-            Some(leader) if leader == *manager.node_id() => {
-                manager.store().wait_until_caught_up().await;
-                let standing = manager.store().status().borrow().clone();
-                match standing.leader {
-                    _ if standing.is_leader => Place::Here,
-                    Some(other) if other != leader => Place::Elsewhere,
-                    _ => nobody(),
-                }
-            }
-            Some(_) => Place::Elsewhere,
-            None => nobody(),
+        let me = manager.node_id().as_str();
+        if self.node.wait_for_leader().await.as_deref() == Some(me) {
+            manager.store().wait_until_caught_up().await;
         }
+        match self.node.leader() {
+            _ if manager.leads() => Place::Here,
+            Some(leader) if leader != me => Place::Elsewhere,
+            _ => Place::Nobody(self.no_leader()),
+        }
+    }
+
+    /// The error while no leader is known.
+    pub(super) fn no_leader(&self) -> Error {
+        let cause = self.node.session_error();
+        let cause = cause
+            .map(|cause| format!(" This board says: {cause}."))
+            .unwrap_or_default();
+        Error::Unavailable(format!(
+            "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the \
+             managers are online (running tasks keep running meanwhile).{cause}"
+        ))
     }
 }

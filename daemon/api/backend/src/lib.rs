@@ -6,10 +6,7 @@
 mod backups;
 mod cluster_store;
 mod conditions;
-mod containers_client;
-mod containers_server;
 mod facts;
-mod forwarded;
 mod hardware;
 mod images_client;
 mod images_server;
@@ -32,9 +29,8 @@ mod worker;
 pub use backups::{
     CLUSTER as CLUSTER_BACKUP, FORMATS as FORMATS_IN_BACKUP, REPLICATED as REPLICATED_IN_BACKUP,
 };
-pub use containers_server::ContainersService;
-pub use forwarded::ForwardedRequests;
 pub use images_server::ImagesService;
+pub use peers::{ContainersService, ForwardedRequests};
 
 use async_trait::async_trait;
 use controlapi::services::{ServiceRequest, SpecSource};
@@ -52,10 +48,10 @@ use node::LocalNodeState;
 use node::Node;
 use node::command::Command;
 use runtime::Runtime;
+use server::Error;
 use server::backend::{
     ContextRequest, Distribution, Facts, InitRequest, JoinRequest, NewContext, RegistryAuth, Rotate, Stream,
 };
-use server::{Error, Place};
 use services::asked;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -264,10 +260,6 @@ impl server::Backend for Backend {
 
     async fn ensure_store(&self) -> Result<(), Error> {
         self.ensure_local_store().await
-    }
-
-    async fn place(&self) -> Place {
-        self.find_leader().await
     }
 
     async fn cluster(&self) -> Result<Cluster, Error> {

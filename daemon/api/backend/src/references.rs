@@ -1,12 +1,13 @@
 //! The images and volumes that services refer to, as the leader knows them. A follower's store may be behind.
 
 use super::Backend;
-use containers::Cluster as _;
 use controlapi::node_images::references;
 use manager::Manager;
-use model::{Node, Service};
+use model::Node;
 use node::LocalNodeState;
 use rpc::proto::ReferencesCall;
+use rpc::proto::images_client::ImagesClient;
+use server::peers::{Target, calls};
 use server::{Error, Place};
 use spec::ServiceReferences;
 use std::time::Duration;
@@ -34,29 +35,22 @@ impl Backend {
     }
 
     async fn find_references(&self) -> Result<ServiceReferences, Error> {
-        match self.find_leader().await {
-            Place::Here => of_leader(&self.manager()?).await,
-            Place::Elsewhere => match self.ask_for_references().await {
-                Ok(references) => Ok(references),
-                // A leader of an earlier release lacks the call.
-                Err(_) => {
-                    let services: Vec<Service> = self.get_from_leader("/services").await?;
-                    let nodes = self.members().await?;
-                    let nodes: Vec<&Node> = nodes.iter().collect();
-                    Ok(ServiceReferences::of(&services, &nodes))
-                }
-            },
-            // The leader's Engine API is closed to a worker that is not trusted.
-            Place::Nobody(_) if self.is_worker() => self.ask_for_references().await,
-            Place::Nobody(error) => Err(error),
+        if self.is_untrusted().await {
+            return self.references_for_untrusted_worker().await;
         }
+        if self.find_leader().await == Place::Here {
+            return of_leader(&self.manager()?).await;
+        }
+        let services = self.peers().call(Target::Leader, calls::services()).await?;
+        let nodes = self.peers().call(Target::Leader, calls::nodes()).await?;
+        let nodes: Vec<&Node> = nodes.iter().collect();
+        Ok(ServiceReferences::of(&services, &nodes))
     }
 
-    async fn ask_for_references(&self) -> Result<ServiceReferences, Error> {
-        let leader = self.image_leader();
-        let leader = leader.ok_or_else(|| Error::Unavailable("no manager is known".to_owned()))?;
-        let client = self.images_of(&leader).await;
-        let mut client = client.map_err(|error| Error::Unavailable(error.to_string()))?;
+    /// The leader's Engine API is closed to such a worker. It may only use the protocol that distributes images.
+    async fn references_for_untrusted_worker(&self) -> Result<ServiceReferences, Error> {
+        let leader = self.node.leader().ok_or_else(|| self.no_leader())?;
+        let mut client = ImagesClient::new(self.channel("the leader", &leader).await?);
         let reply = client.references(ReferencesCall {}).await;
         let reply = reply.map_err(|status| Error::Unavailable(status.message().to_owned()))?;
         let reply = reply.into_inner();

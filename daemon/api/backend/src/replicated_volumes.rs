@@ -2,10 +2,10 @@
 
 use super::Backend;
 use super::leader::NoManager;
-use super::peers::Unready;
 use containers::volumes::ReplicatedVolumeState;
 use manager::ClusterView;
 use model::{ReplicatedVolume, VolumeDriver};
+use server::peers::{Target, calls};
 use std::collections::BTreeSet;
 
 /// All of them, as this manager knows them.
@@ -39,7 +39,11 @@ impl Backend {
         if let Some(seen) = own.as_ref().filter(|seen| leads || is_settled(seen)) {
             return volumes_in(seen);
         }
-        match self.get_from_leader(server::REPLICATED_VOLUMES).await {
+        match self
+            .peers()
+            .call(Target::Leader, calls::replicated_volumes())
+            .await
+        {
             Ok(all) => all,
             Err(error) => {
                 tracing::debug!(%error, "the leader does not tell of replicated volumes");
@@ -64,7 +68,7 @@ impl Backend {
         let manager = self.manager();
         let may_ask = match &manager {
             Err(NoManager::NotInSwarm) => false,
-            Err(NoManager::Worker) => !matches!(self.leader_for_worker().await, Err(Unready::Refused)),
+            Err(NoManager::Worker) => !self.is_untrusted().await,
             Ok(_) | Err(NoManager::NotOpen(_)) => true,
         };
         if !may_ask {
@@ -75,7 +79,11 @@ impl Backend {
                 let seen = manager.merged().await;
                 seen.map(|seen| volumes_in(&seen))
             }
-            _ => self.get_from_leader(server::REPLICATED_VOLUMES).await,
+            _ => {
+                self.peers()
+                    .call(Target::Leader, calls::replicated_volumes())
+                    .await
+            }
         };
         match all {
             Ok(all) => Some(all.into_iter().map(|one| one.volume.spec.name).collect()),

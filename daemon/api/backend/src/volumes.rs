@@ -1,7 +1,7 @@
 //! This board's volumes.
 
 use super::Backend;
-use super::peers::NOT_A_MANAGER;
+use super::leader::NOT_A_MANAGER;
 use async_trait::async_trait;
 use containers::volumes::NewVolume;
 use model::{REPLICATED, Volume};

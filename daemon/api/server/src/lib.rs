@@ -5,24 +5,19 @@
 //!
 //! ```text
 //!  socket → version prefix → role (roles) → this board ──→ handler → Backend, Containers
-//!                              └─ the leader (forward), or a container's board (container::proxy)
+//!                              └─ the leader, or a container's node (peers::proxy)
 //! ```
 
 pub mod backend;
 mod boards;
 mod builds;
-mod creations;
-mod earlier_release;
-mod engine_client;
 mod find;
-mod forward;
-mod forwarded;
 mod host_access;
 pub mod http;
 mod in_process;
-mod leader;
 mod membership;
 mod own_client;
+pub mod peers;
 mod refusal;
 mod registry_auth;
 pub mod roles;
@@ -30,23 +25,21 @@ mod routes;
 mod state;
 mod unconfirmed_images;
 
-pub use backend::{Backend, Place};
+pub use backend::Backend;
 pub use builds::Builds;
 pub use containers::volume_option;
 pub use in_process::Engine;
 pub use model::errdefs::Error;
 pub use own_client::is_own_client;
+pub use peers::Place;
+pub use registry_auth::registry_auth;
 pub use routes::backups::BACKUP_WORK;
-pub use routes::container::standalone_path;
 pub use routes::events;
 pub use routes::images::{RemovedImages, follow_removed_images, images_of};
-pub use routes::operations::{CHANGES, LOCAL_VOLUMES, OPERATIONS, STEPS};
+pub use routes::operations::OPERATIONS;
 pub use routes::version::{API_VERSION, MIN_API_VERSION};
-pub use routes::volumes::REPLICATED_VOLUMES;
 pub use routes::{answer, for_client, refusal, router, router_with};
 pub use state::containers_of;
-
-use registry_auth::registry_auth;
 
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@ use crate::backend::Backend;
 use crate::boards::ClusterBoards;
 use crate::builds::Builds;
 use crate::find::find;
+use crate::peers::PeerClient;
 use crate::unconfirmed_images::UnconfirmedImages;
 use containers::Containers;
 use containers::local::LocalContainers;
@@ -48,6 +49,11 @@ impl ApiState {
             unconfirmed_images: Arc::default(),
             requests: Arc::new(Semaphore::new(CONCURRENT)),
         }
+    }
+
+    /// The client for requests to other nodes.
+    pub fn peers(&self) -> PeerClient<'_> {
+        PeerClient(&*self.backend)
     }
 
     /// The node of this id or name, if it is another board than this one.

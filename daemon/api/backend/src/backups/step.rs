@@ -7,7 +7,7 @@ use crate::Backend;
 use backup::{Checked, Forgotten, Restored};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use containers::Cluster as _;
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::StreamExt as _;
 use model::{
     BackupStep, Hidden, Node, OperationId, Progress, Secret, StepOutput, backup_secret, size_in_words,
 };
@@ -15,11 +15,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use server::Error;
 use server::backend::backups::{BackupRequest, Backups as _};
-use tokio_util::codec::{FramedRead, LinesCodec};
-use tokio_util::io::StreamReader;
+use server::http::body;
+use server::peers::{Target, calls};
 
-/// Longest line of a board, in bytes.
-const MAX_LINE: usize = 1 << 20;
 /// Characters of a note or failure that an operation keeps.
 const MAX_TEXT: usize = 2000;
 
@@ -104,22 +102,22 @@ impl Backend {
         )));
         let answer = match node.filter(|node| !self.is_me(node)) {
             Some(node) => {
-                self.post_to_board(node, server::BACKUP_WORK, request.to_string().into())
+                self.peers()
+                    .call(Target::Node(node), calls::backup_work(&request))
                     .await
             }
             None => {
                 let request = BackupRequest::deserialize(request)
                     .map_err(|error| Error::Internal(error.to_string()))?;
-                Box::pin(self.work(request)).await
+                let answer = Box::pin(self.work(request)).await;
+                answer.map(|answer| body::lines(answer, calls::MAX_LINE))
             }
         };
-        let answer = answer.map_err(|error| match (error, step) {
+        let mut lines = answer.map_err(|error| match (error, step) {
             // A board of an earlier release has no queue.
             (Error::Conflict(busy), BackupStep::Save { .. }) => Error::Unavailable(busy),
             (error, _) => error,
         })?;
-        let answer = StreamReader::new(answer.map_err(std::io::Error::other));
-        let mut lines = FramedRead::new(answer, LinesCodec::new_with_max_length(MAX_LINE));
         let mut reading = Reading {
             board,
             step,

@@ -1,6 +1,5 @@
 //! The files of volumes that come to this board, or into a replicated volume.
 
-use super::once;
 use super::send::{THREAD_TIMEOUT, THREADS};
 use super::steps::StepContext;
 use crate::Backend;
@@ -13,6 +12,8 @@ use futures::StreamExt as _;
 use model::{Progress, StepOutput, Transfer};
 use server::Error;
 use server::backend::Stream;
+use server::http::body::once;
+use server::peers::{Target, calls};
 use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -155,7 +156,8 @@ impl Backend {
         match from.ok_or_else(|| Error::NotFound(format!("node {} not found", transfer.from)))? {
             from if self.is_me(&from) => self.send_changes(name, once(has)).await,
             from => {
-                self.post_to_board(&from, &format!("{}/{name}", server::CHANGES), has)
+                self.peers()
+                    .call(Target::Node(&from), calls::volume_changes(name, has))
                     .await
             }
         }

@@ -2,18 +2,17 @@
 
 use crate::Backend;
 use containers::Cluster as _;
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::StreamExt as _;
 use manager::Manager;
 use model::{Action, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations as _;
+use server::peers::{Target, calls};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use tokio_util::codec::{FramedRead, LinesCodec};
-use tokio_util::io::StreamReader;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -21,8 +20,6 @@ use tokio_util::task::AbortOnDropHandle;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A step fails when its attempts have been interrupted for so long. A board that is down ends its step sooner, by the plan.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
-/// Longest event of a board, in bytes.
-const MAX_EVENT: usize = 1 << 20;
 
 /// Runs steps whenever this board leads, until `shutdown`.
 pub(crate) async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
@@ -138,13 +135,10 @@ fn unknown_board() -> Error {
 }
 
 async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<Stream<StepEvent>, Error> {
-    let body = serde_json::to_vec(request).map_err(|error| Error::Internal(error.to_string()))?;
-    let answer = backend.post_to_board(node, server::STEPS, body.into()).await?;
-    let answer = StreamReader::new(answer.map_err(std::io::Error::other));
-    let lines = FramedRead::new(answer, LinesCodec::new_with_max_length(MAX_EVENT));
+    let call = calls::perform_step(request);
+    let lines = backend.peers().call(Target::Node(node), call).await?;
     Ok(Box::pin(lines.map(|line| {
-        let line = line.map_err(|error| error.to_string())?;
-        serde_json::from_str(&line).map_err(|error| error.to_string())
+        serde_json::from_str(&line?).map_err(|error| error.to_string())
     })))
 }
 

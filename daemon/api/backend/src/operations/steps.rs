@@ -10,6 +10,7 @@ use model::{Action, Operation, OperationId, OperationState, Progress, StepEvent,
 use runtime::Held;
 use server::Error;
 use server::backend::Stream;
+use server::peers::{Target, calls};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Mutex as AsyncMutex, watch};
@@ -219,7 +220,7 @@ impl Backend {
         match self.manager() {
             Ok(manager) if manager.leads() => Some(manager.merged().await.ok()?.operations()),
             _ if *self.node.state.borrow() == node::LocalNodeState::Inactive => Some(Vec::new()),
-            _ => self.get_from_leader(server::OPERATIONS).await.ok(),
+            _ => self.peers().call(Target::Leader, calls::operations()).await.ok(),
         }
     }
 

@@ -40,16 +40,10 @@ impl Containers {
                 placement.platforms = Some(platforms);
                 Ok(())
             }
-            Err(error) => match asked.filter(|asked| asked.has_image && asked.image.is_none()) {
-                Some(asked) => {
-                    new.constrain(format!("node.id=={}", asked.node));
-                    Ok(())
-                }
-                None => {
-                    tracing::debug!(image = name, %error, "no registry has the image of a new container");
-                    Err(Error::NotFound(format!("No such image: {}", familiar(name))))
-                }
-            },
+            Err(error) => {
+                tracing::debug!(image = name, %error, "no registry has the image of a new container");
+                Err(Error::NotFound(format!("No such image: {}", familiar(name))))
+            }
         }
     }
 

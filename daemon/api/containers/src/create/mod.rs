@@ -47,8 +47,7 @@ pub struct ContainerCreateConfig {
     pub platform: Option<Platform>,
     /// The board that was asked, if that is known.
     pub asked: Option<AskedBoard>,
-    /// Ids for its service, which gets the last one. A leader that went away may have begun it by any of the others. Empty from boards
-    /// of earlier releases.
+    /// One service id for each attempt at this request, the current attempt's last.
     pub services: Vec<ServiceId>,
 }
 
@@ -60,24 +59,16 @@ pub struct AskedBoard {
     pub node: String,
     /// The image that it has by the name in the request.
     pub image: Option<BoardImage>,
-    /// True if it has an image of that name; boards of an earlier release don't say which one that is.
-    pub has_image: bool,
 }
 
 /// A container that was created.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct CreatedContainer {
     /// Its id.
     pub id: String,
     /// Warnings for the user.
     pub warnings: Vec<String>,
-}
-
-/// Names of the volumes that a request mounts; none if it is wrong.
-pub fn volume_names(config: &CreateRequest) -> Vec<String> {
-    let new = NewContainer::read(config.clone(), "");
-    new.map(|new| new.spec.task_template.volumes().map(str::to_owned).collect())
-        .unwrap_or_default()
 }
 
 impl Containers {
@@ -157,11 +148,7 @@ impl Containers {
     pub async fn asked_board(&self, node: String, image: &str) -> AskedBoard {
         let image = tokio::time::timeout(OWN_IMAGE_TIMEOUT, self.boards.own().image(image)).await;
         let image = image.ok().and_then(Result::ok);
-        AskedBoard {
-            node,
-            has_image: image.is_some(),
-            image,
-        }
+        AskedBoard { node, image }
     }
 
     /// Waits a moment until this board knows a container that the leader has created, so that it can be asked about it at once.

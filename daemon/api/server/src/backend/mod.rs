@@ -5,7 +5,6 @@ mod distribution;
 mod facts;
 pub mod hardware;
 pub mod operations;
-mod peers;
 mod requests;
 pub mod updates;
 pub mod volumes;
@@ -13,10 +12,10 @@ pub mod volumes;
 pub use containers::Stream;
 pub use distribution::{Distribution, Fallback};
 pub use facts::{Facts, KernelLimits};
-pub use peers::{Peers, Unanswered};
 pub use requests::{ContextRequest, InitRequest, JoinRequest, NewContext, Rotate, UnlockRequest};
 
 use crate::Error;
+use crate::peers::Peers;
 use async_trait::async_trait;
 use backups::Backups;
 use exec::local::LocalRuntime;
@@ -35,17 +34,6 @@ use volumes::Volumes;
 /// Credentials for a registry: `X-Registry-Auth` as the docker command sends it.
 pub type RegistryAuth = Hidden<String>;
 
-/// The manager that can answer for the cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Place {
-    /// This manager leads.
-    Here,
-    /// Another manager leads: [`Peers::ask_leader`].
-    Elsewhere,
-    /// Nobody, and why.
-    Nobody(Error),
-}
-
 /// An image that users removed from all boards that were up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -59,7 +47,7 @@ pub struct RemovedImage {
     pub at: Timestamp,
 }
 
-/// Everything that the Engine API asks of the rest of the daemon. Methods below `place` are asked only where that is [`Place::Here`].
+/// Everything that the Engine API asks of the rest of the daemon. Only the leader answers the methods below `ensure_store`.
 #[async_trait]
 pub trait Backend: Peers + containers::Cluster {
     /// This board's containers and images.
@@ -113,8 +101,6 @@ pub trait Backend: Peers + containers::Cluster {
     fn in_swarm(&self) -> Result<(), Error>;
     /// Sees that a board outside of a swarm can have containers and networks. Others can anyway, or say themselves why not.
     async fn ensure_store(&self) -> Result<(), Error>;
-    /// The manager that can answer for the cluster. While managers elect a leader, this waits for it a moment.
-    async fn place(&self) -> Place;
 
     /// The cluster, with its join tokens.
     async fn cluster(&self) -> Result<Cluster, Error>;

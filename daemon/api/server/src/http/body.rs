@@ -4,15 +4,20 @@ use crate::http::HttpError;
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, header};
+use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use containers::Stream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use model::errdefs::Error;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
+use tokio_util::codec::{FramedRead, LinesCodec};
+use tokio_util::io::StreamReader;
 
 /// Largest body, in bytes: a service with its configs' references is a few KiB; swarmkit takes 1.5 MiB.
 pub const MAX_BODY: usize = 4 << 20;
+/// Largest answer that is parsed as a whole, in bytes.
+pub const MAX_ANSWER: usize = 16 << 20;
 /// For such a body to arrive. Uploads are streams, and may take any time.
 const BODY_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -68,6 +73,33 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
     }
 }
 
+/// The body of a request in Bramble's own JSON. Unlike in [`JsonBody`], names are case-sensitive.
+pub struct ExactJson<T>(pub T);
+
+impl<S: Sync, T: DeserializeOwned> FromRequest<S> for ExactJson<T> {
+    type Rejection = HttpError;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, HttpError> {
+        let (parts, body) = request.into_parts();
+        let value = serde_json::from_slice(&read(&parts.headers, body).await?);
+        Ok(Self(value.map_err(|error| {
+            Error::Invalid(format!("invalid JSON: {error}"))
+        })?))
+    }
+}
+
+/// A stream of one chunk.
+pub fn once(bytes: Bytes) -> Stream<Bytes> {
+    Box::pin(futures::stream::iter([Ok(bytes)]))
+}
+
+/// The lines of a stream, each of at most `limit` bytes.
+pub fn lines(body: Stream<Bytes>, limit: usize) -> Stream<String> {
+    let reader = StreamReader::new(body.map_err(std::io::Error::other));
+    let lines = FramedRead::new(reader, LinesCodec::new_with_max_length(limit));
+    Box::pin(lines.map_err(|error| error.to_string()))
+}
+
 /// A stream as a body; an error breaks it off.
 pub fn stream(stream: Stream<Bytes>) -> Body {
     Body::from_stream(stream.map(|piece| piece.map_err(std::io::Error::other)))
@@ -87,6 +119,24 @@ pub async fn whole(body: Stream<Bytes>, most: usize) -> Result<Bytes, Error> {
     };
     let all = body.try_fold(BytesMut::new(), add).await;
     all.map(BytesMut::freeze).map_err(Error::Unavailable)
+}
+
+/// Like [`whole`], and parses the JSON.
+///
+/// # Errors
+/// Those of [`whole`]; 500 if the JSON is no `T`.
+pub async fn whole_json<T: DeserializeOwned>(body: Stream<Bytes>, limit: usize) -> Result<T, Error> {
+    let content = whole(body, limit).await?;
+    serde_json::from_slice(&content)
+        .map_err(|error| Error::Internal(format!("invalid JSON in an answer: {error}")))
+}
+
+/// Parses an answer, so that a middleware can change it.
+///
+/// # Errors
+/// Those of [`whole_json`].
+pub async fn read_json<T: DeserializeOwned>(answer: Response) -> Result<T, Error> {
+    whole_json(incoming(answer.into_body()), MAX_ANSWER).await
 }
 
 /// A body as a stream.

@@ -21,17 +21,17 @@ pub(crate) mod usage;
 pub(crate) mod version;
 pub(crate) mod volumes;
 
+use crate::Error;
 use crate::backend::{Backend, Stream};
 use crate::builds::{Builds, NoBuilds};
-use crate::forward::forward_to_leader;
-use crate::forwarded::Forwarded;
 use crate::http::body::{incoming, stream};
 use crate::http::{HttpError, form, hijack, parse_uri};
 use crate::membership::{ensure_store, in_swarm};
+use crate::peers::proxy::forward_to_leader;
+use crate::peers::{Forwarded, IdempotencyKey};
 use crate::roles::{Client, HEADER};
 use crate::state::ApiState;
 use crate::unconfirmed_images;
-use crate::{Error, creations};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
@@ -100,7 +100,7 @@ pub fn for_client(router: Router, client: Client) -> Router {
 
 async fn identify(State(client): State<Client>, mut request: Request) -> Request {
     request.headers_mut().remove(HEADER);
-    request.headers_mut().remove(creations::HEADER);
+    IdempotencyKey::remove_from(request.headers_mut());
     request.extensions_mut().insert(client);
     request
 }

@@ -2,8 +2,8 @@
 //! Commands in containers have routes of their own (`container::on_node`), as they become streams.
 
 use crate::Error;
-use crate::engine_client::pass;
 use crate::http::{HttpError, parse_uri};
+use crate::peers::proxy;
 use crate::routes::{backups, hardware, operations, updates};
 use crate::state::ApiState;
 use axum::Router;
@@ -31,20 +31,21 @@ fn of_this_board() -> Router<ApiState> {
 }
 
 /// Has the node's board answer by the route of the same name below `/bramble/board`.
-async fn answer(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
+async fn answer(State(state): State<ApiState>, mut request: Request) -> Result<Response, HttpError> {
     let asked = request.uri().path_and_query().map_or("", |path| path.as_str());
     let (id, rest) = asked
         .strip_prefix("/bramble/nodes/")
         .and_then(|rest| rest.split_once('/'))
         .ok_or_else(Error::unknown_route)?;
-    let there = format!("/bramble/board/{rest}");
+    let there = parse_uri(&format!("/bramble/board/{rest}"))?;
     if let Some(node) = state.other_board(id).await? {
-        return Ok(pass(&*state.backend, &node, request, &there).await?);
+        *request.uri_mut() = there;
+        return Ok(proxy::to_node(&state, &node, request).await?);
     }
     let (parts, body) = request.into_parts();
     // Without what the router has noted of the first route.
     let mut here = Request::new(body);
-    *here.uri_mut() = parse_uri(&there)?;
+    *here.uri_mut() = there;
     (*here.method_mut(), *here.headers_mut()) = (parts.method, parts.headers);
     match of_this_board().with_state(state).oneshot(here).await {
         Ok(answer) => Ok(answer),

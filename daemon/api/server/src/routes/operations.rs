@@ -12,11 +12,11 @@
 //! | `POST /bramble/board/changes/{volume}` | what has changed in a volume of this board; boards ask each other |
 
 use crate::Error;
-use crate::forward::forward_to_leader;
-use crate::http::body::{self, incoming};
+use crate::http::body::{self, ExactJson, incoming};
 use crate::http::json_lines::lines;
 use crate::http::{HttpError, JsonList, Query};
 use crate::membership::ensure_store;
+use crate::peers::proxy::forward_to_leader;
 use crate::state::ApiState;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
@@ -26,8 +26,7 @@ use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use bytes::Bytes;
 use futures::StreamExt as _;
-use model::{LocalVolume, Operation};
-use serde::de::DeserializeOwned;
+use model::{LocalVolume, Operation, OperationSpec, StepRequest};
 
 /// The path of all operations.
 pub const OPERATIONS: &str = "/bramble/operations";
@@ -35,8 +34,6 @@ pub const OPERATIONS: &str = "/bramble/operations";
 pub const LOCAL_VOLUMES: &str = "/bramble/local-volumes";
 /// The path at which a board performs steps.
 pub const STEPS: &str = "/bramble/board/steps";
-/// The path below which a board sends the changes of its volumes.
-pub const CHANGES: &str = "/bramble/board/changes";
 
 pub(crate) fn routes_of_leader(state: &ApiState) -> Router<ApiState> {
     Router::new()
@@ -54,15 +51,8 @@ pub(crate) fn routes_of_leader(state: &ApiState) -> Router<ApiState> {
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route(STEPS, post(perform))
-        .route(&format!("{CHANGES}/{{volume}}"), post(changes))
+        .route("/bramble/board/changes/{volume}", post(changes))
         .route("/bramble/board/moves", post(earlier_move))
-}
-
-/// Reads a body exactly as `model` writes it: the names of variants are not matched in any case, as those of Docker's fields are.
-async fn read<T: DeserializeOwned>(request: Request) -> Result<T, Error> {
-    let (parts, body) = request.into_parts();
-    let body = body::read(&parts.headers, body).await?;
-    serde_json::from_slice(&body).map_err(|error| Error::Invalid(format!("invalid JSON: {error}")))
 }
 
 async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
@@ -91,9 +81,8 @@ async fn inspect(
 async fn create(
     State(state): State<ApiState>,
     Path(id): Path<String>,
-    request: Request,
+    ExactJson(spec): ExactJson<OperationSpec>,
 ) -> Result<StatusCode, HttpError> {
-    let spec = read(request).await?;
     state.backend.operations().create(&id.into(), &spec).await?;
     Ok(StatusCode::CREATED)
 }
@@ -123,8 +112,11 @@ async fn start_empty(State(state): State<ApiState>, query: Query) -> Result<Stat
     Ok(StatusCode::NO_CONTENT)
 }
 
-async fn perform(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
-    let events = state.backend.operations().perform(read(request).await?).await?;
+async fn perform(
+    State(state): State<ApiState>,
+    ExactJson(step): ExactJson<StepRequest>,
+) -> Result<Response, HttpError> {
+    let events = state.backend.operations().perform(step).await?;
     let line = |event| serde_json::to_string(&event).map_err(|error| error.to_string());
     let events = events.map(move |event| Ok(Bytes::from(line(event?)? + "\n")));
     Ok(lines(Box::pin(events)))

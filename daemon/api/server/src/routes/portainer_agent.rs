@@ -1,7 +1,7 @@
 //! Lists for Portainer's agent. It runs on each board, and puts the lists of all boards together. If each board listed the whole cluster,
 //! every container would be there once for each board.
 
-use crate::forwarded::Forwarded;
+use crate::peers::Forwarded;
 use axum::extract::Request;
 use axum::http::Method;
 use axum::middleware::Next;

@@ -1,8 +1,7 @@
 //! `GET /system/df`: what images, containers and volumes of all boards take.
 
-use crate::engine_client::ask_others;
-use crate::forwarded::Forwarded;
 use crate::http::{HttpError, Query};
+use crate::peers::{Forwarded, calls};
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::{images, volumes};
 use crate::state::ApiState;
@@ -57,8 +56,11 @@ pub(crate) async fn disk_usage(
         shown["Containers"] = lines.into();
     }
     if forwarded.is_none() && (wanted("image") || wanted("container")) {
-        let path = "/system/df?type=image&type=container";
-        for (node, answer) in ask_others::<Value>(&*state.backend, "GET", path, TIMEOUT).await {
+        for (node, answer) in state
+            .peers()
+            .call_all(|_| true, calls::disk_usage(), TIMEOUT)
+            .await
+        {
             let other = answer.unwrap_or_default();
             // As in `docker images`.
             if wanted("image") && node.is_trusted() {

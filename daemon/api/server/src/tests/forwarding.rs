@@ -2,9 +2,8 @@
 
 use super::asked;
 use super::mock_backend::{MockBackend, ask_backend};
-use crate::engine_client::change_at_leader;
+use crate::peers::{PeerClient, Target, calls};
 use crate::{Error, Place};
-use bytes::Bytes;
 use std::future::ready;
 use std::sync::Arc;
 
@@ -23,7 +22,6 @@ async fn a_standalone_containers_own_board_is_asked_or_the_leader() {
     for (method, path) in [
         ("DELETE", "/containers/c1?force=1"),
         ("POST", "/containers/c1/rename?name=c2"),
-        ("POST", "/containers/create?name=c3"),
     ] {
         assert_eq!(asked(mock_backend.clone(), method, path).await.0, 207);
         let forwarded = mock_backend.forwarded.lock().unwrap().pop();
@@ -61,14 +59,14 @@ async fn a_request_waits_for_the_next_leader_unless_it_could_take_effect_twice()
     let named = "{\"Name\":\"new\"}";
     for (method, path, body, unanswered, status, tries) in [
         ("POST", "/services/create", "{}", vec![true, true], 207, 3),
-        // An earlier release would make a second one, with another name.
+        // Without a name the key does not cover every kind of object.
         ("POST", "/services/create", "{}", vec![false], 503, 1),
         ("POST", "/services/create", named, vec![false], 207, 2),
         ("POST", "/networks/create", named, vec![false], 207, 2),
         ("POST", "/services/web/update", named, vec![false], 503, 1),
         ("GET", "/nodes", "", vec![false, true], 207, 3),
         ("DELETE", "/services/web", "", vec![false], 207, 2),
-        ("GET", "/nodes", "", vec![true; 1000], 503, 101),
+        ("GET", "/nodes", "", vec![true; 1000], 503, 29),
     ] {
         let mock_backend = Arc::new(MockBackend::default());
         *mock_backend.place.lock().unwrap() = Some(Place::Elsewhere);
@@ -80,6 +78,14 @@ async fn a_request_waits_for_the_next_leader_unless_it_could_take_effect_twice()
             "{method} {path}"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_daemons_own_requests_follow_a_failover() {
+    let [follower, _] = follower_of(Some(Place::Here));
+    *follower.unanswered.lock().unwrap() = vec![false, true];
+    let nodes = PeerClient(&*follower).call(Target::Leader, calls::nodes()).await;
+    assert!(nodes.unwrap().iter().any(|node| node.id.as_str() == "n1234"));
 }
 
 #[tokio::test]
@@ -109,8 +115,9 @@ async fn a_board_that_is_elected_does_what_it_asked_the_leader_for() {
             leads_next: true,
             ..MockBackend::default()
         };
-        let path = "/bramble/volumes/db";
-        let removed = change_at_leader(&mock_backend, "DELETE", path, Bytes::new(), || ready(here)).await;
+        let mut call = calls::remove_replicated_volume("db");
+        let here = |_| ready(here.clone());
+        let removed = PeerClient(&mock_backend).call_leader_or(&mut call, here).await;
         assert_eq!(removed, expected);
     }
 }

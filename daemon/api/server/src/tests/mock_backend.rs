@@ -14,16 +14,12 @@ use crate::{Backend, Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
 use cluster::node;
-use containers::CreatedContainer;
 use exec::local::LocalRuntime;
 use futures::StreamExt as _;
 use model::*;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
-
-/// A leader's answer to the creation of a container.
-pub(crate) type Creation = Result<Result<CreatedContainer, Error>, Unanswered>;
 
 /// A cluster of one node and one service, with one container on this board.
 #[derive(Default)]
@@ -37,19 +33,14 @@ pub(crate) struct MockBackend {
     pub unanswered: Mutex<Vec<bool>>,
     /// True if this board is elected when the leader does not answer.
     pub leads_next: bool,
-    /// The leaders' answers to creations of containers, the last one first; none from one that goes on and on. Without any, the leader has
-    /// an earlier release.
-    pub creations: Mutex<Vec<Option<Creation>>>,
-    /// The ids by which leaders were asked for containers.
-    pub begun: watch::Sender<Vec<Vec<ServiceId>>>,
-    /// The ids by which the leader was last asked to discard some.
-    pub discarded: watch::Sender<Vec<ServiceId>>,
+    /// True if the leader never answers the next request.
+    pub leader_hangs: AtomicBool,
+    /// All requests to the leader.
+    pub sent: watch::Sender<Vec<http::Request<Bytes>>>,
     /// True of a board that is no manager.
     pub worker: bool,
     /// True if the other board is a worker that is not trusted.
     pub other_untrusted: bool,
-    /// True once a leader was found. Until then a worker knows no containers of other boards.
-    pub leader_found: AtomicBool,
     /// True of a board that is in no swarm and has containers.
     pub standalone: bool,
     /// Counts the questions for the other board's images.
@@ -153,12 +144,6 @@ impl Backend for MockBackend {
     }
     async fn ensure_store(&self) -> Result<(), Error> {
         Ok(())
-    }
-    async fn place(&self) -> Place {
-        let place = self.place.lock().unwrap().clone().unwrap_or(Place::Here);
-        self.leader_found
-            .fetch_or(place == Place::Elsewhere, Ordering::Relaxed);
-        place
     }
     async fn cluster(&self) -> Result<Cluster, Error> {
         Ok(Cluster::default())

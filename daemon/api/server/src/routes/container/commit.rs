@@ -1,8 +1,8 @@
 //! `docker commit`
 
 use crate::Error;
-use crate::engine_client;
 use crate::http::{HttpError, Query, body};
+use crate::peers::proxy;
 use crate::routes::images;
 use crate::state::ApiState;
 use axum::Json;
@@ -72,11 +72,11 @@ fn name(query: &Query) -> Option<String> {
 /// Commits a container of a worker that is not trusted. Names on that board don't count, so this board copies the image and names it.
 pub(super) async fn on_untrusted(state: &ApiState, node: &Node, request: Request) -> Result<Response, Error> {
     let name = name(&Query::read(request.uri().query()));
-    let answer = super::proxy::pass(state, node, request).await?;
+    let answer = proxy::to_node(state, node, request).await?;
     if !answer.status().is_success() {
         return Ok(answer);
     }
-    let made: Value = engine_client::read(answer.map(body::incoming)).await?;
+    let made: Value = body::read_json(answer).await?;
     // Anything but an id would be pulled as a name.
     let is_id = |id: &&str| {
         id.strip_prefix("sha256:")

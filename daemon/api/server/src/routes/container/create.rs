@@ -1,52 +1,109 @@
-//! `POST /containers/create`
+//! `POST /containers/create`, and the leader's routes behind it.
+//!
+//! The node that the client asks has the leader create the container, and follows failovers. It also cleans up: after an error, or if the
+//! client disconnects, no container is left.
 
-use super::creation;
-use crate::backend::Place;
-use crate::forwarded::Forwarded;
-use crate::http::{HttpError, body, query};
+use crate::backend::RegistryAuth;
+use crate::http::body::{self, ExactJson};
+use crate::http::{HttpError, query};
+use crate::peers::{IdempotencyKey, calls};
 use crate::routes::images;
 use crate::state::ApiState;
-use crate::{Error, earlier_release, registry_auth};
+use crate::{Error, registry_auth};
+use axum::Json;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
-use axum::{Extension, Json};
-use containers::ContainerCreateConfig;
-use model::{CreateRequest, EndpointSettings};
-use serde_json::json;
+use axum::http::{HeaderMap, StatusCode};
+use containers::{ContainerCreateConfig, CreatedContainer};
+use model::{CreateRequest, EndpointSettings, ServiceId};
+use tokio::sync::oneshot;
 
-/// `POST /containers/create`: the leader creates the container, whichever board is asked.
+/// `POST /containers/create`
 pub(super) async fn create(
     State(state): State<ApiState>,
-    forwarded: Option<Extension<Forwarded>>,
     request: Request,
-) -> Result<Response, HttpError> {
+) -> Result<(StatusCode, Json<CreatedContainer>), HttpError> {
     let (parts, content) = request.into_parts();
-    let content = body::read(&parts.headers, content).await?;
-    let query = query(&parts.uri);
-    let mut config: CreateRequest = body::json(&content)?;
+    let mut config: CreateRequest = body::json(&body::read(&parts.headers, content).await?)?;
     let endpoints = config.networking_config.endpoints_config.values_mut();
     endpoints.flatten().for_each(EndpointSettings::forget_usual_mac);
-    let create = ContainerCreateConfig {
+    let (query, node) = (query(&parts.uri), state.backend.facts().await.node_id);
+    let config = ContainerCreateConfig {
         name: query.text("name").unwrap_or_default().to_owned(),
         platform: images::platform(&query)?,
-        asked: match forwarded {
-            Some(_) => earlier_release::asked_board(&parts.headers),
-            None => {
-                let node = state.backend.facts().await.node_id;
-                Some(state.containers.asked_board(node, &config.image).await)
-            }
-        },
+        asked: Some(state.containers.asked_board(node, &config.image).await),
         config,
         services: Vec::new(),
     };
-    let auth = registry_auth(&parts.headers);
-    let created = match creation::create(&state, create.clone(), auth).await {
-        Err(Error::Unimplemented(_)) if state.backend.place().await == Place::Elsewhere => {
-            return Ok(earlier_release::create(&state, parts, content, &create).await?);
-        }
-        created => created?,
+    // A task of its own, as the clean-up outlives the client's connection.
+    let (reply, created) = oneshot::channel();
+    tokio::spawn(create_and_clean_up(
+        state,
+        config,
+        registry_auth(&parts.headers),
+        reply,
+    ));
+    let stopping = |_| Error::Unavailable("this board's daemon is stopping".to_owned());
+    Ok((StatusCode::CREATED, Json(created.await.map_err(stopping)??)))
+}
+
+async fn create_and_clean_up(
+    state: ApiState,
+    config: ContainerCreateConfig,
+    auth: Option<RegistryAuth>,
+    mut reply: oneshot::Sender<Result<CreatedContainer, Error>>,
+) {
+    let mut call = calls::create_container(&config, auth.as_ref());
+    let creation = async {
+        let here = |key| create_here(&state, config.clone(), auth.clone(), key);
+        let created = state.peers().call_leader_or(&mut call, here).await?;
+        state.containers.wait_for(&created.id).await;
+        Ok::<_, Error>(created)
     };
-    let body = json!({ "Id": created.id, "Warnings": created.warnings });
-    Ok((StatusCode::CREATED, Json(body)).into_response())
+    let created = tokio::select! {
+        created = creation => Some(created),
+        () = reply.closed() => None,
+    };
+    let mut abandoned = call.key().attempt_ids();
+    let is_in_doubt = matches!(&created, Some(Err(error)) if error.status() == 503);
+    if created.is_some_and(|created| reply.send(created).is_ok()) && !is_in_doubt {
+        // The client has the last attempt's container, or the leader refused it and left nothing.
+        abandoned.pop();
+    }
+    // An earlier attempt may have gone on, on a leader that only this node could not reach.
+    if !abandoned.is_empty() {
+        let here = |_| state.backend.discard_containers(&abandoned);
+        let mut call = calls::discard_containers(&abandoned);
+        if let Err(error) = state.peers().call_leader_or(&mut call, here).await {
+            tracing::warn!(%error, "failed to remove an abandoned container; docker ps -a shows whether it is left");
+        }
+    }
+}
+
+async fn create_here(
+    state: &ApiState,
+    mut config: ContainerCreateConfig,
+    auth: Option<RegistryAuth>,
+    key: IdempotencyKey,
+) -> Result<CreatedContainer, Error> {
+    config.services = key.attempt_ids();
+    Box::pin(state.containers.create(config, auth)).await
+}
+
+/// Answers [`calls::create_container`].
+pub(super) async fn create_for_node(
+    State(state): State<ApiState>,
+    headers: HeaderMap,
+    ExactJson(config): ExactJson<ContainerCreateConfig>,
+) -> Result<Json<CreatedContainer>, HttpError> {
+    let (auth, key) = (registry_auth(&headers), IdempotencyKey::of(&headers));
+    Ok(Json(create_here(&state, config, auth, key).await?))
+}
+
+/// Answers [`calls::discard_containers`].
+pub(super) async fn discard(
+    State(state): State<ApiState>,
+    ExactJson(services): ExactJson<Vec<ServiceId>>,
+) -> Result<StatusCode, HttpError> {
+    state.backend.discard_containers(&services).await?;
+    Ok(StatusCode::NO_CONTENT)
 }

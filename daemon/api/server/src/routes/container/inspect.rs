@@ -1,7 +1,6 @@
 //! `GET /containers/{id}/json`
 
-use crate::engine_client;
-use crate::http::body::incoming;
+use crate::http::body;
 use crate::http::{HttpError, Query};
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::version::ClientVersion;
@@ -57,7 +56,7 @@ pub(super) async fn for_older_clients(
     if client_version >= ALIASES_ARE_GIVEN || !answer.status().is_success() {
         return answer;
     }
-    match engine_client::read(answer.map(incoming)).await {
+    match body::read_json(answer).await {
         Ok(shown) => Json(with_short_id(shown)).into_response(),
         Err(error) => HttpError(error).into_response(),
     }

@@ -1,9 +1,8 @@
 //! `GET /containers/json`
 
 use super::others::{name_board, of_others};
-use crate::Place;
-use crate::forwarded::Forwarded;
 use crate::http::{HttpError, JsonList, Query};
+use crate::peers::Forwarded;
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::images;
 use crate::state::ApiState;
@@ -27,7 +26,7 @@ pub(super) async fn list(
         query.text("limit"),
     )?;
     let known = match forwarded {
-        None => of_cluster(&state).await,
+        None => state.containers.list().await,
         Some(_) => None,
     };
     let others = match &known {
@@ -66,16 +65,6 @@ pub(super) async fn list(
         all.truncate(options.limit.unwrap_or(usize::MAX));
     }
     Ok(JsonList(all))
-}
-
-/// Standalone containers of the cluster. A worker waits a moment while managers elect a leader: without one it knows none of other boards, and
-/// they would seem lost.
-async fn of_cluster(state: &ApiState) -> Option<Vec<ClusterContainer>> {
-    let known = state.containers.list().await;
-    if known.is_none() && state.backend.asks_leader() && state.backend.place().await == Place::Elsewhere {
-        return state.containers.list().await;
-    }
-    known
 }
 
 fn by_id(known: &[ClusterContainer]) -> HashMap<&str, &ClusterContainer> {

@@ -13,9 +13,9 @@ mod archive;
 mod attach;
 mod commit;
 mod create;
-mod creation;
 mod exec;
 mod extract;
+mod for_nodes;
 mod inspect;
 mod list;
 mod on_node;
@@ -24,12 +24,10 @@ mod proxy;
 mod remove;
 mod stats;
 mod update;
-mod workers;
 
-pub use workers::standalone_path;
-
-use crate::forward::{forward_if_led, forward_to_leader};
 use crate::membership::ensure_store;
+use crate::peers::calls;
+use crate::peers::proxy::{forward_if_led, forward_to_leader};
 use crate::state::ApiState;
 use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state as layer};
@@ -40,8 +38,10 @@ pub(crate) fn routes(state: &ApiState) -> Router<ApiState> {
     let creation = Router::new()
         .route("/containers/create", post(create::create))
         .layer(layer(state.clone(), ensure_store));
-    let for_workers = Router::new()
-        .route(workers::PATH, get(workers::list))
+    let of_leader = Router::new()
+        .route("/bramble/containers", get(for_nodes::list))
+        .route(calls::CREATE_CONTAINER, post(create::create_for_node))
+        .route(calls::DISCARD_CONTAINERS, post(create::discard))
         .layer(layer(state.clone(), forward_to_leader))
         .layer(layer(state.clone(), ensure_store));
     let pruning = Router::new()
@@ -58,7 +58,8 @@ pub(crate) fn routes(state: &ApiState) -> Router<ApiState> {
         .layer(from_fn(inspect::for_older_clients));
     let of_board = of_board().layer(layer(state.clone(), proxy::to_its_board));
     creation
-        .merge(for_workers)
+        .merge(of_leader)
+        .route(calls::CONTAINER_STATUS, get(for_nodes::status))
         .merge(pruning)
         .merge(changes)
         .merge(on_node::routes(state))

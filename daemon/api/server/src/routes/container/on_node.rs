@@ -2,9 +2,9 @@
 //! only its own board knows. Docker has no such routes.
 
 use super::exec;
-use super::proxy::pass;
 use crate::http::body::JsonBody;
 use crate::http::{HttpError, parse_uri};
+use crate::peers::proxy;
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Path, Request, State};
@@ -48,5 +48,5 @@ async fn to_node(
     };
     let path = request.uri().path().splitn(5, '/').nth(4).unwrap_or_default();
     *request.uri_mut() = parse_uri(&format!("/{path}"))?;
-    Ok(pass(&state, &node, request).await?)
+    Ok(proxy::to_node(&state, &node, request).await?)
 }

@@ -1,13 +1,14 @@
 //! Containers of other boards in `docker ps`.
 
 use crate::Error;
-use crate::engine_client::get_list;
 use crate::http::Query;
+use crate::peers::Target;
+use crate::peers::calls::{self, ContainerQuery};
 use crate::state::ApiState;
 use containers::ClusterContainer;
 use futures::future::join_all;
 use model::{LocalContainer, LocalState, Node, NodeState};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
@@ -41,16 +42,15 @@ pub(super) async fn of_others(
     known: &[ClusterContainer],
     query: &Query,
 ) -> Result<Others, Error> {
-    let Some(path) = path(query)? else {
+    let Some(query) = query_for_others(query)? else {
         return Ok(Others::default());
     };
     let mut boards: BTreeMap<&str, Vec<&ClusterContainer>> = BTreeMap::new();
     for one in known.iter().filter(|one| !one.here) {
         boards.entry(one.node.id.as_str()).or_default().push(one);
     }
-    let sizes = query.flag("size");
     let asked = boards.into_values().map(|there| {
-        let (path, patience) = (path.as_str(), patience(there.len(), sizes));
+        let (query, patience) = (&query, patience(there.len(), query.size));
         let most = there.len().saturating_mul(MAX_CONTAINER).max(MIN_LIST_LIMIT);
         async move {
             let Some(first) = there.first() else {
@@ -58,7 +58,7 @@ pub(super) async fn of_others(
             };
             if first.node.status.state != NodeState::Down
                 && let Ok(Ok(shown)) =
-                    tokio::time::timeout(patience, listed(state, &first.node, path, most)).await
+                    tokio::time::timeout(patience, listed(state, &first.node, query, most)).await
             {
                 return Others {
                     shown,
@@ -88,8 +88,17 @@ fn patience(containers: usize, sizes: bool) -> Duration {
     TIMEOUT + each.saturating_mul(u32::try_from(containers).unwrap_or(u32::MAX))
 }
 
-async fn listed(state: &ApiState, node: &Node, path: &str, most: usize) -> Result<Vec<Value>, Error> {
-    match get_list(&*state.backend, node, path, most).await {
+async fn listed(
+    state: &ApiState,
+    node: &Node,
+    query: &ContainerQuery,
+    most: usize,
+) -> Result<Vec<Value>, Error> {
+    match state
+        .peers()
+        .call(Target::Node(node), calls::containers(query, most))
+        .await
+    {
         // The query names a container that is not there: nothing of that board fits.
         Err(Error::NotFound(_)) => Ok(Vec::new()),
         answer => answer,
@@ -107,7 +116,7 @@ fn unreachable(container: &ClusterContainer) -> LocalContainer {
 }
 
 /// The same query for standalone containers only; none if it is for tasks'.
-fn path(query: &Query) -> Result<Option<String>, Error> {
+fn query_for_others(query: &Query) -> Result<Option<ContainerQuery>, Error> {
     let mut filters: Map<String, Value> = match query.text("filters") {
         None | Some("null") => Map::new(),
         Some(text) => {
@@ -122,24 +131,18 @@ fn path(query: &Query) -> Result<Option<String>, Error> {
     if filters.get("is-task").is_some_and(asks) {
         return Ok(None);
     }
-    filters.insert("is-task".to_owned(), json!(["false"]));
     // These may name a container that only the asking board finds: it chooses from all of them.
     let by_time = [filters.remove("since"), filters.remove("before")];
     let by_time = by_time.iter().any(Option::is_some);
-    let limited = |limit: &&str| limit.parse::<i64>().is_ok_and(|limit| limit > 0);
-    let limit = query.text("limit").filter(limited);
-    // With a limit, containers that have ended are listed too, as with Docker.
-    let all = query.flag("all") || limit.is_some();
-    let mut path = form_urlencoded::Serializer::new("/containers/json?".to_owned());
-    for (key, value) in [
-        ("all", all.then_some("1")),
-        ("limit", limit.filter(|_| !by_time)),
-        ("size", query.text("size")),
-    ] {
-        path.extend_pairs(value.map(|value| (key, value)));
-    }
-    path.append_pair("filters", &Value::Object(filters).to_string());
-    Ok(Some(path.finish()))
+    let limit = query.text("limit").and_then(|limit| limit.parse::<i64>().ok());
+    let limit = limit.filter(|limit| *limit > 0);
+    Ok(Some(ContainerQuery {
+        // With a limit, Docker also lists containers that have exited.
+        all: query.flag("all") || limit.is_some(),
+        limit: limit.filter(|_| !by_time),
+        size: query.flag("size"),
+        filters,
+    }))
 }
 
 /// Adds a container's board to its names, as Classic Swarm did: `board-2/web`. The docker command shows that with `--no-trunc`.
@@ -161,20 +164,16 @@ mod tests {
 
     #[test]
     fn other_boards_are_asked_for_standalone_containers_only() {
-        let asked = |query: &str| path(&Query::read(Some(query))).unwrap();
-        let path = asked("all=1&filters={\"name\":[\"c\"]}&x=1").unwrap();
-        let said = Query::read(path.split_once('?').map(|(_, query)| query));
-        assert_eq!((said.text("all"), said.text("x")), (Some("1"), None));
-        assert_eq!(
-            said.text("filters"),
-            Some("{\"is-task\":[\"false\"],\"name\":[\"c\"]}")
-        );
+        let asked = |query: &str| query_for_others(&Query::read(Some(query))).unwrap();
+        let by_name = asked("all=1&filters={\"name\":[\"c\"]}&x=1").unwrap();
+        assert!(by_name.all && by_name.filters.contains_key("name"));
         assert_eq!(asked("filters={\"is-task\":{\"true\":true}}"), None);
         let since = asked("limit=1&filters={\"since\":[\"c\"]}").unwrap();
-        let said = Query::read(since.split_once('?').map(|(_, query)| query));
-        assert_eq!((said.text("all"), said.text("limit")), (Some("1"), None));
-        assert_eq!(said.text("filters"), Some("{\"is-task\":[\"false\"]}"));
-        assert!(!asked("filters={\"since\":[\"c\"]}").unwrap().contains("all="));
+        assert!(since.all && since.limit.is_none() && since.filters.is_empty());
+        assert_eq!(
+            asked("filters={\"since\":[\"c\"]}"),
+            Some(ContainerQuery::default())
+        );
     }
 
     #[test]

@@ -4,9 +4,9 @@
 pub mod differences;
 mod others;
 
-use crate::forwarded::Forwarded;
 use crate::http::json_lines::lines;
 use crate::http::{HttpError, Query};
+use crate::peers::Forwarded;
 use crate::state::ApiState;
 use axum::Extension;
 use axum::extract::State;

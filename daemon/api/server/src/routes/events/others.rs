@@ -3,26 +3,20 @@
 
 use crate::Error;
 use crate::backend::Stream;
-use crate::engine_client::{ask, ask_leader};
 use crate::http::Query;
+use crate::peers::{Call, Target, calls};
 use crate::state::ApiState;
-use axum::http::Response;
-use bytes::Bytes;
 use futures::future::join_all;
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
 use model::{Node, Timestamp};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_stream::StreamMap;
-use tokio_util::codec::{FramedRead, LinesCodec};
-use tokio_util::io::StreamReader;
 
 /// For a board to say what happened.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Between two looks for boards that came, or that are back.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Longest line, in bytes.
-const MAX_LINE: usize = 1 << 20;
 /// Most lines of the past that one board may tell: more than any keeps.
 const MAX_LINES: usize = 10_000;
 
@@ -76,10 +70,10 @@ impl RemoteEvents {
             boards: StreamMap::new(),
             looks,
         };
-        let path = all.path(since, until);
         let asked = others(state).await.into_iter().map(|source| {
             let key = source.key();
-            let events = events_of(state.clone(), source, path.clone());
+            let call = all.call(&source, since, until);
+            let events = events_of(state.clone(), source, call);
             async move { (key, events.await) }
         });
         let mut before = Vec::new();
@@ -111,11 +105,11 @@ impl RemoteEvents {
 
     /// Subscribes to boards that came, and to those whose connection broke.
     async fn look(&mut self) {
-        let path = self.path(None, None);
         for source in others(&self.state).await {
             let id = source.key();
             if !self.boards.contains_key(&id) {
-                let events = events_of(self.state.clone(), source, path.clone())
+                let call = self.call(&source, None, None);
+                let events = events_of(self.state.clone(), source, call)
                     .map_ok(|(_, coming)| coming)
                     .map_err(|error| error.to_string())
                     .try_flatten_stream();
@@ -124,16 +118,18 @@ impl RemoteEvents {
         }
     }
 
-    fn path(&self, since: Option<Timestamp>, until: Option<Timestamp>) -> String {
-        let mut path = form_urlencoded::Serializer::new("/events?".to_owned());
-        path.extend_pairs(self.filters.as_ref().map(|filters| ("filters", filters)));
-        for (key, at) in [("since", since), ("until", until)] {
-            path.extend_pairs(at.map(|at| {
-                let (seconds, rest) = (at.as_second(), at.subsec_nanosecond());
-                (key, format!("{seconds}.{rest:09}"))
-            }));
-        }
-        path.finish()
+    fn call(
+        &self,
+        source: &Source,
+        since: Option<Timestamp>,
+        until: Option<Timestamp>,
+    ) -> Call<Stream<String>> {
+        calls::events(
+            self.filters.as_deref(),
+            since,
+            until,
+            matches!(source, Source::Leader),
+        )
     }
 }
 
@@ -153,18 +149,14 @@ async fn others(state: &ApiState) -> Vec<Source> {
 async fn events_of(
     state: ApiState,
     source: Source,
-    path: String,
+    call: Call<Stream<String>>,
 ) -> Result<(Vec<String>, Stream<String>), Error> {
+    let (target, who) = match &source {
+        Source::Board(node) => (Target::Node(node), node.description.hostname.as_str()),
+        Source::Leader => (Target::Leader, "the leader"),
+    };
     let asked = async {
-        let answer = match &source {
-            Source::Board(node) => ask(&*state.backend, node, "GET", &path, Bytes::new()).await?,
-            Source::Leader => {
-                let path = format!("{path}&{OF_CLUSTER}=1");
-                let answer = ask_leader(&*state.backend, "GET", &path, Bytes::new()).await?;
-                answer.ok_or_else(|| Error::Unavailable("this board is now the leader".to_owned()))?
-            }
-        };
-        let mut lines = lines(answer);
+        let mut lines = state.peers().call(target, call).await?;
         let mut past = Vec::new();
         while let Some(line) = lines.try_next().await.map_err(Error::Unavailable)? {
             if line.is_empty() || past.len() == MAX_LINES {
@@ -174,21 +166,8 @@ async fn events_of(
         }
         Ok((past, lines))
     };
-    let who = match &source {
-        Source::Board(node) => &node.description.hostname,
-        Source::Leader => "the leader",
-    };
     let late = || Error::Unavailable(format!("{who} does not answer"));
     tokio::time::timeout(TIMEOUT, asked)
         .await
         .unwrap_or_else(|_| Err(late()))
-}
-
-fn lines(answer: Response<Stream<Bytes>>) -> Stream<String> {
-    let pieces = answer.into_body().map_err(std::io::Error::other);
-    let lines = FramedRead::new(
-        StreamReader::new(pieces),
-        LinesCodec::new_with_max_length(MAX_LINE),
-    );
-    Box::pin(lines.map_err(|error| error.to_string()))
 }

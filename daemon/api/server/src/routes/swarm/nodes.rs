@@ -1,11 +1,11 @@
 //! `/nodes`
 
 use crate::Error;
-use crate::engine_client;
 use crate::find::find;
-use crate::http::body::{JsonBody, incoming};
+use crate::http::body::{self, JsonBody};
 use crate::http::{HttpError, Query};
 use crate::is_own_client;
+use crate::peers::{Target, calls};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, Request, State};
@@ -63,7 +63,12 @@ pub(crate) async fn board(
     Path(id): Path<String>,
 ) -> Result<Json<BoardReport>, HttpError> {
     let report = match state.other_board(&id).await? {
-        Some(node) => engine_client::get(&*state.backend, &node, "/bramble/board").await?,
+        Some(node) => {
+            state
+                .peers()
+                .call(Target::Node(&node), calls::board_report())
+                .await?
+        }
         None => state.backend.board().await,
     };
     Ok(Json(report))
@@ -101,7 +106,7 @@ pub async fn show_as_manager(State(state): State<ApiState>, request: Request, ne
     if !shows || !answer.status().is_success() {
         return answer;
     }
-    match engine_client::read(answer.map(incoming)).await {
+    match body::read_json(answer).await {
         Ok(node) => Json(with_managers(&state, node).await).into_response(),
         Err(error) => HttpError(error).into_response(),
     }

@@ -2,10 +2,10 @@
 
 use crate::Error;
 use crate::backend::Backend;
-use crate::creations::new_id;
 use crate::find::{Named, find};
 use crate::http::body::JsonBody;
 use crate::http::{HttpError, JsonList, Query};
+use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::state::ApiState;
 use async_trait::async_trait;
@@ -129,7 +129,7 @@ async fn create<D: SecretOrConfig>(
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
     client.may_have_secret(D::name_in(&spec))?;
-    let id = D::create(&*state.backend, new_id(&headers), spec).await?;
+    let id = D::create(&*state.backend, IdempotencyKey::of(&headers).id, spec).await?;
     Ok((StatusCode::CREATED, Json(json!({ "ID": id }))))
 }
 

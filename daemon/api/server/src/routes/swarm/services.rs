@@ -1,8 +1,8 @@
 //! `/services`
 
-use crate::creations::new_id;
 use crate::find::find;
 use crate::http::{HttpError, JsonList, Query, body, query};
+use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::routes::swarm::unfolded::Unfolded;
 use crate::routes::swarm::{confinement, warnings};
@@ -164,7 +164,11 @@ pub(crate) async fn create(
     warnings.extend(unconfirmed_images::settle(&parts.headers, &mut spec, None));
     let id = state
         .backend
-        .create_service(new_id(&parts.headers).into(), spec, registry_auth(&parts.headers))
+        .create_service(
+            IdempotencyKey::of(&parts.headers).id.into(),
+            spec,
+            registry_auth(&parts.headers),
+        )
         .await?;
     warnings.extend(volume_warning(&state, spread).await);
     let mut made = json!({ "ID": id });

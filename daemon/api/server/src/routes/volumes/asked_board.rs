@@ -1,7 +1,7 @@
 //! The board that was asked for a volume, in a header of the request that it forwards to the leader.
 
-use crate::forward::forward_if_led;
-use crate::forwarded::Forwarded;
+use crate::peers::Forwarded;
+use crate::peers::proxy::forward_if_led;
 use crate::state::ApiState;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue};

@@ -10,9 +10,9 @@ pub use replicated::REPLICATED_VOLUMES;
 pub(crate) use replicated::usage as usage_of_replicated;
 
 use crate::Error;
-use crate::creations::new_id;
-use crate::forwarded::Forwarded;
 use crate::http::{HttpError, body, query};
+use crate::peers::Forwarded;
+use crate::peers::IdempotencyKey;
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::extract::{Path, Request, State};
@@ -115,7 +115,7 @@ async fn create(
     let shown = match asked_board::read(&parts.headers) {
         // A forwarded request lacks the client's `Host` header, by which `shown::to` chooses the form.
         Some(node) => {
-            let id = VolumeId::from(new_id(&parts.headers));
+            let id = VolumeId::from(IdempotencyKey::of(&parts.headers).id);
             shown::for_docker(&state.containers.create_volume(node, &id, new).await?)
         }
         None => shown::to(&parts.headers, &state.backend.volumes().create(new).await?),

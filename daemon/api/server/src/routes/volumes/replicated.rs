@@ -1,16 +1,15 @@
 //! `/bramble/volumes`: replicated volumes, which only the leader knows whole. Docker has no such routes.
 
 use crate::Error;
-use crate::engine_client::change_at_leader;
-use crate::forward::forward_to_leader;
 use crate::http::{HttpError, JsonList, Query};
+use crate::peers::calls;
+use crate::peers::proxy::forward_to_leader;
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{delete, get, post};
-use bytes::Bytes;
 use containers::volumes::{ClusterVolume, ReplicatedVolumeState};
 use model::Volume;
 
@@ -91,9 +90,9 @@ async fn rename(
 
 /// Has the leader remove a replicated volume.
 pub(super) async fn remove_at_leader(state: &ApiState, name: &str) -> Result<(), Error> {
-    let path = format!("{REPLICATED_VOLUMES}/{name}");
-    let here = || state.containers.remove_replicated_volume(name);
-    change_at_leader(&*state.backend, "DELETE", &path, Bytes::new(), here).await
+    let mut call = calls::remove_replicated_volume(name);
+    let here = |_| state.containers.remove_replicated_volume(name);
+    state.peers().call_leader_or(&mut call, here).await
 }
 
 /// Removes those that nothing mounts and that `wanted` is true of: their names, and the room that they took, in bytes.

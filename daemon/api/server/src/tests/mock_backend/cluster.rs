@@ -6,7 +6,6 @@ use async_trait::async_trait;
 use containers::volumes::ReplicatedVolumeState;
 use containers::{ClusterContainer, ContainerChange};
 use model::*;
-use std::sync::atomic::Ordering;
 
 fn service() -> Service {
     let mut service = Service {
@@ -103,7 +102,7 @@ fn one_task() -> Task {
 #[async_trait]
 impl containers::Cluster for MockBackend {
     async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
-        if self.worker && !self.leader_found.load(Ordering::Relaxed) {
+        if self.worker && matches!(*self.place.lock().unwrap(), Some(Place::Nobody(_))) {
             return None;
         }
         let mut task = one_task();

@@ -1,43 +1,48 @@
 //! The mocked other boards.
 
 use super::{MockBackend, streamed};
-use crate::backend::*;
-use crate::{Error, answer, router};
+use crate::backend::Stream;
+use crate::http::body::whole;
+use crate::peers::{Peers, Target, Unanswered, calls};
+use crate::{Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
-use containers::{BoardContainer, ContainerCreateConfig, CreatedContainer};
 use futures::StreamExt as _;
-use model::{Node, ServiceId};
+use model::Node;
 use serde_json::json;
 use std::sync::atomic::Ordering;
 
 #[async_trait]
 impl Peers for MockBackend {
-    async fn create_at_leader(
+    async fn place(&self) -> Place {
+        self.place.lock().unwrap().clone().unwrap_or(Place::Here)
+    }
+
+    async fn send(
         &self,
-        create: &ContainerCreateConfig,
-        _: Option<&RegistryAuth>,
-    ) -> Result<Result<CreatedContainer, Error>, Unanswered> {
-        self.begun
-            .send_modify(|begun| begun.push(create.services.clone()));
-        let answer = self.creations.lock().unwrap().pop();
-        match answer {
-            Some(Some(answer)) => answer,
-            Some(None) => std::future::pending().await,
-            None => Ok(Err(Error::Unimplemented("an earlier release".into()))),
+        to: Target<'_>,
+        request: http::Request<Stream<Bytes>>,
+    ) -> Result<http::Response<Stream<Bytes>>, Unanswered> {
+        match to {
+            Target::Node(node) => self.as_node(node, request).await.map_err(Unanswered::NoEffect),
+            Target::Leader => {
+                let (parts, body) = request.into_parts();
+                let body = whole(body, usize::MAX).await.unwrap();
+                self.as_leader(http::Request::from_parts(parts, body)).await
+            }
         }
     }
-    async fn discard_at_leader(&self, services: &[ServiceId]) -> Result<(), Error> {
-        self.discarded.send_replace(services.to_vec());
-        Ok(())
-    }
-    async fn container_status(&self, _: &Node, _: &str, _: u64) -> Result<BoardContainer, Error> {
-        Err(Error::Unimplemented("an earlier release".into()))
-    }
-    async fn ask_leader(
+}
+
+impl MockBackend {
+    async fn as_leader(
         &self,
         request: http::Request<Bytes>,
     ) -> Result<http::Response<Stream<Bytes>>, Unanswered> {
+        self.sent.send_modify(|sent| sent.push(request.clone()));
+        if self.leader_hangs.swap(false, Ordering::Relaxed) {
+            return std::future::pending().await;
+        }
         self.forwarded.lock().unwrap().push(format!(
             "{} {} for {}",
             request.method(),
@@ -49,7 +54,10 @@ impl Peers for MockBackend {
                 *self.place.lock().unwrap() = Some(Place::Here);
             }
             let error = Error::Unavailable("the leader does not answer".into());
-            return Err(Unanswered { error, untouched });
+            return Err(match untouched {
+                true => Unanswered::NoEffect(error),
+                false => Unanswered::EffectUnknown(error),
+            });
         }
         let taken_for_leader = self.taken_for_leader.lock().unwrap().take();
         if let Some(board) = taken_for_leader {
@@ -63,14 +71,15 @@ impl Peers for MockBackend {
         let body: Stream<Bytes> = Box::pin(futures::stream::iter([Ok(Bytes::from_static(said.as_bytes()))]));
         Ok(http::Response::builder().status(207).body(body).unwrap())
     }
-    async fn ask_node(
+
+    async fn as_node(
         &self,
         node: &Node,
         request: http::Request<Stream<Bytes>>,
     ) -> Result<http::Response<Stream<Bytes>>, Error> {
         let (parts, body) = request.into_parts();
-        if parts.uri.path() == "/containers/d1234/json" {
-            let shown = json!({ "Mounts": [{ "Type": "volume", "Name": "theirs", "Destination": "/theirs", "RW": true }] });
+        if parts.uri.path() == calls::CONTAINER_STATUS {
+            let shown = json!({ "Mounts": [{ "Kind": "volume", "Name": "theirs", "Target": "/theirs", "Writable": true }] });
             let body: Stream<Bytes> =
                 Box::pin(futures::stream::once(async move { Ok(shown.to_string().into()) }));
             return Ok(http::Response::new(body));

@@ -1,18 +1,17 @@
 //! `POST /networks/{id}/connect` and `disconnect`, of standalone containers.
 
 use crate::Error;
-use crate::backend::Place;
-use crate::engine_client::change_at_leader;
+use crate::Place;
 use crate::find::find;
 use crate::http::HttpError;
 use crate::http::body::JsonBody;
+use crate::peers::calls;
 use crate::state::ApiState;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use containers::ClusterContainer;
 use model::{EndpointSettings, PREDEFINED};
 use serde::Deserialize;
-use serde_json::json;
 
 /// The body of both.
 #[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
@@ -61,10 +60,9 @@ pub async fn put_back(state: &ApiState, id: &str) -> Result<(), Error> {
     if let Place::Nobody(_) = state.backend.place().await {
         return Ok(());
     }
-    let path = format!("/networks/{network}/connect");
-    let member = json!({ "Container": container.id }).to_string();
-    let here = || join(state, &container, network, EndpointSettings::default());
-    match change_at_leader(&*state.backend, "POST", &path, member.into(), here).await {
+    let mut call = calls::connect_container(network, &container.id);
+    let here = |_| join(state, &container, network, EndpointSettings::default());
+    match state.peers().call_leader_or(&mut call, here).await {
         Err(Error::NotFound(_)) => Ok(()),
         joined => joined,
     }

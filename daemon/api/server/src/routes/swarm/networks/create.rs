@@ -3,9 +3,9 @@
 mod configuration;
 
 use crate::Error;
-use crate::creations::new_id;
 use crate::http::HttpError;
 use crate::http::body::JsonBody;
+use crate::peers::IdempotencyKey;
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::State;
@@ -89,7 +89,7 @@ pub(super) async fn create(
         wanted = configuration::apply(wanted, source.spec);
     }
     let (spec, warnings) = spec(wanted)?;
-    let id = NetworkId::from(new_id(&headers));
+    let id = NetworkId::from(IdempotencyKey::of(&headers).id);
     let other = super::named(&*state.backend, &spec.name).await?;
     if other.is_some_and(|other| other.id != id) {
         return Err(Error::Conflict(format!("network with name {} already exists", spec.name)).into());

@@ -9,11 +9,11 @@ mod show;
 pub use connect::put_back;
 
 use crate::Error;
-use crate::backend::{Backend, Place};
 use crate::find::find;
-use crate::forward::forward_if_led;
 use crate::http::{HttpError, Query};
+use crate::peers::proxy::forward_if_led;
 use crate::state::ApiState;
+use crate::{Backend, Place};
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;

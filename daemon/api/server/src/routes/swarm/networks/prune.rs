@@ -1,7 +1,7 @@
 //! `POST /networks/prune`
 
 use crate::Error;
-use crate::backend::Place;
+use crate::Place;
 use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::Json;

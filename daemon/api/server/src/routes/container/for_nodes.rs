@@ -1,29 +1,18 @@
-//! `GET /bramble/containers`: standalone containers of the cluster, for workers that it trusts. Docker has no such route.
+//! Routes by which nodes ask each other about standalone containers. Docker has no such routes.
 
-use crate::http::{JsonList, Query};
+use crate::Error;
+use crate::http::{HttpError, JsonList, Query};
 use crate::state::ApiState;
+use axum::Json;
 use axum::extract::State;
-use containers::ClusterContainer;
+use containers::{BoardContainer, ClusterContainer};
 use model::{Node, NodeDescription};
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The route.
-pub(super) const PATH: &str = "/bramble/containers";
-/// The parameter that asks only for containers which it may stand for.
-const NAMED: &str = "container";
-
-/// The path by which a worker asks for all containers, or for those that `wanted` may stand for.
-pub fn standalone_path(wanted: Option<&str>) -> String {
-    let Some(wanted) = wanted else {
-        return PATH.to_owned();
-    };
-    let mut query = form_urlencoded::Serializer::new(format!("{PATH}?"));
-    query.append_pair(NAMED, wanted).finish()
-}
-
+/// Answers [`crate::peers::calls::standalone_containers`].
 pub(super) async fn list(State(state): State<ApiState>, query: Query) -> JsonList<ClusterContainer> {
-    let known = match query.text(NAMED) {
+    let known = match query.text("container") {
         Some(wanted) => state.backend.matching_containers(wanted).await,
         None => state.backend.standalone_containers().await,
     };
@@ -52,16 +41,13 @@ fn without_its_description(node: &Node) -> Node {
     node
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::http::Query;
-
-    #[test]
-    fn a_worker_asks_for_one_container() {
-        let path = standalone_path(Some("/a&b"));
-        let (path, query) = path.split_once('?').unwrap();
-        assert_eq!(path, PATH);
-        assert_eq!(Query::read(Some(query)).text(NAMED), Some("/a&b"));
-    }
+/// Answers [`crate::peers::calls::container_status`].
+pub(super) async fn status(
+    State(state): State<ApiState>,
+    query: Query,
+) -> Result<Json<BoardContainer>, HttpError> {
+    let edition = query.text("edition").unwrap_or("0").parse();
+    let edition = edition.map_err(|error| Error::Invalid(format!("invalid edition: {error}")))?;
+    let id = query.text("id").unwrap_or_default();
+    Ok(Json(state.containers.status(None, id, edition).await?))
 }

@@ -1,9 +1,9 @@
-//! Requests to the Engine API that other boards forward to this one.
+//! The receiving end of the tunnel: requests that other nodes send to this node's Engine API.
 
-use super::Backend;
+use crate::Backend;
 use async_trait::async_trait;
 use server::Error;
-use server::backend::Peers as _;
+use server::peers::{Peers as _, Target};
 use std::sync::Arc;
 
 /// Answers requests that other boards forward.
@@ -34,7 +34,11 @@ impl manager::EngineApi for ForwardedRequests {
             known.ok_or_else(|| Error::NotFound(format!("node {node:?} not found")))
         });
         let answer = match known {
-            Ok(node) => self.backend.ask_node(&node, request).await,
+            Ok(node) => self
+                .backend
+                .send(Target::Node(&node), request)
+                .await
+                .map_err(Error::from),
             Err(error) => Err(error),
         };
         answer.unwrap_or_else(server::refusal)

@@ -1,0 +1,295 @@
+//! Every request that the daemon makes to another node, with its reply.
+//!
+//! A node that is asked by another node answers for itself only: its list of containers, images or volumes has no entries of other nodes.
+
+use super::Call;
+use super::failover::Retry;
+use crate::backend::{RegistryAuth, Stream};
+use crate::routes::backups::BACKUP_WORK;
+use crate::routes::operations::{LOCAL_VOLUMES, OPERATIONS, STEPS};
+use crate::routes::volumes::REPLICATED_VOLUMES;
+use axum::http::Method;
+use bytes::Bytes;
+use containers::volumes::{NewVolume, ReplicatedVolumeState};
+use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
+use model::{
+    BoardReport, CONDITIONS_ROUTE, Cluster, Condition, LocalVolume, Node, Operation, Service, ServiceId,
+    StepRequest, Timestamp, Volume,
+};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Map, Value, json};
+
+/// Longest list of the cluster's objects, in bytes.
+const MAX_LIST: usize = 64 << 20;
+/// Longest line of an event or a progress report, in bytes.
+pub const MAX_LINE: usize = 1 << 20;
+
+/// The route of [`create_container`].
+pub const CREATE_CONTAINER: &str = "/bramble/containers/create";
+/// The route of [`discard_containers`].
+pub const DISCARD_CONTAINERS: &str = "/bramble/containers/discard";
+/// The route of [`container_status`].
+pub const CONTAINER_STATUS: &str = "/bramble/board/container-status";
+
+// === To the leader ===
+
+/// All nodes.
+pub fn nodes() -> Call<Vec<Node>> {
+    Call::new(Method::GET, "/nodes").list(MAX_LIST)
+}
+
+/// All services.
+pub fn services() -> Call<Vec<Service>> {
+    Call::new(Method::GET, "/services").list(MAX_LIST)
+}
+
+/// The reply to [`cluster_info`].
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Info {
+    /// The part about the cluster.
+    pub swarm: ClusterInfo,
+}
+
+/// What `docker info` shows of the cluster.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ClusterInfo {
+    /// The number of nodes.
+    pub nodes: usize,
+    /// The number of managers.
+    pub managers: usize,
+    /// The cluster's settings.
+    pub cluster: Option<Cluster>,
+}
+
+/// The leader's `docker info`.
+pub fn cluster_info() -> Call<Info> {
+    Call::new(Method::GET, "/info").json()
+}
+
+/// The conditions of the whole cluster.
+pub fn conditions() -> Call<Vec<Condition>> {
+    Call::new(Method::GET, CONDITIONS_ROUTE).list(MAX_LIST)
+}
+
+/// All operations.
+pub fn operations() -> Call<Vec<Operation>> {
+    Call::new(Method::GET, OPERATIONS).list(MAX_LIST)
+}
+
+/// The local volumes and folders of all nodes.
+pub fn local_volumes() -> Call<Vec<LocalVolume>> {
+    Call::new(Method::GET, LOCAL_VOLUMES).list(MAX_LIST)
+}
+
+/// All replicated volumes, with the reports of their nodes.
+pub fn replicated_volumes() -> Call<Vec<ReplicatedVolumeState>> {
+    Call::new(Method::GET, REPLICATED_VOLUMES).list(MAX_LIST)
+}
+
+/// Removes a replicated volume.
+pub fn remove_replicated_volume(name: &str) -> Call<()> {
+    Call::new(Method::DELETE, "/bramble/volumes/{name}").arg(name)
+}
+
+/// The standalone containers that match a name or an id prefix, or all of them.
+pub fn standalone_containers(wanted: Option<&str>) -> Call<Vec<ClusterContainer>> {
+    Call::new(Method::GET, "/bramble/containers")
+        .query_if("container", wanted)
+        .list(MAX_LIST)
+}
+
+/// Creates a container, and waits until it is ready to start.
+pub fn create_container(
+    config: &ContainerCreateConfig,
+    auth: Option<&RegistryAuth>,
+) -> Call<CreatedContainer> {
+    Call::new(Method::POST, CREATE_CONTAINER)
+        .header_if("x-registry-auth", auth.map(|auth| auth.reveal().clone()))
+        .body(config)
+        .retry(Retry::Idempotent)
+        .json()
+}
+
+/// Removes the containers of abandoned attempts at [`create_container`].
+pub fn discard_containers(services: &[ServiceId]) -> Call<()> {
+    Call::new(Method::POST, DISCARD_CONTAINERS)
+        .body(services)
+        .retry(Retry::Persistent)
+}
+
+/// Connects a container to a network.
+pub fn connect_container(network: &str, id: &str) -> Call<()> {
+    Call::new(Method::POST, "/networks/{id}/connect")
+        .arg(network)
+        .body(&json!({ "Container": id }))
+}
+
+// === To a node ===
+
+/// The report on a node's board.
+pub fn board_report() -> Call<BoardReport> {
+    Call::new(Method::GET, "/bramble/board").json()
+}
+
+/// The events of a node's standalone containers; with `of_cluster`, the cluster's events from the leader. An empty line separates past
+/// events from new ones.
+pub fn events(
+    filters: Option<&str>,
+    since: Option<Timestamp>,
+    until: Option<Timestamp>,
+    of_cluster: bool,
+) -> Call<Stream<String>> {
+    let seconds = |at: Timestamp| format!("{}.{:09}", at.as_second(), at.subsec_nanosecond());
+    Call::new(Method::GET, "/events")
+        .query_if("filters", filters)
+        .query_if("since", since.map(seconds))
+        .query_if("until", until.map(seconds))
+        .query("of-cluster", of_cluster)
+        .lines(MAX_LINE)
+}
+
+/// The parameters of [`containers`], as in `docker ps`.
+#[derive(Debug, Default, PartialEq)]
+pub struct ContainerQuery {
+    /// Also lists containers that don't run.
+    pub all: bool,
+    /// Lists only the newest containers.
+    pub limit: Option<i64>,
+    /// Adds the containers' sizes.
+    pub size: bool,
+    /// Docker's filters.
+    pub filters: Map<String, Value>,
+}
+
+/// A node's standalone containers, in a list of at most `max_bytes`.
+pub fn containers(query: &ContainerQuery, max_bytes: usize) -> Call<Vec<Value>> {
+    let mut filters = query.filters.clone();
+    filters.insert("is-task".to_owned(), json!(["false"]));
+    Call::new(Method::GET, "/containers/json")
+        .query("all", query.all)
+        .query_if("limit", query.limit)
+        .query("size", query.size)
+        .query("filters", Value::Object(filters))
+        .list(max_bytes)
+}
+
+/// A container's status, as soon as its node has applied the change `edition`.
+pub fn container_status(id: &str, edition: u64) -> Call<BoardContainer> {
+    Call::new(Method::GET, CONTAINER_STATUS)
+        .query("id", id)
+        .query("edition", edition)
+        .json()
+}
+
+/// The reply to [`container_size`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ContainerSize {
+    /// The bytes that the container has written to its root file system.
+    pub size_rw: Option<u64>,
+}
+
+/// A container's size.
+pub fn container_size(id: &str) -> Call<ContainerSize> {
+    Call::new(Method::GET, "/containers/{id}/json")
+        .arg(id)
+        .query("size", true)
+        .json()
+}
+
+/// Kills a container's process.
+pub fn kill_container(id: &str) -> Call<()> {
+    Call::new(Method::POST, "/containers/{id}/kill").arg(id)
+}
+
+/// Waits until a container is removed. The head of the answer comes at once, and the body after the removal.
+pub fn wait_until_removed(id: &str) -> Call<IgnoredAny> {
+    Call::new(Method::POST, "/containers/{id}/wait")
+        .arg(id)
+        .query("condition", "removed")
+        .json()
+}
+
+/// The image that a node has under a name or an id.
+pub fn image(name: &str) -> Call<BoardImage> {
+    Call::new(Method::GET, "/bramble/images/{*name}").arg(name).json()
+}
+
+/// The reply to [`volumes`] and [`volume_usage`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct VolumeList {
+    /// The node's volumes.
+    pub volumes: Vec<Volume>,
+}
+
+/// A node's volumes.
+pub fn volumes() -> Call<VolumeList> {
+    Call::new(Method::GET, "/volumes").json()
+}
+
+/// A node's volumes with their sizes.
+pub fn volume_usage() -> Call<VolumeList> {
+    Call::new(Method::GET, "/system/df")
+        .query("type", "volume")
+        .json()
+}
+
+/// A node's `docker system df` for images and containers.
+pub fn disk_usage() -> Call<Value> {
+    Call::new(Method::GET, "/system/df")
+        .query("type", "image")
+        .query("type", "container")
+        .json()
+}
+
+/// Creates a local volume, unless it exists.
+pub fn create_volume(volume: &NewVolume) -> Call<Volume> {
+    let body = json!({ "Name": volume.name, "Driver": "local", "DriverOpts": volume.options, "Labels": volume.labels });
+    Call::new(Method::POST, "/volumes/create").body(&body).json()
+}
+
+/// Removes a local volume. With `force`, a missing volume is no error.
+pub fn remove_volume(name: &str, force: bool) -> Call<()> {
+    Call::new(Method::DELETE, "/volumes/{*name}")
+        .arg(name)
+        .query("force", force)
+}
+
+/// The reply to [`prune_volumes`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct PrunedVolumes {
+    /// The names of the removed volumes.
+    pub volumes_deleted: Option<Vec<String>>,
+    /// The freed space, in bytes.
+    pub space_reclaimed: i64,
+}
+
+/// Removes a node's unused volumes that pass Docker's filters.
+pub fn prune_volumes(filters: Map<String, Value>) -> Call<PrunedVolumes> {
+    Call::new(Method::POST, "/volumes/prune")
+        .query("filters", Value::Object(filters))
+        .json()
+}
+
+/// The files of a volume that differ from `known`, which lists what the caller already has.
+pub fn volume_changes(volume: &str, known: Bytes) -> Call<Stream<Bytes>> {
+    Call::new(Method::POST, "/bramble/board/changes/{volume}")
+        .arg(volume)
+        .bytes(known)
+        .stream()
+}
+
+/// Has a node perform a step of an operation. Each line is a [`model::StepEvent`].
+pub fn perform_step(step: &StepRequest) -> Call<Stream<String>> {
+    Call::new(Method::POST, STEPS).body(step).lines(MAX_LINE)
+}
+
+/// Has a node work on the backup repository. The lines report progress and results.
+pub fn backup_work(request: &Value) -> Call<Stream<String>> {
+    Call::new(Method::POST, BACKUP_WORK).body(request).lines(MAX_LINE)
+}
