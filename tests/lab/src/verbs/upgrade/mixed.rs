@@ -47,10 +47,15 @@ pub fn work(lab: &Lab, name: &str, port: u16) -> Result<()> {
         docker(
             board,
             &format!(
-                "run --name {container} --network back -e constraint:node=={place} alpine wget -q -O - http://{name}/"
+                "run --name {container} --network back -v /shared -e constraint:node=={place} alpine wget -q -O - http://{name}/"
             ),
         )?;
-        docker(other, &format!("rm {container}"))?;
+        // The leader asks the container's board for its mounts.
+        docker(
+            board,
+            &format!("run --rm --volumes-from {container} alpine test -d /shared"),
+        )?;
+        docker(other, &format!("rm -v {container}"))?;
         until(lab, board, &format!("service logs --raw {name}"), |said| {
             said.matches("serving").count() == 6
         })?;
