@@ -4,6 +4,7 @@ mod ansible;
 mod buildx;
 mod compose;
 mod docker_py;
+mod manual;
 mod prometheus;
 
 use anyhow::Result;
