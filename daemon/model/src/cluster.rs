@@ -44,25 +44,6 @@ pub struct Cluster {
     pub keys: Option<ClusterKeys>,
 }
 
-impl Cluster {
-    /// The cluster as `GET /info` shows it: without its keys and tokens.
-    pub fn public(&self) -> Self {
-        Self {
-            keys: None,
-            join_tokens: None,
-            ..self.clone()
-        }
-    }
-
-    /// The cluster as `GET /swarm` shows it to a manager's user: with its join tokens.
-    pub fn with_tokens(&self) -> Self {
-        Self {
-            join_tokens: self.keys.as_ref().map(|keys| keys.tokens.clone()),
-            ..self.public()
-        }
-    }
-}
-
 /// The cluster's own secrets.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

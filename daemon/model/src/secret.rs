@@ -18,15 +18,6 @@ pub struct Secret {
     pub spec: SecretSpec,
 }
 
-impl Secret {
-    /// The secret as the API shows it: without its data.
-    pub fn public(&self) -> Self {
-        let mut shown = self.clone();
-        shown.spec.data = None;
-        shown
-    }
-}
-
 /// The user's specification.
 #[serde_with::apply(_ => #[serde(deserialize_with = "crate::null_is_default")])]
 #[skip_serializing_none]

@@ -51,16 +51,6 @@ pub struct Service {
 }
 
 impl Service {
-    /// The service as the API shows it: without credentials.
-    pub fn public(&self) -> Self {
-        Self {
-            registry_auth: None,
-            previous_registry_auth: None,
-            spec_since: None,
-            ..self.clone()
-        }
-    }
-
     /// Keeps each login with its registry. Call it before `next` becomes the spec, and the spec the previous one.
     pub fn switch_registry_auth(&mut self, next: &ServiceSpec) {
         let earlier = self.previous_registry_auth.take();

@@ -1,15 +1,13 @@
 //! The managers' store, as the cluster's containers need it.
 
 use super::Backend;
-use super::services::asked;
 use async_trait::async_trait;
 use containers::volumes::ReplicatedVolumeState;
-use containers::{Cluster, ClusterContainer, ContainerChange, matches};
+use containers::{Cluster, ClusterContainer, matches};
+use controlapi::services::ServiceRequest;
+use controlapi::{PublicView, Request};
 use manager::ClusterView;
-use model::{
-    Network, NetworkId, NetworkSpec, Node, NodeId, ReplicatedVolumeSpec, Service, ServiceId, ServiceSpec,
-    Standalone, Task, VolumeDriver, VolumeId, container_id,
-};
+use model::{Node, NodeId, ServiceId, ServiceSpec, Standalone, Task, VolumeDriver, container_id};
 use server::Error;
 use server::peers::{Target, calls};
 use std::collections::HashMap;
@@ -66,6 +64,22 @@ impl Backend {
 
 #[async_trait]
 impl Cluster for Backend {
+    async fn view(&self) -> Result<PublicView, Error> {
+        let mut cluster = self.manager()?.merged().await?;
+        cluster.wrong_clocks = self.wrong_clocks();
+        Ok(cluster.public())
+    }
+
+    async fn submit(&self, mut request: Request) -> Result<(), Error> {
+        // An empty `X-Registry-Auth` must not replace the credentials that the service has.
+        if let Request::CreateService(service) | Request::UpdateService(_, _, service, _) = &mut request
+            && runtime::credentials(service.registry_auth.as_ref())?.is_none()
+        {
+            service.registry_auth = None;
+        }
+        self.manager()?.submit(request).await
+    }
+
     async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
         self.known_containers(None).await
     }
@@ -101,34 +115,17 @@ impl Cluster for Backend {
         standalone: Standalone,
         node: Option<&str>,
     ) -> Result<Task, Error> {
-        let mut asked = asked(spec, None)?;
-        asked.standalone = Some(standalone);
-        asked.node = node.map(Into::into);
-        asked.id = service;
+        let asked = ServiceRequest {
+            standalone: Some(standalone),
+            node: node.map(Into::into),
+            id: service,
+            ..spec.into()
+        };
         self.manager()?.create_container(asked).await
     }
 
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
         self.manager()?.discard_containers(services).await
-    }
-
-    async fn remove_container(&self, service: &ServiceId, volumes: bool) -> Result<(), Error> {
-        let manager = self.manager()?;
-        manager.remove_container(service, volumes).await
-    }
-
-    async fn remove_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
-        self.manager()?.remove_containers(services).await
-    }
-
-    async fn change_container(&self, service: &ServiceId, change: ContainerChange) -> Result<(), Error> {
-        let manager = self.manager()?;
-        match change {
-            ContainerChange::Name(name) => manager.rename_container(service, &name).await,
-            ContainerChange::Settings(change) => manager.change_container(service, &change).await,
-            ContainerChange::Connect(config) => manager.connect_container(service, *config).await,
-            ContainerChange::Disconnect(network) => manager.disconnect_container(service, &network).await,
-        }
     }
 
     async fn members(&self) -> Result<Vec<Node>, Error> {
@@ -153,62 +150,5 @@ impl Cluster for Backend {
 
     async fn usual_volume_driver(&self) -> VolumeDriver {
         self.driver_of_new_volumes()
-    }
-
-    async fn create_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
-        self.manager()?.create_volume(id, spec).await
-    }
-
-    async fn update_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
-        self.manager()?.update_volume(id, spec).await
-    }
-
-    async fn accept_outdated_copy(&self, id: &VolumeId, board: &str) -> Result<(), Error> {
-        self.manager()?.accept_outdated_copy(id, board).await
-    }
-
-    async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Error> {
-        self.manager()?.replace_lost_volume(lost, new).await
-    }
-
-    async fn move_replicated_volume(&self, id: &VolumeId, board: &str) -> Result<(), Error> {
-        self.manager()?.move_volume(id, board).await
-    }
-
-    async fn remove_replicated_volume(&self, id: &VolumeId) -> Result<(), Error> {
-        self.manager()?.remove_volume(id).await
-    }
-
-    async fn services(&self) -> Result<Vec<Service>, Error> {
-        let merged = self.manager()?.merged().await?;
-        Ok(merged.view.services().map(|service| service.public()).collect())
-    }
-
-    async fn tasks(&self, service: Option<&ServiceId>) -> Result<Vec<Task>, Error> {
-        let merged = self.manager()?.merged().await?;
-        Ok(match service {
-            Some(id) => merged
-                .view
-                .tasks_of_service(id)
-                .map(|task| merged.task(task))
-                .collect(),
-            None => merged.view.tasks().map(|task| merged.task(task)).collect(),
-        })
-    }
-
-    async fn networks(&self) -> Result<Vec<Network>, Error> {
-        let merged = self.manager()?.merged().await?;
-        Ok(merged
-            .view
-            .networks()
-            .map(|network| (**network).clone())
-            .collect())
-    }
-
-    async fn create_network(&self, id: Option<NetworkId>, spec: NetworkSpec) -> Result<NetworkId, Error> {
-        self.manager()?
-            .create_network(id, spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
     }
 }

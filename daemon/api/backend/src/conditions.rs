@@ -62,7 +62,9 @@ impl Backend {
             return Vec::new();
         }
         if let Some(manager) = self.manager().ok().filter(manager::Manager::leads) {
-            return manager.seen().conditions(&self.wrong_clocks());
+            let mut cluster = manager.seen();
+            cluster.wrong_clocks = self.wrong_clocks();
+            return cluster.conditions();
         }
         let cache = &self.condition_cache;
         if self.node.session_error().is_some() {

@@ -1,6 +1,7 @@
 //! This board and where it stands, for `docker info`.
 
 use appliance::system::{self, OS_RELEASE};
+use controlapi::ClusterView;
 use exec::Engine;
 use model::NodeRole;
 use node::LocalNodeState;
@@ -84,6 +85,10 @@ fn add_cluster(facts: &mut Facts, node: &Node) {
             // The managers' addresses have not come by its own session yet.
             facts.managers = vec![(facts.node_id.clone(), node.address().to_string())];
         }
-        facts.cluster = view.cluster().map(|cluster| cluster.public());
+        let cluster = ClusterView {
+            view,
+            ..ClusterView::default()
+        };
+        facts.cluster = cluster.public().cluster();
     }
 }

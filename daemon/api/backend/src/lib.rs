@@ -19,7 +19,6 @@ mod peers;
 mod references;
 mod registry;
 mod replicated_volumes;
-mod services;
 mod swarm;
 mod updates;
 pub mod upkeep;
@@ -33,26 +32,15 @@ pub use images_server::ImagesService;
 pub use peers::{ContainersService, ForwardedRequests};
 
 use async_trait::async_trait;
-use controlapi::services::{ServiceRequest, SpecSource};
-use controlapi::{access, cluster};
+use controlapi::access;
 use exec::events::EventLog;
 use exec::local::{ContainerList as _, LocalRuntime};
 use images_client::ClusterImages;
-use leader::NOT_IN_SWARM;
-use model::{
-    Cluster, ClusterSpec, Config, ConfigSpec, Event, Grant, Hidden, LogLine, LogOptions, LogSelector,
-    NetworkId, Node as Member, NodeId, NodeSpec, Secret, SecretSpec, ServiceId, ServiceSpec, Timestamp,
-    Version,
-};
-use node::LocalNodeState;
+use model::{Event, LogLine, LogOptions, LogSelector, Timestamp};
 use node::Node;
-use node::command::Command;
 use runtime::Runtime;
 use server::Error;
-use server::backend::{
-    ContextRequest, Distribution, Facts, InitRequest, JoinRequest, NewContext, RegistryAuth, Rotate, Stream,
-};
-use services::asked;
+use server::backend::{ContextRequest, Distribution, Facts, NewContext, RegistryAuth, Stream};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -176,22 +164,6 @@ impl server::Backend for Backend {
         text.map_err(|error| Error::Internal(format!("gathering metrics: {error}")))
     }
 
-    async fn init(&self, request: InitRequest) -> Result<String, Error> {
-        self.init_swarm(request).await
-    }
-
-    async fn join(&self, request: JoinRequest) -> Result<(), Error> {
-        self.join_swarm(request).await
-    }
-
-    async fn leave(&self, force: bool) -> Result<(), Error> {
-        self.command(|done| Command::Leave { force, done }).await
-    }
-
-    async fn unlock(&self, key: Hidden<String>) -> Result<(), Error> {
-        self.unlock_store(key).await
-    }
-
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error> {
         self.image_in_registry(name, auth).await
     }
@@ -217,215 +189,8 @@ impl server::Backend for Backend {
         })
     }
 
-    async fn contexts(&self) -> Result<Vec<Grant>, Error> {
-        self.manager()?
-            .access_grants()
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn revoke_context(&self, id: &str) -> Result<(), Error> {
-        self.manager()?
-            .revoke_access(id)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    fn updates(&self) -> &dyn server::backend::updates::Updates {
-        self
-    }
-
-    fn hardware(&self) -> &dyn server::backend::hardware::Hardware {
-        self
-    }
-
-    fn backups(&self) -> &dyn server::backend::backups::Backups {
-        self
-    }
-
     fn volumes(&self) -> &dyn server::backend::volumes::Volumes {
         self
-    }
-
-    fn operations(&self) -> &dyn server::backend::operations::Operations {
-        self
-    }
-
-    fn in_swarm(&self) -> Result<(), Error> {
-        match *self.node.state.borrow() {
-            LocalNodeState::Standalone => Err(Error::Unavailable(NOT_IN_SWARM.to_owned())),
-            _ => Ok(()),
-        }
-    }
-
-    async fn ensure_store(&self) -> Result<(), Error> {
-        self.ensure_local_store().await
-    }
-
-    async fn cluster(&self) -> Result<Cluster, Error> {
-        self.manager()?.cluster().await.map_err(Error::with_grpc_prefix)
-    }
-
-    async fn key_status(&self) -> Result<model::KeyStatus, Error> {
-        self.manager()?
-            .key_status()
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn rotate_keys(&self, all: bool) -> Result<(), Error> {
-        use controlapi::key_rotation::Keys;
-        let which = if all { Keys::All } else { Keys::JoinKey };
-        self.manager()?
-            .rotate_keys(which)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn unlock_key(&self) -> Result<String, Error> {
-        self.manager()?
-            .unlock_key()
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn update_cluster(&self, version: Version, spec: ClusterSpec, rotate: Rotate) -> Result<(), Error> {
-        let rotate = cluster::Rotate {
-            worker: rotate.worker,
-            manager: rotate.manager,
-            unlock_key: rotate.unlock_key,
-        };
-        self.manager()?
-            .update_cluster(version, spec, rotate)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn nodes(&self) -> Result<Vec<Member>, Error> {
-        let merged = self.manager()?.merged().await?;
-        let mut nodes: Vec<Member> = merged.view.nodes().map(|node| merged.node(node)).collect();
-        let conditions = merged.board_conditions(&self.wrong_clocks());
-        for node in &mut nodes {
-            node.show_conditions(&conditions);
-        }
-        Ok(nodes)
-    }
-
-    async fn update_node(&self, id: &NodeId, version: Version, spec: NodeSpec) -> Result<(), Error> {
-        self.manager()?
-            .update_node(id, version, spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn remove_node(&self, id: &NodeId, force: bool) -> Result<(), Error> {
-        self.manager()?
-            .remove_node(id, force)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn create_service(
-        &self,
-        id: ServiceId,
-        spec: ServiceSpec,
-        auth: Option<RegistryAuth>,
-    ) -> Result<ServiceId, Error> {
-        let asked = ServiceRequest {
-            id: Some(id),
-            ..asked(spec, auth)?
-        };
-        self.manager()?
-            .create_service(asked)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn update_service(
-        &self,
-        id: &ServiceId,
-        version: Version,
-        spec: Option<ServiceSpec>,
-        auth: Option<RegistryAuth>,
-    ) -> Result<(), Error> {
-        let (spec, wanted) = match spec {
-            Some(spec) => (spec, SpecSource::Given),
-            None => (ServiceSpec::default(), SpecSource::Previous),
-        };
-        self.manager()?
-            .update_service(id, version, asked(spec, auth)?, wanted)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn remove_service(&self, id: &ServiceId) -> Result<(), Error> {
-        self.manager()?
-            .remove_service(id)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn remove_network(&self, id: &NetworkId) -> Result<(), Error> {
-        self.manager()?
-            .remove_network(id)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn secrets(&self) -> Result<Vec<Arc<Secret>>, Error> {
-        let merged = self.manager()?.merged().await?;
-        Ok(merged
-            .view
-            .secrets()
-            .map(|secret| Arc::new(secret.public()))
-            .collect())
-    }
-
-    async fn create_secret(&self, id: String, spec: SecretSpec) -> Result<String, Error> {
-        self.manager()?
-            .create_secret_or_config::<Secret>(id, spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn update_secret(&self, id: &str, version: Version, spec: SecretSpec) -> Result<(), Error> {
-        self.manager()?
-            .update_secret_or_config::<Secret>(id, version, &spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn remove_secret(&self, id: &str) -> Result<(), Error> {
-        self.manager()?
-            .remove_secret_or_config::<Secret>(id)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn configs(&self) -> Result<Vec<Arc<Config>>, Error> {
-        let merged = self.manager()?.merged().await?;
-        Ok(merged.view.configs().cloned().collect())
-    }
-
-    async fn create_config(&self, id: String, spec: ConfigSpec) -> Result<String, Error> {
-        self.manager()?
-            .create_secret_or_config::<Config>(id, spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn update_config(&self, id: &str, version: Version, spec: ConfigSpec) -> Result<(), Error> {
-        self.manager()?
-            .update_secret_or_config::<Config>(id, version, &spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn remove_config(&self, id: &str) -> Result<(), Error> {
-        self.manager()?
-            .remove_secret_or_config::<Config>(id)
-            .await
-            .map_err(Error::with_grpc_prefix)
     }
 
     async fn logs(&self, selector: LogSelector, options: LogOptions) -> Result<Stream<LogLine>, Error> {

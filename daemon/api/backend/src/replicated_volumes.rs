@@ -16,15 +16,13 @@ fn volumes_in(seen: &ClusterView) -> Vec<ReplicatedVolumeState> {
             .filter(|service| service.spec.task_template.mounts_volume(&volume.spec.name))
             .count()
     };
-    let shown = seen.view.volumes().map(|volume| ReplicatedVolumeState {
-        users: users(volume),
+    let volumes = seen.clone().public().volumes().into_iter();
+    let shown = volumes.map(|volume| ReplicatedVolumeState {
+        users: users(&volume),
         reports: seen.volume_reports(&volume.id),
-        missing_copy: seen.missing_copy(volume),
-        move_obstacle: seen.move_obstacle(volume),
-        volume: ReplicatedVolume {
-            secret: Default::default(),
-            ..(**volume).clone()
-        },
+        missing_copy: seen.missing_copy(&volume),
+        move_obstacle: seen.move_obstacle(&volume),
+        volume,
     });
     shown.collect()
 }

@@ -1,21 +1,23 @@
 //! `docker swarm init`, `join` and `unlock`: commands to this node's life.
 
 use super::Backend;
+use super::leader::NOT_IN_SWARM;
+use async_trait::async_trait;
 use controlapi::{cluster, subnets};
 use model::Hidden;
 use node::LocalNodeState;
 use node::asked_addresses::{self, NodeAddresses};
 use node::command::{Answer, Command, Init, Join};
 use server::Error;
-use server::backend::{InitRequest, JoinRequest};
+use server::backend::{InitRequest, JoinRequest, Swarm};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-impl Backend {
-    /// Makes a cluster of this board alone; its node id.
-    pub(super) async fn init_swarm(&self, request: InitRequest) -> Result<String, Error> {
+#[async_trait]
+impl Swarm for Backend {
+    async fn init(&self, request: InitRequest) -> Result<String, Error> {
         let port = self.node.config.listen.port();
         let advertise = asked_addresses::read("advertise", &request.advertise_addr, port)?;
         // Wherever else it listens, it announces the port that stays.
@@ -58,8 +60,7 @@ impl Backend {
         self.command(|done| Command::Init(Box::new(init), done)).await
     }
 
-    /// Joins a cluster.
-    pub(super) async fn join_swarm(&self, request: JoinRequest) -> Result<(), Error> {
+    async fn join(&self, request: JoinRequest) -> Result<(), Error> {
         let here = NodeAddresses {
             listen: self.node.config.listen,
             address: self.known_by(&request.remote_addrs).await,
@@ -78,8 +79,7 @@ impl Backend {
         self.command(|done| Command::Join(join, done)).await
     }
 
-    /// Unlocks this manager.
-    pub(super) async fn unlock_store(&self, key: Hidden<String>) -> Result<(), Error> {
+    async fn unlock(&self, key: Hidden<String>) -> Result<(), Error> {
         if *self.node.state.borrow() != LocalNodeState::Locked {
             self.manager()?;
             return Err(Error::Conflict("swarm is not locked".to_owned()));
@@ -91,8 +91,7 @@ impl Backend {
         self.command(|done| Command::Unlock(key, done)).await
     }
 
-    /// Has a board outside of a swarm have a store for containers and networks.
-    pub(super) async fn ensure_local_store(&self) -> Result<(), Error> {
+    async fn ensure_store(&self) -> Result<(), Error> {
         if *self.node.state.borrow() != LocalNodeState::Inactive {
             return Ok(());
         }
@@ -104,6 +103,19 @@ impl Backend {
         answer.await.map_err(|_| stopping())?
     }
 
+    async fn leave(&self, force: bool) -> Result<(), Error> {
+        self.command(|done| Command::Leave { force, done }).await
+    }
+
+    fn in_swarm(&self) -> Result<(), Error> {
+        match *self.node.state.borrow() {
+            LocalNodeState::Standalone => Err(Error::Unavailable(NOT_IN_SWARM.to_owned())),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Backend {
     /// The address that managers at `remotes` will know this board by; none if they can't be called.
     async fn known_by(&self, remotes: &[String]) -> Option<IpAddr> {
         let listen = self.node.listen().ip();

@@ -49,7 +49,7 @@ impl Updates for Backend {
         Ok(Box::pin(ReceiverStream::new(steps)))
     }
 
-    async fn look(&self, url: &str) -> Result<Manifest, Error> {
+    async fn bundle_manifest(&self, url: &str) -> Result<Manifest, Error> {
         let bundle = self.node.installer.look(url).await.map_err(refused)?;
         Ok(Manifest {
             compatible: bundle.compatible,

@@ -1,7 +1,8 @@
 //! `docker network connect` and `disconnect`, while the container runs or not.
 
 use crate::create::attachment;
-use crate::{ClusterContainer, ContainerChange, Containers, Error};
+use crate::{ClusterContainer, Containers, Error};
+use controlapi::ContainerChange;
 use futures::future::join_all;
 use model::{BRIDGE, EndpointSettings, LocalState, NetworkId, PREDEFINED};
 use std::time::Duration;
@@ -18,7 +19,7 @@ impl Containers {
         if let Some(container) = self.find(wanted).await? {
             return Ok(container);
         }
-        let tasks = self.cluster.tasks(None).await?;
+        let tasks = self.cluster.view().await?.tasks();
         let named = tasks.iter().find(|task| {
             let status = task.status.container_status.as_ref();
             let id = status.and_then(|status| status.container_id.as_deref());

@@ -3,10 +3,8 @@
 use crate::volumes::ReplicatedVolumeState;
 use crate::{BoardContainer, Containers, Error};
 use async_trait::async_trait;
-use model::{
-    Network, NetworkAttachmentConfig, NetworkId, NetworkSpec, Node, ReplicatedVolumeSpec, Service, ServiceId,
-    ServiceSpec, Standalone, StandaloneChange, Task, VolumeDriver, VolumeId,
-};
+use controlapi::{PublicView, Request};
+use model::{Node, ServiceId, ServiceSpec, Standalone, Task, VolumeDriver};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -27,22 +25,14 @@ pub struct ClusterContainer {
     pub here: bool,
 }
 
-/// A change of a container.
-#[derive(Clone, Debug)]
-pub enum ContainerChange {
-    /// Another name.
-    Name(String),
-    /// Another restart policy, and other limits.
-    Settings(Box<StandaloneChange>),
-    /// One more network.
-    Connect(Box<NetworkAttachmentConfig>),
-    /// One network less.
-    Disconnect(NetworkId),
-}
-
-/// The managers' store. Methods from [`Cluster::create_container`] on are only for the leader.
+/// The managers' store.
 #[async_trait]
 pub trait Cluster: Send + Sync + 'static {
+    /// The current state of the cluster. Only the leader answers.
+    async fn view(&self) -> Result<PublicView, Error>;
+    /// Changes the cluster. Only the leader accepts requests.
+    async fn submit(&self, request: Request) -> Result<(), Error>;
+
     /// All standalone containers that have a board, as this manager's own store has them, or as the leader tells a worker. None on a
     /// board that does not answer for the cluster.
     async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>>;
@@ -66,14 +56,6 @@ pub trait Cluster: Send + Sync + 'static {
     async fn local_volumes(&self) -> Vec<model::LocalVolume>;
     /// The driver of volumes for which none is named.
     async fn usual_volume_driver(&self) -> VolumeDriver;
-    /// All services.
-    async fn services(&self) -> Result<Vec<Service>, Error>;
-    /// All tasks with their newest statuses, of one service or of all.
-    async fn tasks(&self, service: Option<&ServiceId>) -> Result<Vec<Task>, Error>;
-    /// All networks of the cluster.
-    async fn networks(&self) -> Result<Vec<Network>, Error>;
-    /// Creates a network; its id. With `id` it gets that one, unless it is there already.
-    async fn create_network(&self, id: Option<NetworkId>, spec: NetworkSpec) -> Result<NetworkId, Error>;
     /// Creates a container and waits until its board has it ready to start. Its service gets the id `service`, if there is one. With
     /// `node`, only that board will do, for it has what is mounted.
     async fn create_container(
@@ -85,24 +67,6 @@ pub trait Cluster: Send + Sync + 'static {
     ) -> Result<Task, Error>;
     /// Removes what there is of containers that other leaders had begun to create, with their anonymous volumes.
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error>;
-    /// Creates a replicated volume with this id, unless it is there already.
-    async fn create_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error>;
-    /// Changes a replicated volume.
-    async fn update_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error>;
-    /// Goes on with the outdated copy of a replicated volume on a board, since the other one is lost.
-    async fn accept_outdated_copy(&self, id: &VolumeId, board: &str) -> Result<(), Error>;
-    /// Gives the name of a replicated volume whose boards are all lost to the one that its backup was restored to.
-    async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Error>;
-    /// Has a replicated volume go to a board, and the tasks that use it; without a board it stays where it is.
-    async fn move_replicated_volume(&self, id: &VolumeId, board: &str) -> Result<(), Error>;
-    /// Removes a replicated volume that nothing mounts.
-    async fn remove_replicated_volume(&self, id: &VolumeId) -> Result<(), Error>;
-    /// Removes a container, with its anonymous volumes if `volumes`.
-    async fn remove_container(&self, service: &ServiceId, volumes: bool) -> Result<(), Error>;
-    /// Removes containers by one transaction. Their volumes stay; those that are gone already are no error.
-    async fn remove_containers(&self, services: &[ServiceId]) -> Result<(), Error>;
-    /// Changes a container.
-    async fn change_container(&self, service: &ServiceId, change: ContainerChange) -> Result<(), Error>;
 }
 
 impl Containers {

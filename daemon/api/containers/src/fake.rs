@@ -1,14 +1,14 @@
 //! A cluster of two boards for tests. It notes what is asked of it.
 
 use crate::volumes::{NewVolume, ReplicatedVolumeState};
-use crate::{
-    Board, BoardContainer, BoardImage, Boards, Cluster, ClusterContainer, ContainerChange, Containers, Error,
-};
+use crate::{Board, BoardContainer, BoardImage, Boards, Cluster, ClusterContainer, Containers, Error};
 use async_trait::async_trait;
+use controlapi::{ClusterView, ContainerChange, PublicView, Request};
 use model::{
-    Hidden, LocalState, Network, NetworkId, NetworkSpec, Node, NodeState, Platform, ReplicatedVolumeSpec,
-    Service, ServiceId, ServiceSpec, Standalone, Task, Volume, VolumeDriver, VolumeId,
+    Hidden, LocalState, Node, NodeState, Platform, ServiceId, ServiceSpec, Standalone, Task, Volume,
+    VolumeDriver,
 };
+use state::{Transaction, View};
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
@@ -77,6 +77,43 @@ impl Fake {
 
 #[async_trait]
 impl Cluster for Fake {
+    async fn view(&self) -> Result<PublicView, Error> {
+        let mut task = Task {
+            id: "t1".into(),
+            slot: Some(1),
+            node_id: Some("board-2".into()),
+            ..Task::default()
+        };
+        task.origin.service_name = "api".to_owned();
+        let view = View::default().apply(1, Transaction::new().create(task)).unwrap();
+        Ok(ClusterView {
+            view,
+            ..ClusterView::default()
+        }
+        .public())
+    }
+    async fn submit(&self, request: Request) -> Result<(), Error> {
+        match request {
+            Request::CreateVolume(id, spec) | Request::UpdateVolume(id, spec) => {
+                let mut state = ReplicatedVolumeState::default();
+                (state.volume.id, state.volume.spec) = (id, spec);
+                *self.replicated.lock().unwrap() = vec![state];
+            }
+            Request::RemoveContainer { .. } => self.note("remove"),
+            Request::RemoveContainers(services) => {
+                let mut commits = self.commits.lock().unwrap();
+                let left = commits.checked_sub(1);
+                *commits = left.ok_or_else(|| Error::Unavailable("no leader".to_owned()))?;
+                self.note(&format!("remove {}", services.len()));
+            }
+            Request::ChangeContainer(_, ContainerChange::Name(name)) => {
+                self.note(&format!("rename to {name}"));
+                *self.changes.0.lock().unwrap() += 1;
+            }
+            other => panic!("unexpected request: {other:?}"),
+        }
+        Ok(())
+    }
     async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
         let standalone = Standalone {
             edition: *self.changes.0.lock().unwrap(),
@@ -118,49 +155,6 @@ impl Cluster for Fake {
     async fn usual_volume_driver(&self) -> VolumeDriver {
         VolumeDriver::Local
     }
-    async fn create_replicated_volume(&self, id: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
-        let mut state = ReplicatedVolumeState::default();
-        state.volume.id = id.clone();
-        state.volume.spec = spec;
-        self.replicated.lock().unwrap().push(state);
-        Ok(())
-    }
-    async fn update_replicated_volume(&self, _: &VolumeId, spec: ReplicatedVolumeSpec) -> Result<(), Error> {
-        self.replicated.lock().unwrap()[0].volume.spec = spec;
-        Ok(())
-    }
-    async fn accept_outdated_copy(&self, _: &VolumeId, _: &str) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn replace_lost_volume(&self, _: &VolumeId, _: &VolumeId) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn move_replicated_volume(&self, _: &VolumeId, _: &str) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_replicated_volume(&self, _: &VolumeId) -> Result<(), Error> {
-        self.replicated.lock().unwrap().clear();
-        Ok(())
-    }
-    async fn services(&self) -> Result<Vec<Service>, Error> {
-        Ok(Vec::new())
-    }
-    async fn tasks(&self, _: Option<&ServiceId>) -> Result<Vec<Task>, Error> {
-        let mut task = Task {
-            id: "t1".into(),
-            slot: Some(1),
-            node_id: Some("board-2".into()),
-            ..Task::default()
-        };
-        task.origin.service_name = "api".to_owned();
-        Ok(vec![task])
-    }
-    async fn networks(&self) -> Result<Vec<Network>, Error> {
-        Ok(Vec::new())
-    }
-    async fn create_network(&self, _: Option<NetworkId>, _: NetworkSpec) -> Result<NetworkId, Error> {
-        Ok("links".into())
-    }
     async fn create_container(
         &self,
         service: Option<ServiceId>,
@@ -180,24 +174,6 @@ impl Cluster for Fake {
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
         let ids: Vec<&str> = services.iter().map(ServiceId::as_str).collect();
         self.note(&format!("discard {}", ids.join(" ")));
-        Ok(())
-    }
-    async fn remove_container(&self, _: &ServiceId, _: bool) -> Result<(), Error> {
-        self.note("remove");
-        Ok(())
-    }
-    async fn remove_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
-        let mut commits = self.commits.lock().unwrap();
-        let left = commits.checked_sub(1);
-        *commits = left.ok_or_else(|| Error::Unavailable("no leader".to_owned()))?;
-        self.note(&format!("remove {}", services.len()));
-        Ok(())
-    }
-    async fn change_container(&self, _: &ServiceId, change: ContainerChange) -> Result<(), Error> {
-        if let ContainerChange::Name(name) = change {
-            self.note(&format!("rename to {name}"));
-            *self.changes.0.lock().unwrap() += 1;
-        }
         Ok(())
     }
 }

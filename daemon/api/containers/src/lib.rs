@@ -25,7 +25,7 @@ mod update;
 pub mod volumes;
 
 pub use board::{Board, BoardContainer, BoardImage, Boards};
-pub use cluster::{Cluster, ClusterContainer, ContainerChange, matches};
+pub use cluster::{Cluster, ClusterContainer, matches};
 pub use create::{AskedBoard, ContainerCreateConfig, CreatedContainer, log_warnings, volume_option};
 pub use exec::local::Stream;
 pub use inspect::{inspect, networks, of_its_image, summary};

@@ -1,6 +1,7 @@
 //! Removes standalone containers, one by its name or all that don't run. The leader does it.
 
 use crate::{ClusterContainer, Containers, Error};
+use controlapi::Request;
 use futures::stream::{self, StreamExt as _};
 use model::{LocalState, NodeState, ServiceId, Task, Timestamp};
 use std::time::Duration;
@@ -68,9 +69,10 @@ impl Containers {
                 killed => killed?,
             }
         }
-        let service = &container.task.service_id;
+        let id = container.task.service_id.clone();
         let removed = async {
-            match self.cluster.remove_container(service, volumes).await {
+            let request = Request::RemoveContainer { id, volumes };
+            match self.cluster.submit(request).await {
                 // It went by itself.
                 Err(Error::NotFound(_)) => Ok(()),
                 removed => removed,
@@ -136,7 +138,7 @@ impl Containers {
         }
         let services = stopped.iter().map(|container| container.task.service_id.clone());
         let services: Vec<ServiceId> = services.collect();
-        self.cluster.remove_containers(&services).await?;
+        self.cluster.submit(Request::RemoveContainers(services)).await?;
         let waits = stopped.iter().map(|container| self.wait_removed(container));
         let waits: Vec<_> = waits.collect();
         let gone = stream::iter(waits).buffer_unordered(CONCURRENT).count();

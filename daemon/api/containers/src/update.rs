@@ -1,7 +1,8 @@
 //! Changes of existing containers: names, limits and restart policies. The leader makes them; the container's board takes them.
 
 use crate::create::{check_name, update, usage_warnings};
-use crate::{ClusterContainer, ContainerChange, Containers, Error};
+use crate::{ClusterContainer, Containers, Error};
+use controlapi::{ContainerChange, Request};
 use model::{HostConfig, StandaloneChange};
 use std::time::Duration;
 
@@ -54,8 +55,9 @@ impl Containers {
         container: &ClusterContainer,
         change: ContainerChange,
     ) -> Result<(), Error> {
-        let service = &container.task.service_id;
-        self.cluster.change_container(service, change).await?;
+        let service = container.task.service_id.clone();
+        let request = Request::ChangeContainer(service, change);
+        self.cluster.submit(request).await?;
         self.wait_until_taken(&container.id).await;
         Ok(())
     }

@@ -9,6 +9,7 @@ use crate::peers::PeerClient;
 use crate::unconfirmed_images::UnconfirmedImages;
 use containers::Containers;
 use containers::local::LocalContainers;
+use controlapi::Request;
 use exec::local::LocalRuntime;
 use model::Node;
 use std::sync::Arc;
@@ -54,6 +55,15 @@ impl ApiState {
     /// The client for requests to other nodes.
     pub fn peers(&self) -> PeerClient<'_> {
         PeerClient(&*self.backend)
+    }
+
+    /// Submits a request of Swarm's part of the API, where Docker puts a gRPC status in front of each refusal.
+    ///
+    /// # Errors
+    /// The leader's refusal.
+    pub async fn submit_to_swarm(&self, request: Request) -> Result<(), Error> {
+        let submitted = self.backend.submit(request).await;
+        submitted.map_err(Error::with_grpc_prefix)
     }
 
     /// The node of this id or name, if it is another board than this one.

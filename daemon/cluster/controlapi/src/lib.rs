@@ -5,6 +5,7 @@
 //! afterwards. This crate must not know async or Raft.
 //!
 //! ```text
+//! request, public_view                                       what the Engine API submits, and what it reads
 //! services, networks, nodes, cluster, secrets and configs   what the docker command asks of a swarm
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
@@ -21,6 +22,7 @@ pub mod access;
 pub mod adoption;
 pub mod authority;
 pub mod cluster;
+mod cluster_view;
 pub mod conditions;
 pub mod container_spec;
 pub mod founding;
@@ -33,6 +35,8 @@ pub mod node_images;
 pub mod nodes;
 pub mod operations;
 mod port_ranges;
+mod public_view;
+mod request;
 pub mod secrets_configs;
 mod service_names;
 pub mod services;
@@ -43,6 +47,10 @@ pub mod standalone;
 pub mod subnets;
 pub mod validate;
 pub mod volumes;
+
+pub use cluster_view::ClusterView;
+pub use public_view::PublicView;
+pub use request::{CommitMode, ContainerChange, Request};
 
 use model::errdefs::Error;
 

@@ -135,6 +135,32 @@ impl SecretOrConfig for Config {
     }
 }
 
+/// A change to a secret or a config.
+#[derive(Clone, Debug)]
+pub enum Edit<Spec> {
+    /// Creates it.
+    Create(Spec),
+    /// Updates its labels.
+    Update(Version, Spec),
+    /// Removes it, unless a service uses it.
+    Remove,
+}
+
+impl<Spec> Edit<Spec> {
+    pub(crate) fn decide<D: SecretOrConfig<Spec = Spec>>(
+        self,
+        view: &View,
+        id: &str,
+        now: Timestamp,
+    ) -> Result<Transaction, Error> {
+        match self {
+            Self::Create(spec) => create::<D>(view, id, spec, now),
+            Self::Update(version, spec) => update::<D>(view, id, version, &spec, now),
+            Self::Remove => remove::<D>(view, id),
+        }
+    }
+}
+
 fn find<'a, D: SecretOrConfig>(view: &'a View, id: &str) -> Result<&'a D, Error> {
     D::all(view)
         .find(|found| found.id() == id)

@@ -352,6 +352,10 @@ fn a_login_stays_with_its_registry_through_updates_and_rollbacks() {
             .as_ref()
             .map(|login| login.reveal().as_str());
         assert_eq!(login, expected, "{image:?} {sent:?}");
-        assert_eq!(service.public().previous_registry_auth, None);
+        let cluster = crate::ClusterView {
+            view: view.clone(),
+            ..Default::default()
+        };
+        assert_eq!(cluster.public().services()[0].previous_registry_auth, None);
     }
 }

@@ -33,11 +33,10 @@ mod standalone_containers;
 mod standing;
 mod step_down;
 mod transport;
-mod volumes;
 
 pub use api_proxy::{Body, EngineApi};
 pub use callers::Callers;
-pub use cluster_view::ClusterView;
+pub use controlapi::ClusterView;
 pub use controlapi::authority::tls_info;
 pub use controlapi::founding::{FIRST_RAFT_ID, Founded, Founding, found};
 pub use controlapi::key_rotation::join_key_update;

@@ -1,20 +1,19 @@
-//! Requests of users, carried out: read the store, let `controlapi` decide, commit; again if others were faster.
+//! Carries out users' requests: reads the store, lets `controlapi` decide, commits, and retries after a conflict.
 
 use crate::Manager;
 use crate::decisions::{no_quorum, not_committed};
 use controlapi::founding::Founding;
-use controlapi::secrets_configs::{self, SecretOrConfig};
-use controlapi::{access, cluster, key_rotation, networks, nodes, services, single_node};
+use controlapi::{CommitMode, Request, access, single_node, volumes};
 use model::errdefs::Error;
-use model::{
-    AccessRole, Cluster, ClusterSpec, Grant, KeyStatus, NetworkId, NetworkSpec, NodeId, NodeRole, NodeSpec,
-    ServiceId, Timestamp, Version,
-};
+use model::{AccessRole, NodeId, NodeRole, Timestamp, VolumeId};
 use state::{Change, Key, Transaction, View};
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// The longest wait for the subnet of a new network.
-const ALLOCATION_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+const ALLOCATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the removal of a volume waits for the tasks of removed services and containers to end.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Manager {
     pub(crate) fn now(&self) -> Timestamp {
@@ -30,18 +29,17 @@ impl Manager {
         view.map_err(|error| no_quorum(&error))
     }
 
-    /// Tells whenever a node said something.
+    /// Notifies of each new report of a node.
     pub fn reported(&self) -> watch::Receiver<u64> {
         self.inner.reported.changes()
     }
 
-    /// Decides on the newest view and commits; again while others are faster. A conflict that `decide` would not
-    /// see (a version given by the user) is its own to refuse.
+    /// Commits what `decide` makes of the newest view, and decides again after a conflict. `decide` itself checks versions that a user sent.
     pub(crate) async fn change<T>(
         &self,
         decide: impl FnMut(&View) -> Result<(Transaction, T), Error>,
     ) -> Result<T, Error> {
-        // A service that was refused for want of an answer may be there in a moment, and has its ports.
+        // A commit that timed out may still take effect, and take ports with it.
         self.inner.store.settle().await.map_err(not_committed)?;
         let view = self.read().await?;
         self.inner
@@ -49,7 +47,69 @@ impl Manager {
             .await
     }
 
-    /// Refuses to make what an earlier try of the same request has made, and its owner has removed since.
+    /// Carries out a user's request.
+    ///
+    /// # Errors
+    /// The reason why `controlapi` refuses the request, or [`Error::Unavailable`] unless this manager leads a quorum.
+    pub async fn submit(&self, request: Request) -> Result<(), Error> {
+        if let Request::RemoveVolume(id) = &request {
+            // `docker compose down --volumes` removes a volume before the managers learn that its containers have stopped.
+            let reports = self.inner.reported.reports();
+            let is_released = |view: &View| !volumes::is_being_released(view, &reports, id);
+            self.wait_at_most(RELEASE_TIMEOUT, is_released).await;
+        }
+        let claim = match request.commit_mode() {
+            CommitMode::Plain => None,
+            CommitMode::Claimed | CommitMode::MayStayUnstored => Some(self.inner.claims.lock().await),
+        };
+        while !self.change(|view| self.decide(&request, view)).await? {}
+        drop(claim);
+        match &request {
+            // Clients inspect a new network at once, and expect its subnet.
+            Request::CreateNetwork(id, _) => {
+                let has_subnet =
+                    |view: &View| view.network(id).is_none_or(|network| network.subnet().is_some());
+                self.wait_at_most(ALLOCATION_TIMEOUT, has_subnet).await;
+            }
+            Request::RotateKeys(which) => tracing::info!(?which, "replaced keys of the cluster"),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The next transaction for a request, and whether it is the last.
+    fn decide(&self, request: &Request, view: &View) -> Result<(Transaction, bool), Error> {
+        let reports = self.inner.reported.reports();
+        let transaction = request
+            .clone()
+            .decide(view, &reports, self.now(), &mut rand::rng())?;
+        self.ensure_not_removed(&transaction)?;
+        let is_last = request.is_completed_by(&transaction);
+        let is_unstored = |key: Key| view.version(&key).is_none() && reports.unstored.version(&key).is_some();
+        if request.commit_mode() == CommitMode::MayStayUnstored
+            && (view.manager_before(transaction.format()).is_some()
+                || transaction.changes.iter().map(Change::key).any(is_unstored))
+        {
+            self.inner.reported.apply_unstored(&transaction)?;
+            return Ok((Transaction::new(), is_last));
+        }
+        Ok((transaction, is_last))
+    }
+
+    /// Waits until the store meets a condition. The timeout is not an error.
+    pub(crate) async fn wait_at_most(&self, timeout: Duration, condition: impl FnMut(&View) -> bool) {
+        let mut views = self.inner.store.watch();
+        let _ = tokio::time::timeout(timeout, views.wait_for(condition)).await;
+    }
+
+    /// Marks the other copy of a volume as outdated, at its writer's request. Returns the volume's new generation.
+    pub(crate) async fn outdate_peer(&self, node: &NodeId, id: &VolumeId, epoch: u64) -> Result<u64, Error> {
+        let now = self.now();
+        self.change(|view| volumes::outdate_peer(view, node, id, epoch, now))
+            .await
+    }
+
+    /// Keeps a late retry of a creation from bringing back an object that was removed in the meantime.
     fn ensure_not_removed(&self, transaction: &Transaction) -> Result<(), Error> {
         let mut created = transaction.changes.iter().filter_map(|change| match change {
             Change::Create(object) => Some(object.key()),
@@ -63,166 +123,7 @@ impl Manager {
         }
     }
 
-    /// Makes a service.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn create_service(&self, asked: services::ServiceRequest) -> Result<ServiceId, Error> {
-        let now = self.now();
-        let _claim = self.inner.claims.lock().await;
-        self.change(|view| {
-            let (mut transaction, id) = services::create(view, asked.clone(), now, &mut rand::rng())?;
-            self.ensure_not_removed(&transaction)?;
-            self.add_mounted_volumes(view, &mut transaction, now)?;
-            Ok((transaction, id))
-        })
-        .await
-    }
-
-    /// Changes a service.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn update_service(
-        &self,
-        id: &ServiceId,
-        version: Version,
-        asked: services::ServiceRequest,
-        wanted: services::SpecSource,
-    ) -> Result<(), Error> {
-        let now = self.now();
-        let _claim = self.inner.claims.lock().await;
-        self.change(|view| {
-            let mut transaction = services::update(view, id, version, asked.clone(), wanted, now)?;
-            self.add_mounted_volumes(view, &mut transaction, now)?;
-            Ok((transaction, ()))
-        })
-        .await
-    }
-
-    /// Removes a service.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn remove_service(&self, id: &ServiceId) -> Result<(), Error> {
-        self.change(|view| Ok((services::remove(view, id)?, ()))).await
-    }
-
-    /// Makes a network; its id, once it has its subnet (or a moment later: then its tasks say what it lacks). With `id` it gets that one,
-    /// unless it is there already.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn create_network(&self, id: Option<NetworkId>, spec: NetworkSpec) -> Result<NetworkId, Error> {
-        let now = self.now();
-        let made = id.unwrap_or_else(|| NetworkId::generate(&mut rand::rng()));
-        let claim = self.inner.claims.lock().await;
-        self.change(|view| {
-            let transaction = networks::create(view, &made, spec.clone(), now)?;
-            self.ensure_not_removed(&transaction)?;
-            Ok((transaction, ()))
-        })
-        .await?;
-        drop(claim);
-        let mut views = self.inner.store.watch();
-        let given = views.wait_for(|view| {
-            view.network(&made)
-                .is_none_or(|network| network.subnet().is_some())
-        });
-        // The plan is quick; should it not be, the network is there all the same.
-        let _ = tokio::time::timeout(ALLOCATION_TIMEOUT, given).await;
-        Ok(made)
-    }
-
-    /// Removes a network that no service is in.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn remove_network(&self, id: &NetworkId) -> Result<(), Error> {
-        let removes = |change: &Change| matches!(change, Change::Remove(Key::Network(_), _));
-        loop {
-            let step = self.change(|view| {
-                let transaction = networks::remove(view, id)?;
-                let is_last = transaction.changes.iter().any(removes);
-                Ok((transaction, is_last))
-            });
-            if step.await? {
-                return Ok(());
-            }
-        }
-    }
-
-    /// Keeps a secret or config with this id, unless it is there already.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn create_secret_or_config<D: SecretOrConfig>(
-        &self,
-        id: String,
-        spec: D::Spec,
-    ) -> Result<String, Error> {
-        let now = self.now();
-        // Another try for the same object waits until this one is over.
-        let _claim = self.inner.claims.lock().await;
-        self.change(|view| {
-            let transaction = secrets_configs::create::<D>(view, &id, spec.clone(), now)?;
-            self.ensure_not_removed(&transaction)?;
-            Ok((transaction, ()))
-        })
-        .await?;
-        Ok(id)
-    }
-
-    /// Changes the labels of a secret or config.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn update_secret_or_config<D: SecretOrConfig>(
-        &self,
-        id: &str,
-        version: Version,
-        spec: &D::Spec,
-    ) -> Result<(), Error> {
-        let now = self.now();
-        self.change(|view| Ok((secrets_configs::update::<D>(view, id, version, spec, now)?, ())))
-            .await
-    }
-
-    /// Removes a secret or config that no service uses.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn remove_secret_or_config<D: SecretOrConfig>(&self, id: &str) -> Result<(), Error> {
-        self.change(|view| Ok((secrets_configs::remove::<D>(view, id)?, ())))
-            .await
-    }
-
-    /// Changes a node.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn update_node(&self, id: &NodeId, version: Version, spec: NodeSpec) -> Result<(), Error> {
-        let now = self.now();
-        // Not beside a first replicated volume, which older managers can't read.
-        let _claim = self.inner.claims.lock().await;
-        self.change(|view| Ok((nodes::update(view, id, version, spec.clone(), now)?, ())))
-            .await
-    }
-
-    /// Removes a node.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn remove_node(&self, id: &NodeId, force: bool) -> Result<(), Error> {
-        let (now, reports) = (self.now(), self.inner.reported.reports());
-        self.change(|view| Ok((nodes::remove(view, &reports, id, force, now)?, ())))
-            .await
-    }
-
-    /// A node is about to leave by itself: it is made a worker, so that the others' quorum is right without it.
-    ///
-    /// # Errors
-    /// [`Error`]
+    /// Demotes a manager that is about to leave, so that the quorum no longer counts it.
     pub(crate) async fn step_out(&self, id: &NodeId) -> Result<(), Error> {
         self.change(|view| {
             let mut transaction = Transaction::new();
@@ -235,44 +136,6 @@ impl Manager {
             Ok((transaction, ()))
         })
         .await
-    }
-
-    /// Changes the cluster; rotates tokens that are asked for.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn update_cluster(
-        &self,
-        version: Version,
-        spec: ClusterSpec,
-        rotate: cluster::Rotate,
-    ) -> Result<(), Error> {
-        let now = self.now();
-        self.change(|view| Ok((cluster::update(view, version, spec.clone(), rotate, now)?, ())))
-            .await
-    }
-
-    /// Replaces keys of the cluster.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn rotate_keys(&self, which: key_rotation::Keys) -> Result<(), Error> {
-        let now = self.now();
-        // Not beside the promotion of a node of an older release.
-        let _claim = self.inner.claims.lock().await;
-        self.change(|view| Ok((key_rotation::rotate(view, which, now)?, ())))
-            .await?;
-        tracing::info!(?which, "replaced keys of the cluster");
-        Ok(())
-    }
-
-    /// The cluster's keys, and the nodes that lack them.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn key_status(&self) -> Result<KeyStatus, Error> {
-        let merged = self.merged().await?;
-        key_rotation::status(&merged.view, |node| merged.node(node))
     }
 
     /// Makes a swarm of this board's own store; all that is in it stays.
@@ -313,43 +176,5 @@ impl Manager {
         let now = self.now();
         self.change(|view| access::grant(view, name, role, days, now))
             .await
-    }
-
-    /// Takes a client certificate back.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn revoke_access(&self, id: &str) -> Result<(), Error> {
-        let now = self.now();
-        self.change(|view| Ok((access::revoke(view, id, now)?, ()))).await
-    }
-
-    /// Client certificates that are out.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn access_grants(&self) -> Result<Vec<Grant>, Error> {
-        Ok(access::grants(&self.read().await?, self.now()))
-    }
-
-    /// The key that opens locked managers; empty while they are not locked.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn unlock_key(&self) -> Result<String, Error> {
-        let view = self.read().await?;
-        let key = view.cluster_keys().and_then(|keys| keys.unlock_key.clone());
-        Ok(key.map(|key| key.reveal().clone()).unwrap_or_default())
-    }
-
-    /// The cluster, with its join tokens.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn cluster(&self) -> Result<Cluster, Error> {
-        let view = self.read().await?;
-        view.cluster()
-            .map(|cluster| cluster.with_tokens())
-            .ok_or_else(|| Error::not_found("the cluster"))
     }
 }

@@ -1,12 +1,10 @@
 //! Creation, changes and removal of standalone containers.
 
 use crate::Manager;
-use controlapi::{services, standalone};
+use controlapi::{Request, services, standalone};
 use model::errdefs::Error;
-use model::{
-    NetworkAttachmentConfig, NetworkId, Node, NodeId, NodeState, ServiceId, StandaloneChange, Task, TaskState,
-};
-use state::{Key, Transaction, View};
+use model::{Node, NodeId, NodeState, ServiceId, Task, TaskState};
+use state::{Key, View};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -30,14 +28,17 @@ impl Manager {
 
     async fn make_container(
         &self,
-        asked: services::ServiceRequest,
+        mut asked: services::ServiceRequest,
         mut reply: oneshot::Sender<Result<Task, Error>>,
     ) {
         let name = asked.spec.name.clone();
-        let id = match self.create_service(asked).await {
-            Ok(id) => id,
-            Err(refusal) => return drop(reply.send(Err(refusal))),
-        };
+        let id = asked
+            .id
+            .get_or_insert_with(|| ServiceId::generate(&mut rand::rng()))
+            .clone();
+        if let Err(refusal) = self.submit(Request::CreateService(Box::new(asked))).await {
+            return drop(reply.send(Err(refusal)));
+        }
         let made = tokio::select! {
             made = self.made_ready(&id) => Some(made),
             () = reply.closed() => None,
@@ -61,7 +62,11 @@ impl Manager {
     }
 
     async fn discard(&self, id: &ServiceId) -> Result<(), Error> {
-        match self.remove_container(id, true).await {
+        let request = Request::RemoveContainer {
+            id: id.clone(),
+            volumes: true,
+        };
+        match self.submit(request).await {
             Err(Error::NotFound(_)) => Ok(()),
             removed => removed,
         }
@@ -77,10 +82,8 @@ impl Manager {
             self.store().note_removed(Key::Service(id.clone()));
             self.discard(id).await?;
         }
-        let mut views = self.store().watch();
         let is_over = |view: &View| ids.iter().all(|id| view.tasks_of_service(id).next().is_none());
-        let released = views.wait_for(is_over);
-        let _ = tokio::time::timeout(RELEASE_TIMEOUT, released).await;
+        self.wait_at_most(RELEASE_TIMEOUT, is_over).await;
         Ok(())
     }
 
@@ -143,74 +146,5 @@ impl Manager {
         let _ = status
             .wait_for(|status| status.leader.as_ref().is_some_and(is_other))
             .await;
-    }
-
-    async fn edit_container(
-        &self,
-        mut decide: impl FnMut(&View) -> Result<Transaction, Error>,
-    ) -> Result<(), Error> {
-        self.change(|view| Ok((decide(view)?, ()))).await
-    }
-
-    /// Removes a standalone container, with its anonymous volumes if `volumes`.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn remove_container(&self, id: &ServiceId, volumes: bool) -> Result<(), Error> {
-        self.edit_container(|view| standalone::remove(view, id, volumes))
-            .await
-    }
-
-    /// Removes standalone containers by one transaction. Their volumes stay.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn remove_containers(&self, ids: &[ServiceId]) -> Result<(), Error> {
-        self.edit_container(|view| Ok(standalone::remove_all(view, ids)))
-            .await
-    }
-
-    /// Gives a standalone container another name.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn rename_container(&self, id: &ServiceId, name: &str) -> Result<(), Error> {
-        let now = self.now();
-        self.edit_container(|view| standalone::rename(view, id, name, now))
-            .await
-    }
-
-    /// Gives a standalone container another restart policy and other limits.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn change_container(&self, id: &ServiceId, change: &StandaloneChange) -> Result<(), Error> {
-        let now = self.now();
-        self.edit_container(|view| standalone::change(view, id, change, now))
-            .await
-    }
-
-    /// Puts a standalone container into one more network.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn connect_container(
-        &self,
-        id: &ServiceId,
-        config: NetworkAttachmentConfig,
-    ) -> Result<(), Error> {
-        let now = self.now();
-        self.edit_container(|view| standalone::connect(view, id, config.clone(), now))
-            .await
-    }
-
-    /// Takes a standalone container out of a network.
-    ///
-    /// # Errors
-    /// [`Error`]
-    pub async fn disconnect_container(&self, id: &ServiceId, network: &NetworkId) -> Result<(), Error> {
-        let now = self.now();
-        self.edit_container(|view| standalone::disconnect(view, id, network.as_str(), now))
-            .await
     }
 }

@@ -104,9 +104,10 @@ fn has_successor(manager: &ManagerContext, standing: &RaftStatus) -> bool {
 }
 
 fn is(manager: &ManagerContext, node: &model::NodeId, state: NodeState) -> bool {
-    manager
-        .reported
-        .node(node)
+    let reports = manager.reported.reports();
+    reports
+        .nodes
+        .get(node)
         .is_some_and(|report| report.state == state)
 }
 

@@ -27,7 +27,7 @@ use backup::job::{Job, Work};
 use backup::place::{Access, Location, Place, Way, without_password};
 use bytes::Bytes;
 use containers::Cluster as _;
-use model::{Node, Secret, backup_secret};
+use model::Node;
 use serde_json::{Value, json};
 use server::Error;
 use server::backend::Stream;
@@ -95,16 +95,7 @@ impl Backend {
 
 #[async_trait]
 impl Backups for Backend {
-    async fn settings(&self) -> Result<Option<Secret>, Error> {
-        let merged = self.manager()?.merged().await?;
-        let secret = merged
-            .view
-            .secrets()
-            .find(|secret| secret.spec.name == backup_secret::NAME);
-        Ok(secret.map(|secret| (**secret).clone()))
-    }
-
-    async fn work(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
+    async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
         /// Work that takes the memory that a small board has for it.
         static HEAVY: Semaphore = Semaphore::const_new(1);
         let access = Access::read(request.access.reveal()).map_err(Error::Invalid)?;
@@ -168,7 +159,7 @@ impl Backups for Backend {
         }
     }
 
-    async fn repository(
+    async fn serve_repository(
         &self,
         folder: &str,
         file: &str,

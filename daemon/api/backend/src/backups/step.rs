@@ -92,8 +92,9 @@ impl Backend {
         report: impl Fn(Progress),
     ) -> Result<StepOutput, Error> {
         let secret = self
-            .settings()
+            .view()
             .await?
+            .reveal_backup_secret()
             .ok_or_else(|| Error::NotFound("backups are no longer set up".to_owned()))?;
         let request = request(&secret, operation, step);
         let board = node.map_or(&self.node.config.hostname, |node| &node.description.hostname);
@@ -109,7 +110,7 @@ impl Backend {
             None => {
                 let request = BackupRequest::deserialize(request)
                     .map_err(|error| Error::Internal(error.to_string()))?;
-                let answer = Box::pin(self.work(request)).await;
+                let answer = Box::pin(self.work_on_backups(request)).await;
                 answer.map(|answer| body::lines(answer, calls::MAX_LINE))
             }
         };

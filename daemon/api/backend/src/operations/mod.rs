@@ -16,7 +16,7 @@ pub(crate) use steps::Steps;
 use super::Backend;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{LocalVolume, NodeId, Operation, OperationId, OperationSpec, StepEvent, StepRequest};
+use model::{LocalVolume, StepEvent, StepRequest};
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations;
@@ -24,36 +24,11 @@ use server::peers::{Target, calls};
 
 #[async_trait]
 impl Operations for Backend {
-    async fn list(&self) -> Result<Vec<Operation>, Error> {
-        Ok(self.manager()?.merged().await?.operations())
-    }
-
-    async fn create(&self, id: &OperationId, spec: &OperationSpec) -> Result<(), Error> {
-        self.manager()?
-            .create_operation(id, spec)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn cancel(&self, id: &OperationId) -> Result<(), Error> {
-        self.manager()?
-            .cancel_operation(id)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
-    async fn choose_copy(&self, name: &str, node: Option<&NodeId>) -> Result<(), Error> {
-        self.manager()?
-            .choose_copy(name, node)
-            .await
-            .map_err(Error::with_grpc_prefix)
-    }
-
     async fn perform(&self, request: StepRequest) -> Result<Stream<StepEvent>, Error> {
         self.steps.perform(self.shared()?, request)
     }
 
-    async fn changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {
+    async fn volume_changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {
         self.send_changes(volume, has).await
     }
 }

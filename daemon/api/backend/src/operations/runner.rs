@@ -2,6 +2,7 @@
 
 use crate::Backend;
 use containers::Cluster as _;
+use controlapi::Request;
 use futures::StreamExt as _;
 use manager::Manager;
 use model::{Action, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
@@ -145,8 +146,11 @@ async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<St
 /// Performs a step that names no board.
 async fn on_leader(manager: &Manager, action: &Action) -> Result<StepOutput, Error> {
     let done = match action {
-        Action::CreateReplicated(id, spec) => manager.create_volume(id, spec.clone()).await,
-        Action::RemoveReplicated(id) => match manager.remove_volume(id).await {
+        Action::CreateReplicated(id, spec) => {
+            let request = Request::CreateVolume(id.clone(), spec.clone());
+            manager.submit(request).await
+        }
+        Action::RemoveReplicated(id) => match manager.submit(Request::RemoveVolume(id.clone())).await {
             Err(Error::NotFound(_)) => Ok(()),
             removed => removed,
         },

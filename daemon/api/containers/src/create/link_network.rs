@@ -2,8 +2,9 @@
 
 use super::links;
 use super::new_container::NewContainer;
-use crate::{ClusterContainer, ContainerChange, Containers, Error};
-use model::{Driver, EndpointSettings, NetworkAttachmentConfig, NetworkSpec};
+use crate::{ClusterContainer, Containers, Error};
+use controlapi::{ContainerChange, Request};
+use model::{Driver, EndpointSettings, NetworkAttachmentConfig, NetworkId, NetworkSpec};
 
 /// The network's name.
 const NAME: &str = "links";
@@ -58,9 +59,10 @@ impl Containers {
                 target: Some(network.to_owned()),
                 ..NetworkAttachmentConfig::default()
             };
-            let service = &other.task.service_id;
+            let service = other.task.service_id.clone();
             let change = ContainerChange::Connect(Box::new(attachment));
-            self.cluster.change_container(service, change).await
+            let request = Request::ChangeContainer(service, change);
+            self.cluster.submit(request).await
         };
         self.wait_until_taken(&other.id).await;
         let Err(error) = connected else {
@@ -74,7 +76,7 @@ impl Containers {
     }
 
     async fn known_link_network(&self) -> Result<Option<String>, Error> {
-        let mut networks = self.cluster.networks().await?.into_iter();
+        let mut networks = self.cluster.view().await?.networks().into_iter();
         let found = networks.find(|network| network.spec.name == NAME);
         Ok(found.map(|network| network.id.to_string()))
     }
@@ -94,12 +96,14 @@ impl Containers {
             scope: Some("swarm".to_owned()),
             ..NetworkSpec::default()
         };
-        match self.cluster.create_network(None, spec).await {
+        let id = NetworkId::generate(&mut rand::rng());
+        let request = Request::CreateNetwork(id.clone(), Box::new(spec));
+        match self.cluster.submit(request).await {
             // Another container with links came first.
             Err(error) if matches!(error.kind(), Error::Conflict(_)) => {
                 self.known_link_network().await?.ok_or(error)
             }
-            created => Ok(created?.to_string()),
+            created => created.map(|()| id.to_string()),
         }
     }
 }

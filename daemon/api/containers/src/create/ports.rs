@@ -19,7 +19,7 @@ impl Containers {
         if new.ranges.is_empty() || !published {
             return Ok(());
         }
-        let services = self.cluster.services().await?;
+        let services = self.cluster.view().await?.services();
         let containers = self.list().await.unwrap_or_default();
         let of_services = services
             .iter()
@@ -42,7 +42,7 @@ impl Containers {
         let Some(endpoint) = endpoint.filter(|spec| spec.ports.is_some()) else {
             return Ok(());
         };
-        let networks = self.cluster.networks().await?;
+        let networks = self.cluster.view().await?.networks();
         let on_lan = |asked: &NetworkAttachmentConfig| {
             let meant =
                 |network: &&Network| [network.id.as_str(), &network.spec.name].contains(&asked.target());

@@ -57,7 +57,7 @@ impl Containers {
     }
 
     async fn of_service(&self, name: &str) -> Result<Option<ClusterContainer>, Error> {
-        let tasks = self.cluster.tasks(None).await?.into_iter();
+        let tasks = self.cluster.view().await?.tasks().into_iter();
         let tasks = tasks.filter(|task| !task.is_standalone() && task.node_id.is_some());
         let containers: Vec<(String, Task)> = tasks.map(|task| (container_id(&task.id), task)).collect();
         let Some((id, task)) = find_by(containers, name, |(id, task)| (id.as_str(), task))? else {

@@ -2,6 +2,7 @@
 
 use super::{ClusterVolume, NewVolume, find};
 use crate::{Containers, Error};
+use controlapi::Request;
 use model::{ReplicatedVolumeSpec, Volume, VolumeDriver, VolumeId, VolumeUsage};
 
 /// The driver of a new volume: the named one, else that of which its options are, else the cluster's usual one.
@@ -97,16 +98,14 @@ impl Containers {
                 };
                 let spec = specification(Some(&state.volume.spec), new)?;
                 if spec != state.volume.spec {
-                    self.cluster
-                        .update_replicated_volume(&state.volume.id, spec)
-                        .await?;
+                    let update = Request::UpdateVolume(state.volume.id.clone(), spec);
+                    self.cluster.submit(update).await?;
                 }
                 self.replicated_volume(&new.name).await.map(Some)
             }
             (VolumeDriver::Replicated, None) => {
-                self.cluster
-                    .create_replicated_volume(id, specification(None, new)?)
-                    .await?;
+                let create = Request::CreateVolume(id.clone(), specification(None, new)?);
+                self.cluster.submit(create).await?;
                 self.replicated_volume(&new.name).await.map(Some)
             }
         }
@@ -136,16 +135,8 @@ impl Containers {
     /// 404 if there is no such copy, and the managers' reasons.
     pub async fn accept_outdated_copy(&self, name: &str, board: &str) -> Result<(), Error> {
         let id = self.replicated_id(name).await?;
-        self.cluster.accept_outdated_copy(&id, board).await
-    }
-
-    /// Has the volume `new`, to which a backup was restored, take the place of one whose boards are all lost. Both go by their ids: another one may
-    /// have got the name since. Only the leader does.
-    ///
-    /// # Errors
-    /// 404 if one of them is not there, 409 while the new one is in use, and the managers' reasons.
-    pub async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Error> {
-        self.cluster.replace_lost_volume(lost, new).await
+        let request = Request::AcceptOutdatedCopy(id, board.to_owned());
+        self.cluster.submit(request).await
     }
 
     /// Has a replicated volume go to a board, and the tasks that use it; without a board it stays where it is. Only the leader does.
@@ -154,7 +145,8 @@ impl Containers {
     /// 404 if there is no such volume or board, and the managers' reasons.
     pub async fn move_replicated_volume(&self, name: &str, board: &str) -> Result<(), Error> {
         let id = self.replicated_id(name).await?;
-        self.cluster.move_replicated_volume(&id, board).await
+        let request = Request::MoveVolume(id, board.to_owned());
+        self.cluster.submit(request).await
     }
 
     async fn replicated_id(&self, name: &str) -> Result<VolumeId, Error> {
@@ -185,9 +177,8 @@ impl Containers {
             name: name.to_owned(),
             ..found.volume.spec.clone()
         };
-        self.cluster
-            .update_replicated_volume(&found.volume.id, spec)
-            .await
+        let rename = Request::UpdateVolume(found.volume.id.clone(), spec);
+        self.cluster.submit(rename).await
     }
 
     /// Removes a replicated volume. Only the leader does.
@@ -196,7 +187,7 @@ impl Containers {
     /// 404 if there is none, 409 if something mounts it.
     pub async fn remove_replicated_volume(&self, name: &str) -> Result<(), Error> {
         let id = self.replicated_id(name).await?;
-        self.cluster.remove_replicated_volume(&id).await
+        self.cluster.submit(Request::RemoveVolume(id)).await
     }
 }
 

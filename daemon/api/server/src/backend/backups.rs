@@ -4,7 +4,7 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{Hidden, OperationId, Secret};
+use model::{Hidden, OperationId};
 use serde::Deserialize;
 
 /// Work on a backup repository that a board is asked for.
@@ -73,12 +73,10 @@ pub enum BackupAction {
 /// Backups of this board's volumes.
 #[async_trait]
 pub trait Backups: Send + Sync {
-    /// The secret with the repository's key, and the settings in its labels; only where the leader is.
-    async fn settings(&self) -> Result<Option<Secret>, Error>;
     /// Works on a repository. The answer comes as lines of JSON, or is a file's content.
-    async fn work(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error>;
+    async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error>;
     /// Answers a request of restic's REST protocol for the file of a repository that is in a folder of this board.
-    async fn repository(
+    async fn serve_repository(
         &self,
         folder: &str,
         file: &str,

@@ -1,7 +1,26 @@
-//! Bodies of requests about the swarm and about client certificates.
+//! This board's membership in a swarm, and the bodies of requests about the swarm and client certificates.
 
+use crate::Error;
+use async_trait::async_trait;
 use model::{AccessRole, Availability, ClusterSpec, Grant, Hidden};
 use serde::{Deserialize, Serialize};
+
+/// This board's membership in a swarm.
+#[async_trait]
+pub trait Swarm {
+    /// Founds a cluster, and returns this board's node id.
+    async fn init(&self, request: InitRequest) -> Result<String, Error>;
+    /// Joins a cluster.
+    async fn join(&self, request: JoinRequest) -> Result<(), Error>;
+    /// Leaves the cluster.
+    async fn leave(&self, force: bool) -> Result<(), Error>;
+    /// Unlocks this manager.
+    async fn unlock(&self, key: Hidden<String>) -> Result<(), Error>;
+    /// Fails with Swarm's 503 on a board whose store only serves its own containers.
+    fn in_swarm(&self) -> Result<(), Error>;
+    /// Opens a store for containers and networks on a board outside of a swarm. Does nothing on other boards.
+    async fn ensure_store(&self) -> Result<(), Error>;
+}
 
 /// `POST /swarm/init`
 #[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
@@ -68,17 +87,6 @@ pub struct NewContext {
     pub certificate: String,
     /// Its key, PEM.
     pub key: Hidden<String>,
-}
-
-/// Tokens and keys that are to be replaced.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Rotate {
-    /// That of workers.
-    pub worker: bool,
-    /// That of managers.
-    pub manager: bool,
-    /// The key that locks managers.
-    pub unlock_key: bool,
 }
 
 #[cfg(test)]

@@ -49,5 +49,5 @@ pub trait Updates: Send + Sync {
     /// Takes a bundle for this board; then installs it and restarts the board.
     async fn install(&self, bundle: Source) -> Result<Stream<Step>, Error>;
     /// The manifest of the bundle at a URL, if it is for this board.
-    async fn look(&self, url: &str) -> Result<Manifest, Error>;
+    async fn bundle_manifest(&self, url: &str) -> Result<Manifest, Error>;
 }

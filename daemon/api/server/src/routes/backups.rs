@@ -36,7 +36,7 @@ pub(crate) fn routes() -> Router<ApiState> {
 }
 
 async fn settings(State(state): State<ApiState>) -> Result<Json<Secret>, HttpError> {
-    let settings = state.backend.backups().settings().await?;
+    let settings = state.backend.view().await?.reveal_backup_secret();
     let none = "no backups are set up: run bramble backup init to choose their location and create their key";
     Ok(Json(settings.ok_or_else(|| Error::NotFound(none.to_owned()))?))
 }
@@ -45,13 +45,13 @@ async fn work(
     State(state): State<ApiState>,
     JsonBody(request): JsonBody<BackupRequest>,
 ) -> Result<Response, HttpError> {
-    Ok(lines(state.backend.backups().work(request).await?))
+    Ok(lines(state.backend.work_on_backups(request).await?))
 }
 
 async fn repository(State(state): State<ApiState>, path: Path<Vec<String>>, request: Request) -> Response {
     let folder = path.first().map_or("", String::as_str);
     let file = path.get(1).map_or("", String::as_str);
     let request = request.map(incoming);
-    let answer = state.backend.backups().repository(folder, file, request).await;
+    let answer = state.backend.serve_repository(folder, file, request).await;
     answer.map(stream).into_response()
 }

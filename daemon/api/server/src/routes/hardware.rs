@@ -15,11 +15,11 @@ pub(crate) fn routes() -> Router<ApiState> {
 }
 
 async fn blink(State(state): State<ApiState>) -> StatusCode {
-    state.backend.hardware().blink();
+    state.backend.blink();
     StatusCode::NO_CONTENT
 }
 
 async fn restart(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
-    state.backend.hardware().restart().await?;
+    state.backend.restart().await?;
     Ok(StatusCode::NO_CONTENT)
 }

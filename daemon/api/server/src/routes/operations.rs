@@ -56,7 +56,7 @@ pub(crate) fn routes() -> Router<ApiState> {
 }
 
 async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
-    let mut all = state.backend.operations().list().await?;
+    let mut all = state.backend.view().await?.operations();
     all.retain(|operation| operation.id.as_str().starts_with(id));
     match (all.pop(), all.len()) {
         (Some(operation), 0) => Ok(operation),
@@ -68,7 +68,7 @@ async fn find(state: &ApiState, id: &str) -> Result<Operation, Error> {
 }
 
 async fn list(State(state): State<ApiState>) -> Result<JsonList<Operation>, HttpError> {
-    Ok(JsonList(state.backend.operations().list().await?))
+    Ok(JsonList(state.backend.view().await?.operations()))
 }
 
 async fn inspect(
@@ -83,13 +83,15 @@ async fn create(
     Path(id): Path<String>,
     ExactJson(spec): ExactJson<OperationSpec>,
 ) -> Result<StatusCode, HttpError> {
-    state.backend.operations().create(&id.into(), &spec).await?;
+    let request = controlapi::Request::CreateOperation(id.into(), Box::new(spec));
+    state.submit_to_swarm(request).await?;
     Ok(StatusCode::CREATED)
 }
 
 async fn cancel(State(state): State<ApiState>, Path(id): Path<String>) -> Result<StatusCode, HttpError> {
     let operation = find(&state, &id).await?;
-    state.backend.operations().cancel(&operation.id).await?;
+    let request = controlapi::Request::CancelOperation(operation.id);
+    state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -99,16 +101,15 @@ async fn local_volumes(State(state): State<ApiState>) -> JsonList<LocalVolume> {
 
 async fn use_copy(State(state): State<ApiState>, query: Query) -> Result<StatusCode, HttpError> {
     let (name, node) = (query.text("name"), query.text("node").unwrap_or_default().into());
-    let operations = state.backend.operations();
-    operations
-        .choose_copy(name.unwrap_or_default(), Some(&node))
-        .await?;
+    let request = controlapi::Request::UseCopy(name.unwrap_or_default().to_owned(), node);
+    state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn start_empty(State(state): State<ApiState>, query: Query) -> Result<StatusCode, HttpError> {
     let name = query.text("name").unwrap_or_default();
-    state.backend.operations().choose_copy(name, None).await?;
+    let request = controlapi::Request::StartEmpty(name.to_owned());
+    state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -116,7 +117,7 @@ async fn perform(
     State(state): State<ApiState>,
     ExactJson(step): ExactJson<StepRequest>,
 ) -> Result<Response, HttpError> {
-    let events = state.backend.operations().perform(step).await?;
+    let events = state.backend.perform(step).await?;
     let line = |event| serde_json::to_string(&event).map_err(|error| error.to_string());
     let events = events.map(move |event| Ok(Bytes::from(line(event?)? + "\n")));
     Ok(lines(Box::pin(events)))
@@ -128,7 +129,7 @@ async fn changes(
     request: Request,
 ) -> Result<Response, HttpError> {
     let has = incoming(request.into_body());
-    let changes = state.backend.operations().changes(&volume, has).await?;
+    let changes = state.backend.volume_changes(&volume, has).await?;
     Ok(Response::new(body::stream(changes)))
 }
 

@@ -29,7 +29,7 @@ async fn install(State(state): State<ApiState>, request: Request) -> Result<Resp
         },
         None => Source::Sent(body::announced(request.headers()), incoming(request.into_body())),
     };
-    let steps = state.backend.updates().install(bundle).await?;
+    let steps = state.backend.install(bundle).await?;
     Ok(lines(Box::pin(steps.map(|step| {
         Ok(match step {
             Ok(step) => line(&progress(&step)),
@@ -40,7 +40,7 @@ async fn install(State(state): State<ApiState>, request: Request) -> Result<Resp
 
 async fn look(State(state): State<ApiState>, query: Query) -> Result<Json<Manifest>, HttpError> {
     let url = query.text("remote").unwrap_or_default();
-    Ok(Json(state.backend.updates().look(url).await?))
+    Ok(Json(state.backend.bundle_manifest(url).await?))
 }
 
 fn progress(step: &Step) -> Value {

@@ -108,7 +108,7 @@ async fn a_board_outside_of_a_swarm_has_networks_and_containers_but_no_services(
         r#"GET /networks/onet -> 200 "Scope":"local""#,
         r#"GET /networks/onet?scope=local -> 200 "Scope":"local""#,
         r#"POST /networks/create {"Name":"a","Driver":"overlay"} -> 503 not in a swarm"#,
-        r#"POST /networks/create {"Name":"a"} -> 201 o5678"#,
+        r#"POST /networks/create {"Name":"a"} -> 201 "Id":"#,
         r#"POST /containers/create?name=c2 {"Image":"busybox"} -> 201 made c2"#,
     ] {
         check(exchange, async |method, path, body| {

@@ -1,11 +1,25 @@
 //! Backups.
 
-use super::{ask_in_person, check};
+use super::{MockBackend, ask_in_person, asked, check};
+use std::sync::Arc;
+
+#[tokio::test]
+async fn a_cluster_without_backup_settings_names_the_command_for_them() {
+    let backend = Arc::<MockBackend>::default();
+    assert_eq!(asked(backend.clone(), "GET", "/bramble/backup").await.0, 200);
+    assert_eq!(
+        asked(backend.clone(), "DELETE", "/secrets/bramble-backup")
+            .await
+            .0,
+        204
+    );
+    let (status, text) = asked(backend, "GET", "/bramble/backup").await;
+    assert!(status == 404 && text.contains("bramble backup init"), "{text}");
+}
 
 #[tokio::test]
 async fn a_node_works_on_backups_and_volumes_and_serves_its_disk() {
     for exchange in [
-        "GET /bramble/backup -> 404 bramble backup init",
         "POST /bramble/board/backup -> 200 List at ",
         "POST /bramble/nodes/board-1/backup -> 200 List at ",
         "POST /bramble/nodes/none/backup -> 404 node none not found",

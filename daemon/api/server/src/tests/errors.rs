@@ -13,8 +13,8 @@ async fn errors_have_dockers_code_and_form() {
         "GET /services/x -> 404 service x not found",
         "POST /services/create { -> 400 invalid JSON",
         "POST /services/create -> 400 invalid JSON",
-        r#"POST /services/create {"Name":"web"} -> 409 taken"#,
-        r#"POST /services/create {"name":"web"} -> 409 taken"#,
+        r#"POST /services/create {"Name":"web","TaskTemplate":{"ContainerSpec":{"Image":"x"}}} -> 409 service web already exists"#,
+        r#"POST /services/create {"name":"web","TaskTemplate":{"ContainerSpec":{"Image":"x"}}} -> 409 rpc error: code = AlreadyExists"#,
         r#"POST /networks/create {"name":"onet","driver":"overlay"} -> 409 network with name onet already exists"#,
         "POST /services/web/update {} -> 400 invalid version",
         "POST /services/web/update?version=1 {} -> 500 out of sequence",
@@ -57,8 +57,9 @@ async fn errors_have_dockers_code_and_form() {
 #[tokio::test]
 async fn null_is_as_good_as_absent() {
     for exchange in [
-        r#"POST /services/create {"Name":null,"Labels":null,"Mode":null} -> 201"#,
-        r#"POST /secrets/create {"Name":"s","Labels":null,"Data":null} -> 201"#,
+        r#"POST /services/create {"Name":null,"Labels":null,"Mode":null,"TaskTemplate":{"ContainerSpec":{"Image":"x"}}} -> 201"#,
+        r#"POST /secrets/create {"Name":"new","Labels":null,"Data":"eA=="} -> 201"#,
+        r#"POST /secrets/s/update?version=1 {"Name":"s","Labels":null,"Data":null} -> 200"#,
         r#"POST /volumes/create {"Name":null,"Driver":null,"DriverOpts":null} -> 201"#,
         r#"POST /networks/create {"Name":"n","Driver":"overlay","Internal":null} -> 201"#,
         r#"POST /swarm/join {"ListenAddr":null,"RemoteAddrs":null} -> 200"#,

@@ -3,8 +3,8 @@
 mod backups;
 mod board;
 mod cluster;
-mod operations;
 mod peers;
+pub(crate) mod store;
 
 pub(crate) use cluster::standalone;
 
@@ -13,17 +13,18 @@ use crate::backend::*;
 use crate::{Backend, Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
-use cluster::node;
 use exec::local::LocalRuntime;
 use futures::StreamExt as _;
 use model::*;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};
+use store::Store;
 use tokio::sync::watch;
 
 /// A cluster of one node and one service, with one container on this board.
 #[derive(Default)]
 pub(crate) struct MockBackend {
+    pub store: Store,
     pub runtime: Arc<MockRuntime>,
     pub place: Mutex<Option<Place>>,
     pub forwarded: Mutex<Vec<String>>,
@@ -50,23 +51,40 @@ pub(crate) struct MockBackend {
 }
 
 #[async_trait]
+impl Swarm for MockBackend {
+    async fn init(&self, _: InitRequest) -> Result<String, Error> {
+        Err(Error::Unavailable("already".into()))
+    }
+    async fn join(&self, _: JoinRequest) -> Result<(), Error> {
+        Ok(())
+    }
+    async fn leave(&self, force: bool) -> Result<(), Error> {
+        if force {
+            Ok(())
+        } else {
+            Err(Error::Unavailable("a manager".into()))
+        }
+    }
+    async fn unlock(&self, _: Hidden<String>) -> Result<(), Error> {
+        Ok(())
+    }
+    fn in_swarm(&self) -> Result<(), Error> {
+        match self.standalone {
+            true => Err(Error::Unavailable("not in a swarm".into())),
+            false => Ok(()),
+        }
+    }
+    async fn ensure_store(&self) -> Result<(), Error> {
+        Ok(())
+    }
+}
+
+#[async_trait]
 impl Backend for MockBackend {
     fn runtime(&self) -> Arc<dyn LocalRuntime> {
         self.runtime.clone()
     }
     fn volumes(&self) -> &dyn crate::backend::volumes::Volumes {
-        self
-    }
-    fn operations(&self) -> &dyn crate::backend::operations::Operations {
-        self
-    }
-    fn updates(&self) -> &dyn crate::backend::updates::Updates {
-        self
-    }
-    fn hardware(&self) -> &dyn crate::backend::hardware::Hardware {
-        self
-    }
-    fn backups(&self) -> &dyn crate::backend::backups::Backups {
         self
     }
     async fn facts(&self) -> Facts {
@@ -93,137 +111,17 @@ impl Backend for MockBackend {
     async fn metrics(&self) -> Result<String, Error> {
         Ok("# EOF\n".into())
     }
-    async fn init(&self, _: InitRequest) -> Result<String, Error> {
-        Err(Error::Unavailable("already".into()))
-    }
-    async fn join(&self, _: JoinRequest) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn leave(&self, force: bool) -> Result<(), Error> {
-        if force {
-            Ok(())
-        } else {
-            Err(Error::Unavailable("a manager".into()))
-        }
-    }
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {
         (certificate != "early").then_some(certificate != "revoked")
     }
     async fn create_context(&self, _: ContextRequest) -> Result<NewContext, Error> {
         Err(Error::Unavailable("not here".into()))
     }
-    async fn contexts(&self) -> Result<Vec<Grant>, Error> {
-        Ok(Vec::new())
-    }
-    async fn revoke_context(&self, _: &str) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn unlock(&self, _: Hidden<String>) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn key_status(&self) -> Result<model::KeyStatus, Error> {
-        Ok(model::KeyStatus::default())
-    }
-    async fn rotate_keys(&self, _: bool) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn unlock_key(&self) -> Result<String, Error> {
-        Ok(String::new())
-    }
     async fn resolve_image(&self, name: &str, _: Option<RegistryAuth>) -> Result<Distribution, Error> {
         Ok(Distribution {
             digest: format!("sha256:{name}"),
             ..Distribution::default()
         })
-    }
-    fn in_swarm(&self) -> Result<(), Error> {
-        match self.standalone {
-            true => Err(Error::Unavailable("not in a swarm".into())),
-            false => Ok(()),
-        }
-    }
-    async fn ensure_store(&self) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn cluster(&self) -> Result<Cluster, Error> {
-        Ok(Cluster::default())
-    }
-    async fn update_cluster(&self, _: Version, _: ClusterSpec, _: Rotate) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn nodes(&self) -> Result<Vec<Node>, Error> {
-        Ok(vec![node()])
-    }
-    async fn update_node(&self, _: &NodeId, _: Version, _: NodeSpec) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_node(&self, _: &NodeId, _: bool) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn create_service(
-        &self,
-        _: ServiceId,
-        spec: ServiceSpec,
-        _: Option<RegistryAuth>,
-    ) -> Result<ServiceId, Error> {
-        match spec.name.as_str() {
-            "web" => Err(Error::Conflict("taken".into())),
-            "unlucky" => {
-                *self.place.lock().unwrap() = Some(Place::Elsewhere);
-                Err(Error::Unavailable("this manager leads no more".into()))
-            }
-            _ => Ok("new".into()),
-        }
-    }
-    async fn update_service(
-        &self,
-        _: &ServiceId,
-        version: Version,
-        _: Option<ServiceSpec>,
-        _: Option<RegistryAuth>,
-    ) -> Result<(), Error> {
-        if version.index == 7 {
-            Ok(())
-        } else {
-            Err(Error::Internal("update out of sequence".into()))
-        }
-    }
-    async fn remove_service(&self, _: &ServiceId) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_network(&self, _: &NetworkId) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn secrets(&self) -> Result<Vec<Arc<Secret>>, Error> {
-        let mut backups = Secret {
-            id: "b1234".into(),
-            ..Secret::default()
-        };
-        backups.spec.name = "bramble-backup".to_owned();
-        let repository = "rest:http://ann:pa55@nas/".to_owned();
-        backups.spec.labels = Some([(backup_secret::REPOSITORY.to_owned(), repository)].into());
-        Ok(vec![Arc::default(), Arc::new(backups)])
-    }
-    async fn create_secret(&self, _: String, spec: SecretSpec) -> Result<String, Error> {
-        Ok(spec.name)
-    }
-    async fn update_secret(&self, _: &str, _: Version, _: SecretSpec) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_secret(&self, _: &str) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn configs(&self) -> Result<Vec<Arc<Config>>, Error> {
-        Ok(vec![Arc::default()])
-    }
-    async fn create_config(&self, _: String, spec: ConfigSpec) -> Result<String, Error> {
-        Ok(spec.name)
-    }
-    async fn update_config(&self, _: &str, _: Version, _: ConfigSpec) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_config(&self, _: &str) -> Result<(), Error> {
-        Ok(())
     }
     async fn note_removed_image(&self, image: RemovedImage) {
         self.removed.lock().unwrap().push(image);

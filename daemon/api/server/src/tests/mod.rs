@@ -175,10 +175,17 @@ async fn a_network_is_shown_as_docker_shows_it() {
     let (_, text) = ask("GET", "/networks/onet?verbose=true", "").await;
     assert!(text.contains("\"Services\":{}"), "{text}");
     let body = "{\"Name\":\"two\",\"Driver\":\"overlay\",\"CheckDuplicate\":true}";
-    let (status, text) = ask("POST", "/networks/create", body).await;
+    let backend = Arc::<MockBackend>::default();
+    let (status, text) = ask_backend(backend.clone(), "POST", "/networks/create", body).await;
+    let networks = backend.store.view().networks();
+    let id = &networks
+        .iter()
+        .find(|network| network.spec.name == "two")
+        .unwrap()
+        .id;
     assert_eq!(
-        (status, text.as_str()),
-        (201, "{\"Id\":\"o5678\",\"Warning\":\"\"}")
+        (status, text),
+        (201, format!("{{\"Id\":\"{id}\",\"Warning\":\"\"}}"))
     );
     assert_eq!(ask("DELETE", "/networks/o12", "").await, (204, String::new()));
     let (_, text) = ask("POST", "/networks/prune", "").await;

@@ -67,12 +67,12 @@ async fn deployers_name_no_reserved_volume() {
     ] {
         let mount = serde_json::json!({ "Type": "Volume", "Source": source, "Target": "/x" });
         let container = serde_json::json!({ "Image": "x", "Mounts": [mount] });
-        let spec =
-            serde_json::json!({ "Name": "x", "TaskTemplate": { "ContainerSpec": container } }).to_string();
-        for (path, done) in [
-            ("/services/create", 201),
-            ("/services/s1234/update?version=7", 200),
+        for (name, path, done) in [
+            ("x", "/services/create", 201),
+            ("web", "/services/s1234/update?version=7", 200),
         ] {
+            let spec = serde_json::json!({ "Name": name, "TaskTemplate": { "ContainerSpec": container } })
+                .to_string();
             let expected = if is_open { done } else { 403 };
             assert_eq!(
                 asked_as("deploy", "POST", path, &spec).await,
@@ -93,12 +93,14 @@ async fn deployers_name_no_reserved_volume() {
 async fn deployers_have_no_access_to_backups() {
     let service = r#"{"Name":"x","Mode":{"Replicated":{}},"TaskTemplate":{"ContainerSpec":{"Image":"x",
         "Secrets":[{"SecretID":"b1234","SecretName":"other","File":{"Name":"x"}}]}}}"#;
+    let web = service.replacen(r#""Name":"x""#, r#""Name":"web""#, 1);
     let secret = r#"{"Name":"bramble-backup","Data":"eA=="}"#;
     for (method, path, body, done) in [
         ("POST", "/services/create", service, 201),
-        ("POST", "/services/s1234/update?version=7", service, 200),
-        ("POST", "/secrets/create", secret, 201),
-        ("POST", "/secrets/b1234/update?version=1", secret, 200),
+        ("POST", "/services/s1234/update?version=7", web.as_str(), 200),
+        // It exists already.
+        ("POST", "/secrets/create", secret, 409),
+        ("POST", "/secrets/b1234/update?version=1", "{}", 200),
         ("DELETE", "/secrets/b1234", "", 204),
     ] {
         for (role, status) in [("deploy", 403), ("admin", done)] {

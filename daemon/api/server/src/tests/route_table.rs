@@ -1,6 +1,7 @@
 //! Every route with every role, against `route_table.txt`.
 
-use super::mock_backend::{MockBackend, streamed};
+use super::mock_backend::store::SECRET;
+use super::mock_backend::{MockBackend, ask_as, streamed};
 use crate::builds::NoBuilds;
 use crate::roles::{Client, HEADER};
 use crate::state::ApiState;
@@ -93,4 +94,38 @@ async fn every_route_has_a_row_and_admits_exactly_its_roles() {
             }
         }
     }
+}
+
+/// Every secret that the store holds is planted in the mock's store, so a new route or a new reader of the store is covered too.
+#[tokio::test(start_paused = true)]
+async fn only_four_routes_reveal_secrets_and_only_to_administrators() {
+    let objects = [
+        "/services/web",
+        "/secrets/s",
+        "/secrets/b1234",
+        "/tasks/t1234",
+        "/nodes/n1234",
+        "/networks/onet",
+    ];
+    let reads = rows().into_iter().filter(|row| row.method == "GET");
+    let targets: Vec<String> = reads
+        .map(|row| row.target)
+        .chain(objects.map(str::to_owned))
+        .collect();
+    let mut revealing = Vec::new();
+    for role in [View, Deploy, Admin] {
+        for target in &targets {
+            let answer = ask_as(role.as_str(), Arc::default(), "GET", target, "");
+            // Streams without an end, such as events, time out.
+            let answer = tokio::time::timeout(Duration::from_secs(5), Box::pin(answer)).await;
+            let text = answer.map(|(_, _, text)| text).unwrap_or_default();
+            assert!(!text.contains("PRIVATE KEY"), "{role} {target}");
+            if text.contains(SECRET) || text.contains("SWMTKN") {
+                revealing.push(format!("{role} {target}"));
+            }
+        }
+    }
+    revealing.sort();
+    let expected = ["/bramble/backup", "/bramble/keys", "/swarm", "/swarm/unlockkey"];
+    assert_eq!(revealing, expected.map(|target| format!("admin {target}")));
 }

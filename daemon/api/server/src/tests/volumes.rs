@@ -113,6 +113,16 @@ async fn any_board_answers_for_the_volumes_of_all() {
 #[tokio::test]
 async fn the_leader_has_a_restored_volume_take_the_place_of_a_lost_one() {
     let mock_backend = Arc::new(MockBackend::default());
+    for id in ["lost", "new"] {
+        // It was used, and has no copy left.
+        let mut volume = model::ReplicatedVolume {
+            id: id.into(),
+            epoch: 1,
+            ..Default::default()
+        };
+        volume.spec.name = id.to_owned();
+        mock_backend.store.create(volume);
+    }
     let ask = |path| super::asked(mock_backend.clone(), "POST", path);
     let path = "/bramble/volumes/new/replace-lost?lost=lost";
     assert_eq!(ask(path).await.0, 204);

@@ -74,7 +74,7 @@ mod tests {
                 tokio::time::advance(Duration::from_secs(1)).await;
                 reported.expire();
             }
-            reported.node(&id).unwrap().state
+            reported.reports().nodes[&id].state
         };
         for _ in 0..20 {
             reported.note_refused_session(&id, ([10, 0, 0, 1], 2377).into(), mismatch.clone());
@@ -85,7 +85,7 @@ mod tests {
             1,
             "only the first refusal wakes the planner"
         );
-        let unfit = reported.node(&id).unwrap().unfit.unwrap();
+        let unfit = reported.reports().nodes[&id].unfit.clone().unwrap();
         assert_eq!(unfit.ailment, model::Ailment::Incompatible);
         assert_eq!(state_after(15).await, NodeState::Down);
     }
@@ -106,7 +106,7 @@ mod tests {
         reported.note_previous_leader(&previous);
         tokio::time::advance(super::super::grace(&view)).await;
         reported.expire();
-        let state = |id| reported.node(id).unwrap().state;
+        let state = |id: &NodeId| reported.reports().nodes[id].state;
         assert_eq!(
             (state(&previous), state(&other)),
             (NodeState::Down, NodeState::Unknown)
@@ -125,7 +125,7 @@ mod tests {
         let mut next = reported.expire();
         tokio::time::advance(Duration::from_secs(60)).await;
         reported.expire();
-        let state = || reported.node(&id).unwrap().state;
+        let state = || reported.reports().nodes[&id].state;
         assert_eq!(state(), NodeState::Ready);
         for _ in 0..20 {
             next = reported.expire().max(next);

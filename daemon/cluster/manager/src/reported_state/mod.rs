@@ -144,16 +144,6 @@ impl ReportedState {
         self.lock().reports.clone()
     }
 
-    /// A node's report.
-    pub fn node(&self, id: &NodeId) -> Option<NodeReport> {
-        self.lock().reports.nodes.get(id).cloned()
-    }
-
-    /// The status that a node last reported of a task.
-    pub fn task(&self, id: &TaskId) -> Option<TaskStatus> {
-        self.lock().reports.tasks.get(id).cloned()
-    }
-
     /// The reports of nodes on their parts in Raft.
     pub fn raft_reports(&self) -> HashMap<NodeId, RaftReport> {
         self.lock().raft_reports.clone()
@@ -415,7 +405,7 @@ mod tests {
             };
             reported.note_time(&node, theirs);
             reported.take_statuses(&view, &node, vec![(task.clone(), failed)]);
-            assert_eq!(reported.task(&task).unwrap().timestamp, now);
+            assert_eq!(reported.reports().tasks[&task].timestamp, now);
         }
     }
 
@@ -462,7 +452,7 @@ mod tests {
         let mut news = |unfit: Option<Unfit>| {
             changes.mark_unchanged();
             reported.note_heartbeat(&id, raft_report, unfit.as_ref());
-            let found = reported.node(&id).and_then(|report| report.unfit);
+            let found = reported.reports().nodes[&id].unfit.clone();
             assert_eq!(found, unfit);
             changes.has_changed().unwrap()
         };

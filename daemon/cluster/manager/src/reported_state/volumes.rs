@@ -1,7 +1,7 @@
 //! Reports on copies of replicated volumes.
 
 use super::{ReportedState, shortened};
-use model::{NodeId, VolumeId, VolumeReport};
+use model::NodeId;
 use plan::NodeVolumes;
 use std::sync::Arc;
 
@@ -31,16 +31,6 @@ impl ReportedState {
             report.restarted = true;
         }
     }
-
-    /// The newest report of each node on its copy of a volume.
-    pub fn volume(&self, id: &VolumeId) -> Vec<(NodeId, VolumeReport)> {
-        let reports = self.reports();
-        let copies = reports.volumes.iter().filter_map(|(node, node_volumes)| {
-            let report = node_volumes.copies.get(id)?;
-            Some((node.clone(), report.clone()))
-        });
-        copies.collect()
-    }
 }
 
 /// The reports without what changes all the time.
@@ -54,6 +44,7 @@ fn without_progress(mut node_volumes: NodeVolumes) -> NodeVolumes {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::VolumeReport;
     use pki::Clock;
 
     #[test]
@@ -73,7 +64,12 @@ mod tests {
                 copies: [("v".into(), report.clone())].into(),
             };
             reported.take_volumes(&"n1".into(), node_volumes);
-            assert_eq!(reported.volume(&"v".into()), [("n1".into(), report)]);
+            assert!(
+                reported.reports().volumes[&NodeId::from("n1")]
+                    .copies
+                    .values()
+                    .eq([&report])
+            );
             changes.has_changed().unwrap()
         };
         assert!(news(Some(10), false));

@@ -9,9 +9,11 @@ use super::in_process::{LocalTransport, PlainSeal};
 use super::malformed;
 use crate::Manager;
 use crate::reported_state::RaftReport;
+use controlapi::Request;
 use controlapi::services::{ServiceRequest, SpecSource};
 use model::{
-    Cluster, NetworkSpec, Node, NodeId, Replicated, Service, ServiceId, ServiceSpec, Standalone, TaskState,
+    Cluster, NetworkId, NetworkSpec, Node, NodeId, Replicated, Service, ServiceId, ServiceSpec, Standalone,
+    TaskState,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -125,11 +127,9 @@ impl TestManager {
     }
 
     async fn update(&self, old: Service, spec: ServiceSpec) {
-        let asked = ServiceRequest::from(spec);
-        let updated = self
-            .manager
-            .update_service(&old.id, old.meta.version, asked, SpecSource::Given);
-        let _ = updated.await;
+        let request =
+            Request::UpdateService(old.id, old.meta.version, Box::new(spec.into()), SpecSource::Given);
+        let _ = self.manager.submit(request).await;
     }
 
     /// The outcome is not of interest: it may well be refused.
@@ -142,7 +142,7 @@ impl TestManager {
                         standalone: standalone.then(Standalone::default),
                         ..ServiceRequest::from(spec)
                     };
-                    let _ = self.manager.create_service(asked).await;
+                    let _ = self.manager.submit(Request::CreateService(Box::new(asked))).await;
                 }
             }
             Ask::Change(at, body, size, place) => {
@@ -167,11 +167,13 @@ impl TestManager {
                     ..NetworkSpec::default()
                 };
                 spec.labels.insert("a".to_owned(), "x".repeat(size * 1_000));
-                let _ = self.manager.create_network(None, spec).await;
+                let id = NetworkId::generate(&mut rand::rng());
+                let request = Request::CreateNetwork(id, Box::new(spec));
+                let _ = self.manager.submit(request).await;
             }
             Ask::Remove(at) => {
                 if let Some(old) = self.nth(at) {
-                    let _ = self.manager.remove_service(&old.id).await;
+                    let _ = self.manager.submit(Request::RemoveService(old.id)).await;
                 }
             }
             Ask::Fail(size) => self.fail(size),
@@ -201,7 +203,15 @@ impl TestManager {
         };
         spec.mode.replicated = Some(Replicated { replicas: Some(1) });
         spec.task_template.container_spec.get_or_insert_default().image = Some("nginx".to_owned());
-        let id: ServiceId = self.manager.create_service(spec.into()).await.unwrap();
+        let id = ServiceId::from("small");
+        let asked = ServiceRequest {
+            id: Some(id.clone()),
+            ..spec.into()
+        };
+        self.manager
+            .submit(Request::CreateService(Box::new(asked)))
+            .await
+            .unwrap();
         let mut views = self.manager.store().watch();
         let starts = views.wait_for(|view| {
             self.beat();

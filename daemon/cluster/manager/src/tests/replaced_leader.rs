@@ -9,9 +9,11 @@ use super::in_process::LocalTransport;
 use super::two_managers::{self, NO_ELECTION};
 use super::unanswered_plan::{beat, container, founding, tasks};
 use crate::Manager;
+use controlapi::Request;
+use controlapi::secrets_configs::Edit;
 use controlapi::services::ServiceRequest;
 use model::errdefs::{Error, Reason};
-use model::{Hidden, Secret, SecretSpec, ServiceId, TaskState};
+use model::{Hidden, SecretSpec, ServiceId, TaskState};
 use state::{Transaction, View};
 use std::time::Duration;
 use store::Store;
@@ -77,13 +79,16 @@ async fn a_late_try_does_not_bring_back_what_was_removed() {
             ..SecretSpec::default()
         };
         manager
-            .create_secret_or_config::<Secret>(id.to_owned(), spec)
+            .submit(Request::Secret(id.to_owned(), Edit::Create(spec)))
             .await
     };
     let asked = async {
         let made = [create("first").await, create("first").await];
         assert!(made.iter().all(Result::is_ok), "{made:?}");
-        manager.remove_secret_or_config::<Secret>("first").await.unwrap();
+        manager
+            .submit(Request::Secret("first".to_owned(), Edit::Remove))
+            .await
+            .unwrap();
         let late = create("first").await;
         assert!(
             matches!(late, Err(Error::Because(Reason::AlreadyExists, _))),

@@ -9,6 +9,7 @@ use super::in_process::LocalTransport;
 use super::two_managers::{self, NO_ELECTION};
 use crate::Manager;
 use crate::reported_state::RaftReport;
+use controlapi::Request;
 use controlapi::services::{self, ServiceRequest};
 use model::{Cluster, Node, NodeRole, Replicated, ServiceId, ServiceSpec, Standalone, Timestamp};
 use state::Transaction;
@@ -87,6 +88,17 @@ pub fn add_managers(founding: &mut Transaction) {
     }
 }
 
+/// Creates a container's service through the manager.
+async fn submit(manager: &Manager, name: &str) -> ServiceId {
+    let asked = ServiceRequest {
+        id: Some(name.into()),
+        ..container(name)
+    };
+    let created = manager.submit(Request::CreateService(Box::new(asked))).await;
+    assert_eq!(created, Ok(()));
+    name.into()
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_container_has_one_task_though_the_plan_with_it_went_unanswered() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
@@ -95,7 +107,7 @@ async fn a_container_has_one_task_though_the_plan_with_it_went_unanswered() {
     let manager = Manager::start(first.clone(), "n1".into(), address, pki::Clock::system());
     let planning = async {
         // After that, nothing else is left to plan.
-        let earlier = manager.create_service(container("earlier")).await.unwrap();
+        let earlier = submit(&manager, "earlier").await;
         tasks(&first, &earlier).await;
         let claims = &manager.inner.claims;
         let claim = claims.lock().await;
@@ -113,7 +125,7 @@ async fn a_container_has_one_task_though_the_plan_with_it_went_unanswered() {
         *stores.0.lock().unwrap() = reachable;
         tasks(&first, &db).await;
         // By then that plan is committed.
-        let later = manager.create_service(container("later")).await.unwrap();
+        let later = submit(&manager, "later").await;
         tasks(&first, &later).await;
         tasks(&first, &db).await
     };

@@ -1,12 +1,15 @@
 //! `/swarm`
 
-use crate::backend::{InitRequest, JoinRequest, Rotate, UnlockRequest};
+use crate::Error;
+use crate::backend::{InitRequest, JoinRequest, UnlockRequest};
 use crate::http::body::JsonBody;
 use crate::http::{HttpError, Query};
 use crate::roles::Client;
 use crate::state::ApiState;
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::State;
+use controlapi::Request;
+use controlapi::cluster::Rotate;
 use model::{AccessRole, Cluster, ClusterSpec, JoinTokens};
 use serde_json::{Value, json};
 
@@ -34,14 +37,14 @@ pub(crate) async fn leave(State(state): State<ApiState>, query: Query) -> Result
 /// `GET /swarm`
 pub(crate) async fn inspect(
     State(state): State<ApiState>,
-    request: Request,
+    client: Client,
 ) -> Result<Json<Cluster>, HttpError> {
-    let client = Client::of(&request);
-    let mut cluster = client.visible(state.backend.cluster().await?);
-    // Who may only look may not let others in.
-    if client.role < AccessRole::Admin {
-        cluster.join_tokens = Some(JoinTokens::default());
-    }
+    let view = state.backend.view().await?;
+    let mut cluster = client.visible(view.cluster().ok_or_else(|| Error::not_found("the cluster"))?);
+    cluster.join_tokens = match client.role {
+        AccessRole::Admin => view.reveal_join_tokens(),
+        _ => Some(JoinTokens::default()),
+    };
     Ok(Json(cluster))
 }
 
@@ -57,13 +60,14 @@ pub(crate) async fn update(
         manager: query.flag("rotateManagerToken"),
         unlock_key: query.flag("rotateManagerUnlockKey"),
     };
-    Ok(state.backend.update_cluster(version, spec, rotate).await?)
+    let request = Request::UpdateCluster(version, Box::new(spec), rotate);
+    Ok(state.submit_to_swarm(request).await?)
 }
 
 /// `GET /swarm/unlockkey`
 pub(crate) async fn unlock_key(State(state): State<ApiState>) -> Result<Json<Value>, HttpError> {
-    let key = state.backend.unlock_key().await?;
-    Ok(Json(json!({ "UnlockKey": key })))
+    let key = state.backend.view().await?.reveal_unlock_key();
+    Ok(Json(json!({ "UnlockKey": key.unwrap_or_default() })))
 }
 
 /// `POST /swarm/unlock`

@@ -98,7 +98,7 @@ async fn check_access(state: &ApiState, client: &Client, spec: &ServiceSpec) -> 
         return Ok(());
     }
     // A reference's name is only what the client calls it.
-    let secrets = state.backend.secrets().await?;
+    let secrets = state.backend.view().await?.secrets();
     let mut read = secrets.iter().filter(|secret| used.contains(&&secret.id));
     read.try_for_each(|secret| client.may_have_secret(&secret.spec.name))
 }
@@ -108,7 +108,10 @@ async fn check_volumes(state: &ApiState, spec: &ServiceSpec) -> Result<(), Error
     if spec.task_template.volumes().next().is_none() {
         return Ok(());
     }
-    let (volumes, services) = (state.containers.volumes().await?, state.backend.services().await?);
+    let (volumes, services) = (
+        state.containers.volumes().await?,
+        state.backend.view().await?.services(),
+    );
     let members = state.backend.members().await?;
     let boards_check =
         is_confined(&spec.labels) && members.iter().all(|node| node.protocol() >= Protocol::V2);

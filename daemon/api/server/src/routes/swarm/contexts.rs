@@ -9,6 +9,7 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{delete, get};
+use controlapi::Request;
 use model::Grant;
 
 /// The routes; only the leader answers them.
@@ -19,7 +20,7 @@ pub(crate) fn routes() -> Router<ApiState> {
 }
 
 async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Grant>>, HttpError> {
-    Ok(Json(state.backend.contexts().await?))
+    Ok(Json(state.backend.view().await?.grants()))
 }
 
 async fn create(
@@ -31,6 +32,6 @@ async fn create(
 }
 
 async fn revoke(State(state): State<ApiState>, Path(id): Path<String>) -> Result<StatusCode, HttpError> {
-    state.backend.revoke_context(&id).await?;
+    state.submit_to_swarm(Request::RevokeAccess(id)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -21,7 +21,7 @@ pub(crate) async fn of_service(
     query: Query,
 ) -> Result<Response, HttpError> {
     let options = options(&query)?;
-    let service = find(services::all(&state).await?, &id)?;
+    let service = find(services::all(&state.backend.view().await?), &id)?;
     let tty = service
         .spec
         .task_template
@@ -40,7 +40,7 @@ pub(crate) async fn of_task(
     query: Query,
 ) -> Result<Response, HttpError> {
     let options = options(&query)?;
-    let task = find(state.backend.tasks(None).await?, &id)?;
+    let task = find(state.backend.view().await?.tasks(), &id)?;
     let tty = task
         .spec
         .container_spec

@@ -24,7 +24,7 @@ pub(crate) async fn list(State(state): State<ApiState>, query: Query) -> Result<
             return Err(Error::Invalid(format!("Invalid role filter: '{role}'")).into());
         }
     }
-    let mut nodes = state.backend.nodes().await?;
+    let mut nodes = state.backend.view().await?.nodes();
     nodes.retain(|node| {
         let role = match node.membership.role {
             NodeRole::Manager => "manager",
@@ -54,7 +54,7 @@ pub(crate) async fn inspect(
     State(state): State<ApiState>,
     Path(id): Path<String>,
 ) -> Result<Json<Node>, HttpError> {
-    Ok(Json(find(state.backend.nodes().await?, &id)?))
+    Ok(Json(find(state.backend.view().await?.nodes(), &id)?))
 }
 
 /// `GET /bramble/nodes/{id}/board`: a node's report on its board. Docker has no such route.
@@ -82,8 +82,9 @@ pub(crate) async fn update(
     JsonBody(spec): JsonBody<NodeSpec>,
 ) -> Result<(), HttpError> {
     let version = query.version()?;
-    let node = find(state.backend.nodes().await?, &id)?;
-    Ok(state.backend.update_node(&node.id, version, spec).await?)
+    let node = find(state.backend.view().await?.nodes(), &id)?;
+    let request = controlapi::Request::UpdateNode(node.id, version, spec);
+    Ok(state.submit_to_swarm(request).await?)
 }
 
 /// `DELETE /nodes/{id}`
@@ -92,9 +93,10 @@ pub(crate) async fn remove(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<(), HttpError> {
-    let node = find(state.backend.nodes().await?, &id)?;
+    let node = find(state.backend.view().await?.nodes(), &id)?;
     let force = query.flag("force");
-    Ok(state.backend.remove_node(&node.id, force).await?)
+    let request = controlapi::Request::RemoveNode { id: node.id, force };
+    Ok(state.submit_to_swarm(request).await?)
 }
 
 /// Shows a worker that answers for the cluster as a manager, to clients that ask it for itself: `docker info` calls it one there. Without an

@@ -1,92 +1,66 @@
 //! `/secrets` and `/configs`: the same verbs for both.
 
-use crate::Error;
-use crate::backend::Backend;
 use crate::find::{Named, find};
 use crate::http::body::JsonBody;
 use crate::http::{HttpError, JsonList, Query};
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::state::ApiState;
-use async_trait::async_trait;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use model::{Config, ConfigSpec, Labels, Secret, SecretSpec, Version};
+use controlapi::secrets_configs::Edit;
+use controlapi::{PublicView, Request};
+use model::{Config, ConfigSpec, Labels, Secret, SecretSpec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// The verbs that secrets and configs share.
-#[async_trait]
+/// What differs between secrets and configs.
 trait SecretOrConfig: Named + Serialize + Send + Sync + Sized + 'static {
     type Spec: DeserializeOwned + Send;
 
     fn name_in(spec: &Self::Spec) -> &str;
     fn labels(&self) -> &Option<Labels>;
-    async fn all(backend: &dyn Backend, client: &Client) -> Result<Vec<Arc<Self>>, Error>;
-    async fn create(backend: &dyn Backend, id: String, spec: Self::Spec) -> Result<String, Error>;
-    async fn update(backend: &dyn Backend, id: &str, version: Version, spec: Self::Spec)
-    -> Result<(), Error>;
-    async fn remove(backend: &dyn Backend, id: &str) -> Result<(), Error>;
+    fn all(view: &PublicView, client: &Client) -> Vec<Arc<Self>>;
+    fn request(id: String, edit: Edit<Self::Spec>) -> Request;
 }
 
-macro_rules! secret_or_config {
-    ($object:ident, $spec:ident, $all:ident, $create:ident, $update:ident, $remove:ident, $visible:expr) => {
-        #[async_trait]
-        impl SecretOrConfig for $object {
-            type Spec = $spec;
+impl SecretOrConfig for Secret {
+    type Spec = SecretSpec;
 
-            fn name_in(spec: &$spec) -> &str {
-                &spec.name
-            }
-            fn labels(&self) -> &Option<Labels> {
-                &self.spec.labels
-            }
-            async fn all(backend: &dyn Backend, client: &Client) -> Result<Vec<Arc<Self>>, Error> {
-                let all = backend.$all().await?.into_iter();
-                Ok(all.map(|one| $visible(client, one)).collect())
-            }
-            async fn create(backend: &dyn Backend, id: String, spec: $spec) -> Result<String, Error> {
-                backend.$create(id, spec).await
-            }
-            async fn update(
-                backend: &dyn Backend,
-                id: &str,
-                version: Version,
-                spec: $spec,
-            ) -> Result<(), Error> {
-                backend.$update(id, version, spec).await
-            }
-            async fn remove(backend: &dyn Backend, id: &str) -> Result<(), Error> {
-                backend.$remove(id).await
-            }
-        }
-    };
+    fn name_in(spec: &SecretSpec) -> &str {
+        &spec.name
+    }
+    fn labels(&self) -> &Option<Labels> {
+        &self.spec.labels
+    }
+    fn all(view: &PublicView, client: &Client) -> Vec<Arc<Self>> {
+        let secrets = view.secrets().into_iter();
+        secrets.map(|secret| client.visible_secret(secret)).collect()
+    }
+    fn request(id: String, edit: Edit<SecretSpec>) -> Request {
+        Request::Secret(id, edit)
+    }
 }
-secret_or_config!(
-    Secret,
-    SecretSpec,
-    secrets,
-    create_secret,
-    update_secret,
-    remove_secret,
-    Client::visible_secret
-);
-secret_or_config!(
-    Config,
-    ConfigSpec,
-    configs,
-    create_config,
-    update_config,
-    remove_config,
-    visible_config
-);
 
-fn visible_config(_: &Client, config: Arc<Config>) -> Arc<Config> {
-    config
+impl SecretOrConfig for Config {
+    type Spec = ConfigSpec;
+
+    fn name_in(spec: &ConfigSpec) -> &str {
+        &spec.name
+    }
+    fn labels(&self) -> &Option<Labels> {
+        &self.spec.labels
+    }
+    fn all(view: &PublicView, _: &Client) -> Vec<Arc<Self>> {
+        view.configs()
+    }
+    fn request(id: String, edit: Edit<ConfigSpec>) -> Request {
+        Request::Config(id, edit)
+    }
 }
 
 /// The routes of both.
@@ -108,7 +82,7 @@ async fn list<D: SecretOrConfig>(
     client: Client,
 ) -> Result<JsonList<Arc<D>>, HttpError> {
     let filters = query.filters(&["id", "name", "names", "label"])?;
-    let mut all = D::all(&*state.backend, &client).await?;
+    let mut all = D::all(&state.backend.view().await?, &client);
     all.retain(|secret_or_config| {
         let name = secret_or_config.name();
         filters.any("id", |id| secret_or_config.id().starts_with(id))
@@ -129,7 +103,10 @@ async fn create<D: SecretOrConfig>(
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
     client.may_have_secret(D::name_in(&spec))?;
-    let id = D::create(&*state.backend, IdempotencyKey::of(&headers).id, spec).await?;
+    let id = IdempotencyKey::of(&headers).id;
+    state
+        .submit_to_swarm(D::request(id.clone(), Edit::Create(spec)))
+        .await?;
     Ok((StatusCode::CREATED, Json(json!({ "ID": id }))))
 }
 
@@ -138,7 +115,7 @@ async fn inspect<D: SecretOrConfig>(
     Path(id): Path<String>,
     client: Client,
 ) -> Result<Json<Arc<D>>, HttpError> {
-    Ok(Json(find(D::all(&*state.backend, &client).await?, &id)?))
+    Ok(Json(find(D::all(&state.backend.view().await?, &client), &id)?))
 }
 
 async fn update<D: SecretOrConfig>(
@@ -149,9 +126,10 @@ async fn update<D: SecretOrConfig>(
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(), HttpError> {
     let version = query.version()?;
-    let secret_or_config = find(D::all(&*state.backend, &client).await?, &id)?;
+    let secret_or_config = find(D::all(&state.backend.view().await?, &client), &id)?;
     client.may_have_secret(&secret_or_config.name())?;
-    Ok(D::update(&*state.backend, secret_or_config.id(), version, spec).await?)
+    let request = D::request(secret_or_config.id().to_owned(), Edit::Update(version, spec));
+    Ok(state.submit_to_swarm(request).await?)
 }
 
 async fn remove<D: SecretOrConfig>(
@@ -159,8 +137,9 @@ async fn remove<D: SecretOrConfig>(
     Path(id): Path<String>,
     client: Client,
 ) -> Result<StatusCode, HttpError> {
-    let secret_or_config = find(D::all(&*state.backend, &client).await?, &id)?;
+    let secret_or_config = find(D::all(&state.backend.view().await?, &client), &id)?;
     client.may_have_secret(&secret_or_config.name())?;
-    D::remove(&*state.backend, secret_or_config.id()).await?;
+    let request = D::request(secret_or_config.id().to_owned(), Edit::Remove);
+    state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }

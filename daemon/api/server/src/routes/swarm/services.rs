@@ -13,6 +13,8 @@ use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use bytes::Bytes;
+use controlapi::PublicView;
+use controlapi::services::{ServiceRequest, SpecSource};
 use model::{
     AccessRole, Replicated, Service, ServiceId, ServiceMode, ServiceSpec, ServiceStatus, Task, TaskState,
     Timestamp,
@@ -21,10 +23,10 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 
 /// All services that users know as such.
-pub(crate) async fn all(state: &ApiState) -> Result<Vec<Service>, Error> {
-    let mut services = state.backend.services().await?;
+pub(crate) fn all(view: &PublicView) -> Vec<Service> {
+    let mut services = view.services();
     services.retain(|service| service.standalone.is_none());
-    Ok(services)
+    services
 }
 
 /// `GET /services`
@@ -33,7 +35,8 @@ pub(crate) async fn list(
     query: Query,
 ) -> Result<JsonList<Unfolded<Service>>, HttpError> {
     let filters = query.filters(&["id", "name", "label", "mode", "runtime"])?;
-    let mut services = all(&state).await?;
+    let view = state.backend.view().await?;
+    let mut services = all(&view);
     services.retain(|service| {
         filters.any("id", |id| service.id.as_str().starts_with(id))
             && filters.any("name", |name| service.spec.name.starts_with(name))
@@ -42,7 +45,7 @@ pub(crate) async fn list(
             && filters.labels("label", &service.spec.labels)
     });
     if query.flag("status") {
-        let tasks = state.backend.tasks(None).await?;
+        let tasks = view.tasks();
         let mut by_service: HashMap<&ServiceId, Vec<&Task>> = HashMap::new();
         for task in &tasks {
             by_service.entry(&task.service_id).or_default().push(task);
@@ -162,14 +165,14 @@ pub(crate) async fn create(
         warnings::spread_volumes(&spec),
     );
     warnings.extend(unconfirmed_images::settle(&parts.headers, &mut spec, None));
-    let id = state
-        .backend
-        .create_service(
-            IdempotencyKey::of(&parts.headers).id.into(),
-            spec,
-            registry_auth(&parts.headers),
-        )
-        .await?;
+    let id: ServiceId = IdempotencyKey::of(&parts.headers).id.into();
+    let service = ServiceRequest {
+        id: Some(id.clone()),
+        registry_auth: registry_auth(&parts.headers),
+        ..spec.into()
+    };
+    let request = controlapi::Request::CreateService(Box::new(service));
+    state.submit_to_swarm(request).await?;
     warnings.extend(volume_warning(&state, spread).await);
     let mut made = json!({ "ID": id });
     if !warnings.is_empty() {
@@ -184,7 +187,7 @@ pub(crate) async fn inspect(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Json<Unfolded<Service>>, HttpError> {
-    let mut service = shown(find(all(&state).await?, &id)?);
+    let mut service = shown(find(all(&state.backend.view().await?), &id)?);
     if query.flag("insertDefaults") {
         service.spec = with_defaults(service.spec);
     }
@@ -248,7 +251,7 @@ pub(crate) async fn update(
     let auth = registry_auth(&parts.headers);
     let body = body::read(&parts.headers, body).await?;
     let mut spec = (!back).then(|| spec_in(&body)).transpose()?;
-    let service = find(all(&state).await?, &id)?;
+    let service = find(all(&state.backend.view().await?), &id)?;
     let settle = |spec| unconfirmed_images::settle(&parts.headers, spec, Some(&service));
     let unconfirmed = spec.as_mut().and_then(settle);
     match (&mut spec, &service.previous_spec) {
@@ -270,10 +273,17 @@ pub(crate) async fn update(
     let mut spread: Vec<String> = spec.iter().flat_map(warnings::spread_volumes).collect();
     let before = warnings::spread_volumes(&service.spec);
     spread.retain(|name| !before.contains(name));
-    state
-        .backend
-        .update_service(&service.id, version, spec, auth)
-        .await?;
+    let source = if back {
+        SpecSource::Previous
+    } else {
+        SpecSource::Given
+    };
+    let changed = ServiceRequest {
+        registry_auth: auth,
+        ..spec.unwrap_or_default().into()
+    };
+    let request = controlapi::Request::UpdateService(service.id, version, Box::new(changed), source);
+    state.submit_to_swarm(request).await?;
     warnings.extend(volume_warning(&state, spread).await);
     let warnings = Some(warnings).filter(|all| !all.is_empty());
     Ok(Json(json!({ "Warnings": warnings })))
@@ -281,8 +291,9 @@ pub(crate) async fn update(
 
 /// `DELETE /services/{id}`
 pub(crate) async fn remove(State(state): State<ApiState>, Path(id): Path<String>) -> Result<(), HttpError> {
-    let service = find(all(&state).await?, &id)?;
-    Ok(state.backend.remove_service(&service.id).await?)
+    let service = find(all(&state.backend.view().await?), &id)?;
+    let request = controlapi::Request::RemoveService(service.id);
+    Ok(state.submit_to_swarm(request).await?)
 }
 
 #[cfg(test)]

@@ -33,8 +33,8 @@ pub(crate) async fn list(
             return Err(Error::Invalid(format!("Invalid desired-state filter: '{state}'")).into());
         }
     }
-    let (services, nodes) = (services::all(&state).await?, state.backend.nodes().await?);
-    let mut tasks = state.backend.tasks(None).await?;
+    let view = state.backend.view().await?;
+    let (services, nodes, mut tasks) = (services::all(&view), view.nodes(), view.tasks());
     let filter = TaskFilter::new(&filters, &services, &nodes)?;
     tasks.retain(|task| !task.is_standalone() && filter.matches(task));
     Ok(JsonList(tasks.into_iter().map(shown).map(Unfolded).collect()))
@@ -107,7 +107,7 @@ pub(crate) async fn inspect(
     Path(id): Path<String>,
 ) -> Result<Json<Unfolded<Task>>, HttpError> {
     Ok(Json(Unfolded(shown(find(
-        state.backend.tasks(None).await?,
+        state.backend.view().await?.tasks(),
         &id,
     )?))))
 }

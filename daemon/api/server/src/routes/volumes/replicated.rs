@@ -55,10 +55,11 @@ async fn replace_lost(
     query: Query,
 ) -> Result<StatusCode, HttpError> {
     let lost = query.text("lost").unwrap_or_default();
-    state
-        .containers
-        .replace_lost_volume(&lost.into(), &id.into())
-        .await?;
+    let request = controlapi::Request::ReplaceLostVolume {
+        lost: lost.into(),
+        new: id.into(),
+    };
+    state.backend.submit(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

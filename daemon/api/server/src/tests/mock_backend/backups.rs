@@ -1,34 +1,43 @@
-//! The mocked board's backups.
+//! The mock board's backups, and its steps in operations.
 
 use super::MockBackend;
 use crate::Error;
 use crate::backend::Stream;
 use crate::backend::backups::{BackupRequest, Backups};
+use crate::backend::operations::Operations;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::Secret;
+use model::{StepEvent, StepRequest};
 
-pub(super) fn said(text: String) -> Stream<Bytes> {
+fn said(text: String) -> Stream<Bytes> {
     Box::pin(futures::stream::once(async move { Ok(text.into()) }))
 }
 
 #[async_trait]
 impl Backups for MockBackend {
-    async fn settings(&self) -> Result<Option<Secret>, Error> {
-        Ok(None)
-    }
-    async fn work(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
+    async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
         let BackupRequest {
             repository, action, ..
         } = request;
         Ok(said(format!("{action:?} at {repository}")))
     }
-    async fn repository(
+    async fn serve_repository(
         &self,
         folder: &str,
         file: &str,
         request: http::Request<Stream<Bytes>>,
     ) -> http::Response<Stream<Bytes>> {
         http::Response::new(said(format!("{} {folder} {file}", request.method())))
+    }
+}
+
+#[async_trait]
+impl Operations for MockBackend {
+    async fn perform(&self, request: StepRequest) -> Result<Stream<StepEvent>, Error> {
+        let event = StepEvent::Failed(format!("{:?}", request.action));
+        Ok(Box::pin(futures::stream::iter([Ok(event)])))
+    }
+    async fn volume_changes(&self, volume: &str, _: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {
+        Ok(said(format!("changes of {volume}")))
     }
 }

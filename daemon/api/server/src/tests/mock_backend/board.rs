@@ -29,7 +29,7 @@ impl crate::backend::updates::Updates for MockBackend {
         let steps = [Ok(Step::Writing(50, said)), Err("LastError: x".to_owned())];
         Ok(Box::pin(futures::stream::iter(steps)))
     }
-    async fn look(&self, url: &str) -> Result<crate::backend::updates::Manifest, Error> {
+    async fn bundle_manifest(&self, url: &str) -> Result<crate::backend::updates::Manifest, Error> {
         match url {
             "http://a/b?c" => Ok(crate::backend::updates::Manifest {
                 compatible: "bramble-arm64".into(),

@@ -1,56 +1,13 @@
-//! The mocked cluster: its nodes, services, tasks and networks.
+//! The mock cluster's members and standalone containers.
 
 use super::MockBackend;
+use super::store::{node, one_task, overlay};
 use crate::{Error, Place};
 use async_trait::async_trait;
+use containers::ClusterContainer;
 use containers::volumes::ReplicatedVolumeState;
-use containers::{ClusterContainer, ContainerChange};
+use controlapi::{PublicView, Request};
 use model::*;
-
-fn service() -> Service {
-    let mut service = Service {
-        id: "s1234".into(),
-        ..Service::default()
-    };
-    service.spec.name = "web".into();
-    service.meta.version.index = 7;
-    service.spec.mode.replicated = Some(Replicated { replicas: Some(2) });
-    // As an administrator had it before.
-    let mut previous = service.spec.clone();
-    previous
-        .labels
-        .insert("bramble.privileged".to_owned(), "true".to_owned());
-    service.previous_spec = Some(previous);
-    service
-}
-
-pub(super) fn node() -> Node {
-    let mut node = Node {
-        id: "n1234".into(),
-        ..Node::default()
-    };
-    node.description.hostname = "board-1".into();
-    node.membership.role = NodeRole::Manager;
-    node
-}
-
-fn overlay() -> Network {
-    let config = IpamConfig {
-        subnet: Some("10.0.1.0/24".into()),
-        gateway: Some("10.0.1.1".into()),
-        ..IpamConfig::default()
-    };
-    let mut network = Network {
-        id: "o1234".into(),
-        ipam_options: Some(IpamOptions {
-            configs: Some(vec![config]),
-            ..IpamOptions::default()
-        }),
-        ..Network::default()
-    };
-    network.spec.name = "onet".into();
-    network
-}
 
 /// A standalone container as its board would have it, in the networks that it asks for.
 pub(crate) fn standalone((spec, standalone): (ServiceSpec, Standalone)) -> LocalContainer {
@@ -86,21 +43,18 @@ pub(crate) fn standalone((spec, standalone): (ServiceSpec, Standalone)) -> Local
     }
 }
 
-fn one_task() -> Task {
-    let mut task = Task {
-        id: "t1234".into(),
-        service_id: "s1234".into(),
-        slot: Some(1),
-        ..Task::default()
-    };
-    task.node_id = Some("n1234".into());
-    task.desired_state = TaskState::Running;
-    task.status.state = TaskState::Running;
-    task
-}
-
 #[async_trait]
 impl containers::Cluster for MockBackend {
+    async fn view(&self) -> Result<PublicView, Error> {
+        Ok(self.store.view())
+    }
+    async fn submit(&self, request: Request) -> Result<(), Error> {
+        if matches!(&request, Request::CreateService(service) if service.spec.name == "unlucky") {
+            *self.place.lock().unwrap() = Some(Place::Elsewhere);
+            return Err(Error::Unavailable("this manager lost its lead".into()));
+        }
+        self.store.submit(&request)
+    }
     async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
         if self.worker && matches!(*self.place.lock().unwrap(), Some(Place::Nobody(_))) {
             return None;
@@ -141,15 +95,6 @@ impl containers::Cluster for MockBackend {
     async fn discard_containers(&self, _: &[ServiceId]) -> Result<(), Error> {
         Ok(())
     }
-    async fn remove_container(&self, _: &ServiceId, _: bool) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_containers(&self, _: &[ServiceId]) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn change_container(&self, _: &ServiceId, _: ContainerChange) -> Result<(), Error> {
-        Ok(())
-    }
     async fn members(&self) -> Result<Vec<Node>, Error> {
         if let Some(Place::Nobody(error)) = self.place.lock().unwrap().clone() {
             return Err(error);
@@ -169,40 +114,7 @@ impl containers::Cluster for MockBackend {
     async fn usual_volume_driver(&self) -> VolumeDriver {
         VolumeDriver::Local
     }
-    async fn create_replicated_volume(&self, _: &VolumeId, _: ReplicatedVolumeSpec) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn update_replicated_volume(&self, _: &VolumeId, _: ReplicatedVolumeSpec) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn accept_outdated_copy(&self, _: &VolumeId, _: &str) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn replace_lost_volume(&self, lost: &VolumeId, new: &VolumeId) -> Result<(), Error> {
-        match (lost.as_str(), new.as_str()) {
-            ("lost", "new") => Ok(()),
-            _ => Err(Error::NotFound(format!("volume {lost} not found"))),
-        }
-    }
-    async fn move_replicated_volume(&self, _: &VolumeId, _: &str) -> Result<(), Error> {
-        Ok(())
-    }
-    async fn remove_replicated_volume(&self, _: &VolumeId) -> Result<(), Error> {
-        Ok(())
-    }
     fn is_me(&self, node: &Node) -> bool {
         node.id.as_str() == "n1234"
-    }
-    async fn services(&self) -> Result<Vec<Service>, Error> {
-        Ok(vec![service()])
-    }
-    async fn tasks(&self, _: Option<&ServiceId>) -> Result<Vec<Task>, Error> {
-        Ok(vec![one_task()])
-    }
-    async fn networks(&self) -> Result<Vec<Network>, Error> {
-        Ok(vec![overlay()])
-    }
-    async fn create_network(&self, _: Option<NetworkId>, _: NetworkSpec) -> Result<NetworkId, Error> {
-        Ok("o5678".into())
     }
 }

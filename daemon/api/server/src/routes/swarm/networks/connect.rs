@@ -43,7 +43,7 @@ async fn join(
     if PREDEFINED.contains(&network) {
         return state.containers.connect(container, network, endpoint).await;
     }
-    let network = find(state.backend.networks().await?, network)?;
+    let network = find(state.backend.view().await?.networks(), network)?;
     let network = network.id.as_str();
     state.containers.connect(container, network, endpoint).await
 }
@@ -92,7 +92,7 @@ pub(super) async fn disconnect(
         }
         "bridge" => network.as_str().into(),
         name if container.standalone.lost_networks.iter().any(|lost| lost == name) => name.into(),
-        _ => find(state.backend.networks().await?, &network)?.id,
+        _ => find(state.backend.view().await?.networks(), &network)?.id,
     };
     state.containers.disconnect(&container, &network).await?;
     Ok(StatusCode::OK)

@@ -94,7 +94,8 @@ pub(super) async fn create(
     if other.is_some_and(|other| other.id != id) {
         return Err(Error::Conflict(format!("network with name {} already exists", spec.name)).into());
     }
-    let id = state.backend.create_network(Some(id), spec).await?;
+    let request = controlapi::Request::CreateNetwork(id.clone(), Box::new(spec));
+    state.submit_to_swarm(request).await?;
     Ok((
         StatusCode::CREATED,
         Json(json!({ "Id": id, "Warning": warnings.join("; ") })),

@@ -58,10 +58,11 @@ async fn of_cluster(backend: &dyn Backend) -> Result<(Vec<Network>, Vec<Service>
         Place::Nobody(error) if backend.facts().await.control => Err(error),
         Place::Nobody(_) => Ok(Default::default()),
         Place::Here | Place::Elsewhere => {
-            let mut networks = backend.networks().await?;
+            let view = backend.view().await?;
+            let mut networks = view.networks();
             // Outside of a swarm nobody knows of a routing mesh.
             networks.retain(|network| !network.is_ingress() || backend.in_swarm().is_ok());
-            Ok((networks, backend.services().await?))
+            Ok((networks, view.services()))
         }
     }
 }
@@ -160,7 +161,7 @@ async fn inspect(
     if !fits {
         return Err(Error::NotFound(format!("network {id} not found")).into());
     }
-    let members = Members::of(&*state.backend, &network).await?;
+    let members = Members::of(&state.backend.view().await?, &network);
     let mut shown = shown_as(&network, in_swarm);
     show::add_members(&mut shown, &network, &members, query.flag("verbose"));
     Ok(Json(shown))
@@ -171,7 +172,7 @@ async fn remove(State(state): State<ApiState>, Path(id): Path<String>) -> Result
     if PREDEFINED.contains(&id.as_str()) {
         return Err(Error::Forbidden(format!("{id} is a pre-defined network and cannot be removed")).into());
     }
-    let network = find(state.backend.networks().await?, &id)?;
+    let network = find(state.backend.view().await?.networks(), &id)?;
     if let Some(active) = state.containers.active_in(&network.id).await.first() {
         return Err(Error::Forbidden(format!(
             "error while removing network: network {} id {} has active endpoints (name:{:?} id:{:?})",
@@ -182,12 +183,14 @@ async fn remove(State(state): State<ApiState>, Path(id): Path<String>) -> Result
         ))
         .into());
     }
-    state.backend.remove_network(&network.id).await?;
+    state
+        .submit_to_swarm(controlapi::Request::RemoveNetwork(network.id))
+        .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 /// The overlay of this name.
 async fn named(backend: &dyn Backend, name: &str) -> Result<Option<Network>, Error> {
-    let networks = backend.networks().await?;
+    let networks = backend.view().await?.networks();
     Ok(networks.into_iter().find(|network| network.spec.name == name))
 }

@@ -3,9 +3,11 @@
 use crate::Error;
 use crate::Place;
 use crate::http::{HttpError, Query};
+use crate::routes::swarm::services;
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::State;
+use controlapi::Request;
 use jiff::ZonedDateTime;
 use model::Timestamp;
 use serde_json::{Value, json};
@@ -19,10 +21,10 @@ pub(super) async fn prune(State(state): State<ApiState>, query: Query) -> Result
     if let Place::Nobody(_) = state.backend.place().await {
         return Ok(Json(json!({ "NetworksDeleted": [] })));
     }
-    let mut services = state.backend.services().await?;
-    services.retain(|service| service.standalone.is_none());
+    let view = state.backend.view().await?;
+    let services = services::all(&view);
     let mut deleted = Vec::new();
-    for network in state.backend.networks().await? {
+    for network in view.networks() {
         let keeps = network.is_ingress()
             || network.is_config_only()
             || super::is_used(&network, &services)
@@ -31,7 +33,7 @@ pub(super) async fn prune(State(state): State<ApiState>, query: Query) -> Result
         if keeps || !state.containers.active_in(&network.id).await.is_empty() {
             continue;
         }
-        match state.backend.remove_network(&network.id).await {
+        match state.backend.submit(Request::RemoveNetwork(network.id)).await {
             Ok(()) => deleted.push(network.spec.name),
             // Somebody came or went meanwhile: as with Docker, that is no error.
             Err(error) if matches!(error.kind(), Error::Invalid(_) | Error::NotFound(_)) => {}

@@ -1,8 +1,7 @@
 //! Networks in Docker's form.
 
-use crate::Error;
-use crate::backend::Backend;
 use containers::networks;
+use controlapi::PublicView;
 use model::{BOARD_SUBNET, LocalContainer, Network, Node, Service, Subnet, Task, TaskState, usual_mac};
 use serde_json::{Map, Value, json};
 
@@ -148,8 +147,8 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub(super) async fn of(backend: &dyn Backend, network: &Network) -> Result<Self, Error> {
-        let (mut nodes, mut services) = (backend.nodes().await?, backend.services().await?);
+    pub(super) fn of(view: &PublicView, network: &Network) -> Self {
+        let (mut nodes, mut services) = (view.nodes(), view.services());
         nodes.retain(|node| node.places.contains_key(&network.id));
         services.retain(|service| {
             let mut given = service.endpoint.virtual_ips.iter().flatten();
@@ -157,13 +156,13 @@ impl Members {
             given.any(|given| given.network_id.as_ref() == Some(&network.id))
                 || named.any(|attachment| attachment.target() == network.id.as_str())
         });
-        let mut tasks = backend.tasks(None).await?;
+        let mut tasks = view.tasks();
         tasks.retain(|task| task.status.state >= TaskState::Assigned && address_of(task, network).is_some());
-        Ok(Self {
+        Self {
             nodes,
             services,
             tasks,
-        })
+        }
     }
 }
 

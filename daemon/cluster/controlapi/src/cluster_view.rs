@@ -1,0 +1,169 @@
+//! The store combined with what a manager knows beside it: the nodes' reports and the state of Raft.
+
+use crate::{PublicView, conditions, nodes, volumes};
+use model::{
+    Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation, OperationSpec, Progress,
+    Reachability, ReplicatedVolume, StepEvent, Task, Timestamp, VolumeId, VolumeReport,
+};
+use plan::{DataWait, Reports, with_unstored};
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use state::View;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A snapshot of the cluster, secrets included. Only the leader has reports. Users get a [`PublicView`].
+#[derive(Clone, Debug, Default)]
+pub struct ClusterView {
+    /// The store.
+    pub view: View,
+    /// The states of nodes, tasks and copies of volumes.
+    pub reports: Arc<Reports>,
+    /// The conditions that nodes report about themselves.
+    pub node_conditions: BTreeMap<NodeId, Vec<Condition>>,
+    /// Nodes that announce on the LAN that their clocks may be wrong.
+    pub wrong_clocks: BTreeSet<NodeId>,
+    /// Raft's voters by their Raft ids. Learners are left out: they would look like managers that make another manager dispensable.
+    pub voters: BTreeMap<u64, ManagerStatus>,
+    /// The time of the snapshot.
+    pub now: Timestamp,
+}
+
+impl ClusterView {
+    /// The view for users.
+    pub fn public(self) -> PublicView {
+        PublicView::new(self)
+    }
+
+    /// A task with its newest status.
+    pub fn task(&self, task: &Task) -> Task {
+        let mut shown = task.clone();
+        if let Some(status) = self.reports.tasks.get(&task.id)
+            && (status.state, status.timestamp) > (shown.status.state, shown.status.timestamp)
+        {
+            shown.status = status.clone();
+        }
+        shown
+    }
+
+    /// A node with its reported state and its part in the quorum.
+    pub fn node(&self, node: &Node) -> Node {
+        let mut shown = node.clone();
+        // Only the planner reads these.
+        shown.lan_since = None;
+        shown.spec_version = None;
+        shown.membership.trusted = Some(node.is_trusted_by(self.view.cluster().map(|cluster| &**cluster)));
+        if let Some(report) = self.reports.nodes.get(&node.id).cloned() {
+            shown.status.state = report.state;
+            shown.status.message = report.message.or(report.unfit.map(|unfit| unfit.text));
+            shown.status.addr = report.addr.or(shown.status.addr);
+        }
+        let voter = node.membership.raft_id.and_then(|id| self.voters.get(&id));
+        shown.manager_status = voter.cloned();
+        if shown.status.state == NodeState::Down {
+            shown.status.message = nodes::successor_advice(&self.view, node).or(shown.status.message);
+            if let Some(status) = &mut shown.manager_status {
+                status.reachability = Reachability::Unreachable;
+            }
+        }
+        shown
+    }
+
+    /// The newest report of each node on its copy of a replicated volume.
+    pub fn volume_reports(&self, id: &VolumeId) -> Vec<(NodeId, VolumeReport)> {
+        let nodes = self.reports.volumes.iter();
+        let copies =
+            nodes.filter_map(|(node, volumes)| Some((node.clone(), volumes.copies.get(id)?.clone())));
+        copies.collect()
+    }
+
+    /// Why a replicated volume has too few copies.
+    pub fn missing_copy(&self, volume: &ReplicatedVolume) -> Option<String> {
+        volumes::missing_copy(&self.view, self.leader_reports()?, volume)
+    }
+
+    /// Why the move of a replicated volume has to wait.
+    pub fn move_obstacle(&self, volume: &ReplicatedVolume) -> Option<String> {
+        volume.move_to.as_ref()?;
+        volumes::move_obstacle(
+            &self.view,
+            self.leader_reports()?,
+            volume,
+            self.now,
+            &mut self.rng(),
+        )
+    }
+
+    /// All local volumes and folders, sorted by name.
+    pub fn local_volumes(&self) -> Vec<Arc<LocalVolume>> {
+        let all = with_unstored::<LocalVolume>(&self.view, &self.reports.unstored);
+        all.values().cloned().collect()
+    }
+
+    /// The services that wait for their data.
+    pub fn data_waits(&self) -> Vec<DataWait> {
+        plan::data_waits(&self.view, &self.reports, self.now, &mut self.rng())
+    }
+
+    /// All operations with their progress, oldest first.
+    pub fn operations(&self) -> Vec<Operation> {
+        let all = with_unstored::<Operation>(&self.view, &self.reports.unstored);
+        let shown = all.values().map(|operation| Operation {
+            progress: self.progress(operation),
+            ..(**operation).clone()
+        });
+        let mut shown: Vec<Operation> = shown.collect();
+        shown.sort_by_key(|operation| operation.meta.created_at);
+        shown
+    }
+
+    fn progress(&self, operation: &Operation) -> Option<Progress> {
+        if let (OperationSpec::MoveReplicated(spec), None) = (&operation.spec, &operation.status.step) {
+            let volumes = self.view.volumes();
+            let moving = volumes.filter(|volume| volume.move_to.as_ref() == Some(&spec.to));
+            let mut moving = moving.filter(|volume| operation.locks(&volume.spec.name));
+            return moving.find_map(|volume| {
+                let target = self.reports.volumes.get(&spec.to);
+                let report = target.and_then(|target| target.copies.get(&volume.id));
+                let copied = report.and_then(|report| report.percent).map(|percent| Progress {
+                    message: volume.spec.name.clone(),
+                    current: volume.spec.size / 100 * u64::from(percent),
+                    total: volume.spec.size,
+                });
+                copied.or_else(|| self.move_obstacle(volume).map(Progress::message))
+            });
+        }
+        let report = self.reports.steps.get(&operation.id);
+        let report = report.filter(|report| report.number == operation.status.step_number)?;
+        match &report.event {
+            StepEvent::Progress(progress) => Some(progress.clone()),
+            StepEvent::Interrupted(reason) => Some(Progress::message(format!("retrying: {reason}"))),
+            StepEvent::Done(_) | StepEvent::Failed(_) => None,
+        }
+    }
+
+    /// The conditions of the whole cluster.
+    pub fn conditions(&self) -> Vec<Condition> {
+        conditions::all(&self.condition_inputs(), &mut self.rng())
+    }
+
+    pub(crate) fn condition_inputs(&self) -> conditions::Inputs<'_> {
+        conditions::Inputs {
+            view: &self.view,
+            reports: &self.reports,
+            reported: &self.node_conditions,
+            wrong_clocks: &self.wrong_clocks,
+            now: self.now,
+        }
+    }
+
+    /// None on a follower, where every node would seem absent.
+    fn leader_reports(&self) -> Option<&Reports> {
+        (!self.reports.nodes.is_empty()).then_some(&*self.reports)
+    }
+
+    /// For dry runs of the scheduler, which breaks ties at random.
+    fn rng(&self) -> StdRng {
+        StdRng::seed_from_u64(self.view.index())
+    }
+}

@@ -1,0 +1,170 @@
+//! The cluster as users may see it. All redaction of stored secrets is in this file.
+//!
+//! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
+//! return secrets, and are for administrators' routes. No other method does.
+
+use crate::{ClusterView, access, conditions, key_rotation};
+use model::errdefs::Error;
+use model::{
+    Cluster, Config, Grant, JoinTokens, KeyStatus, Network, Node, Operation, ReplicatedVolume, Secret,
+    Service, Task, backup_secret,
+};
+use std::sync::Arc;
+
+/// A snapshot of the cluster without secrets. Lists are sorted by id.
+pub struct PublicView(ClusterView);
+
+impl PublicView {
+    pub(crate) fn new(cluster: ClusterView) -> Self {
+        Self(cluster)
+    }
+
+    /// The cluster without its keys and join tokens; none before it is founded.
+    pub fn cluster(&self) -> Option<Cluster> {
+        self.0.view.cluster().map(|cluster| Cluster {
+            keys: None,
+            join_tokens: None,
+            ..(**cluster).clone()
+        })
+    }
+
+    /// All nodes, with their states and conditions.
+    pub fn nodes(&self) -> Vec<Node> {
+        let conditions = conditions::of_boards(&self.0.condition_inputs());
+        let mut nodes: Vec<Node> = self.0.view.nodes().map(|node| self.0.node(node)).collect();
+        for node in &mut nodes {
+            node.show_conditions(&conditions);
+        }
+        nodes
+    }
+
+    /// All services, including those of standalone containers, without their registry credentials.
+    pub fn services(&self) -> Vec<Service> {
+        let redacted = self.0.view.services().map(|service| Service {
+            registry_auth: None,
+            previous_registry_auth: None,
+            spec_since: None,
+            ..(**service).clone()
+        });
+        redacted.collect()
+    }
+
+    /// All tasks, with their newest statuses.
+    pub fn tasks(&self) -> Vec<Task> {
+        self.0.view.tasks().map(|task| self.0.task(task)).collect()
+    }
+
+    /// All networks.
+    pub fn networks(&self) -> Vec<Network> {
+        self.0
+            .view
+            .networks()
+            .map(|network| (**network).clone())
+            .collect()
+    }
+
+    /// All secrets, without their data.
+    pub fn secrets(&self) -> Vec<Arc<Secret>> {
+        let redacted = self.0.view.secrets().map(|secret| {
+            let mut secret = (**secret).clone();
+            secret.spec.data = None;
+            Arc::new(secret)
+        });
+        redacted.collect()
+    }
+
+    /// All configs.
+    pub fn configs(&self) -> Vec<Arc<Config>> {
+        self.0.view.configs().cloned().collect()
+    }
+
+    /// All replicated volumes, without the secrets that authenticate their copies.
+    pub fn volumes(&self) -> Vec<ReplicatedVolume> {
+        let redacted = self.0.view.volumes().map(|volume| ReplicatedVolume {
+            secret: Default::default(),
+            ..(**volume).clone()
+        });
+        redacted.collect()
+    }
+
+    /// All operations with their progress, oldest first.
+    pub fn operations(&self) -> Vec<Operation> {
+        self.0.operations()
+    }
+
+    /// The client certificates that have not expired.
+    pub fn grants(&self) -> Vec<Grant> {
+        access::grants(&self.0.view, self.0.now)
+    }
+
+    /// The join tokens.
+    pub fn reveal_join_tokens(&self) -> Option<JoinTokens> {
+        self.0.view.cluster_keys().map(|keys| keys.tokens.clone())
+    }
+
+    /// The key that unlocks managers; none while autolock is off.
+    pub fn reveal_unlock_key(&self) -> Option<String> {
+        Some(self.0.view.cluster_keys()?.unlock_key.as_ref()?.reveal().clone())
+    }
+
+    /// The join key, the unlock key, and the nodes that lack the current keys.
+    ///
+    /// # Errors
+    /// If the cluster is not founded yet.
+    pub fn reveal_key_status(&self) -> Result<KeyStatus, Error> {
+        key_rotation::status(&self.0.view, |node| self.0.node(node))
+    }
+
+    /// The secret that holds the backup repository's key, with its data.
+    pub fn reveal_backup_secret(&self) -> Option<Secret> {
+        let mut secrets = self.0.view.secrets();
+        let secret = secrets.find(|secret| secret.spec.name == backup_secret::NAME)?;
+        Some((**secret).clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{ClusterKeys, Hidden};
+    use state::Transaction;
+
+    /// The tests of the Engine API check every route as well.
+    #[test]
+    fn lists_contain_no_secrets() {
+        let hidden = || Hidden::new("pa55".to_owned());
+        let keys = ClusterKeys {
+            ca_key: hidden(),
+            ..ClusterKeys::default()
+        };
+        let mut secret = Secret::default();
+        secret.spec.data = Some(hidden());
+        let mut objects = Transaction::new();
+        objects.create(secret);
+        objects.create(Cluster {
+            keys: Some(keys),
+            ..Cluster::default()
+        });
+        objects.create(ReplicatedVolume {
+            secret: hidden(),
+            ..ReplicatedVolume::default()
+        });
+        objects.create(Service {
+            registry_auth: Some(hidden()),
+            previous_registry_auth: Some(hidden()),
+            ..Service::default()
+        });
+        let mut cluster = ClusterView::default();
+        cluster.view = cluster.view.apply(1, &objects).unwrap();
+        assert_eq!(
+            serde_json::to_string(&cluster.view)
+                .unwrap()
+                .matches("pa55")
+                .count(),
+            5
+        );
+        let view = cluster.public();
+        let shown = serde_json::json!([view.cluster(), view.secrets(), view.volumes(), view.services()]);
+        assert!(!shown.to_string().contains("pa55"), "{shown}");
+    }
+}

@@ -1,0 +1,212 @@
+//! Every change that a user can ask of the cluster, as a value.
+//!
+//! The Engine API builds a [`Request`], the leader turns it into a transaction with [`Request::decide`] and commits that. Callers choose the
+//! ids of new objects, so a request needs no reply and a retried creation has no second effect.
+
+use crate::cluster::Rotate;
+use crate::key_rotation::Keys;
+use crate::secrets_configs::Edit;
+use crate::services::{ServiceRequest, SpecSource};
+use crate::{
+    access, cluster, key_rotation, local_volumes, networks, nodes, operations, services, standalone, volumes,
+};
+use model::errdefs::Error;
+use model::{
+    ClusterSpec, Config, ConfigSpec, NetworkAttachmentConfig, NetworkId, NetworkSpec, NodeId, NodeSpec,
+    OperationId, OperationSpec, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId, StandaloneChange,
+    Timestamp, Version, VolumeId,
+};
+use plan::Reports;
+use rand::Rng;
+use state::{Change, Key, Transaction, View};
+
+/// A change to the cluster. An update carries the version that the user last saw.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// Updates the cluster's settings, and rotates tokens.
+    UpdateCluster(Version, Box<ClusterSpec>, Rotate),
+    /// Replaces keys of the cluster.
+    RotateKeys(Keys),
+    /// Revokes the client certificate whose id has this prefix.
+    RevokeAccess(String),
+    /// Updates a node.
+    UpdateNode(NodeId, Version, NodeSpec),
+    /// Removes a node.
+    RemoveNode {
+        /// The node.
+        id: NodeId,
+        /// Removes the node even if it is up.
+        force: bool,
+    },
+    /// Creates a service, and the replicated volumes that it mounts.
+    CreateService(Box<ServiceRequest>),
+    /// Updates a service, or rolls it back.
+    UpdateService(ServiceId, Version, Box<ServiceRequest>, SpecSource),
+    /// Removes a service.
+    RemoveService(ServiceId),
+    /// Creates a network.
+    CreateNetwork(NetworkId, Box<NetworkSpec>),
+    /// Removes a network that no service uses.
+    RemoveNetwork(NetworkId),
+    /// Creates, updates or removes the secret with this id.
+    Secret(String, Edit<SecretSpec>),
+    /// Creates, updates or removes the config with this id.
+    Config(String, Edit<ConfigSpec>),
+    /// Changes a standalone container.
+    ChangeContainer(ServiceId, ContainerChange),
+    /// Removes a standalone container.
+    RemoveContainer {
+        /// The container's service.
+        id: ServiceId,
+        /// Removes its anonymous volumes too.
+        volumes: bool,
+    },
+    /// Removes standalone containers in one transaction. Keeps their volumes, and skips containers that are gone.
+    RemoveContainers(Vec<ServiceId>),
+    /// Creates a replicated volume.
+    CreateVolume(VolumeId, ReplicatedVolumeSpec),
+    /// Updates a replicated volume.
+    UpdateVolume(VolumeId, ReplicatedVolumeSpec),
+    /// Continues with the outdated copy of a replicated volume on this board, because the other copy is lost.
+    AcceptOutdatedCopy(VolumeId, String),
+    /// Replaces a replicated volume whose copies are all lost.
+    ReplaceLostVolume {
+        /// The lost volume.
+        lost: VolumeId,
+        /// The volume that a backup was restored to. It gets the lost volume's name.
+        new: VolumeId,
+    },
+    /// Moves a replicated volume and its tasks to this board. An empty name cancels the move.
+    MoveVolume(VolumeId, String),
+    /// Removes an unused replicated volume.
+    RemoveVolume(VolumeId),
+    /// Starts an operation.
+    CreateOperation(OperationId, Box<OperationSpec>),
+    /// Rolls an operation back.
+    CancelOperation(OperationId),
+    /// Makes this node's copy of a local volume or folder the valid one.
+    UseCopy(String, NodeId),
+    /// Lets the tasks of a local volume or folder start without its lost copies.
+    StartEmpty(String),
+}
+
+/// A change to a standalone container.
+#[derive(Clone, Debug)]
+pub enum ContainerChange {
+    /// Renames it.
+    Name(String),
+    /// Changes its restart policy and limits.
+    Settings(Box<StandaloneChange>),
+    /// Connects it to a network.
+    Connect(Box<NetworkAttachmentConfig>),
+    /// Disconnects it from a network.
+    Disconnect(NetworkId),
+}
+
+/// How the leader commits a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommitMode {
+    /// The version checks of the transaction detect every conflict.
+    Plain,
+    /// Under the lock that the planner holds too, because the decision depends on objects that the transaction does not write: free ports and
+    /// subnets, the managers' releases, a concurrent retry of the same creation.
+    Claimed,
+    /// Like `Claimed`, and kept in the leader's memory while a manager of an earlier release could not read the objects.
+    MayStayUnstored,
+}
+
+impl Request {
+    /// The transaction that carries out the request.
+    ///
+    /// # Errors
+    /// The reason why the request is refused.
+    pub fn decide(
+        self,
+        view: &View,
+        reports: &Reports,
+        now: Timestamp,
+        rng: &mut impl Rng,
+    ) -> Result<Transaction, Error> {
+        match self {
+            Self::UpdateCluster(version, spec, rotate) => cluster::update(view, version, *spec, rotate, now),
+            Self::RotateKeys(keys) => key_rotation::rotate(view, keys, now),
+            Self::RevokeAccess(id) => access::revoke(view, &id, now),
+            Self::UpdateNode(id, version, spec) => nodes::update(view, &id, version, spec, now),
+            Self::RemoveNode { id, force } => nodes::remove(view, reports, &id, force, now),
+            Self::CreateService(service) => {
+                let (mut transaction, _) = services::create(view, *service, now, rng)?;
+                volumes::add_mounted(view, reports, &mut transaction, now, rng)?;
+                Ok(transaction)
+            }
+            Self::UpdateService(id, version, service, source) => {
+                let mut transaction = services::update(view, &id, version, *service, source, now)?;
+                volumes::add_mounted(view, reports, &mut transaction, now, rng)?;
+                Ok(transaction)
+            }
+            Self::RemoveService(id) => services::remove(view, &id),
+            Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
+            Self::RemoveNetwork(id) => networks::remove(view, &id),
+            Self::Secret(id, edit) => edit.decide::<Secret>(view, &id, now),
+            Self::Config(id, edit) => edit.decide::<Config>(view, &id, now),
+            Self::ChangeContainer(id, change) => match change {
+                ContainerChange::Name(name) => standalone::rename(view, &id, &name, now),
+                ContainerChange::Settings(change) => standalone::change(view, &id, &change, now),
+                ContainerChange::Connect(network) => standalone::connect(view, &id, *network, now),
+                ContainerChange::Disconnect(network) => {
+                    standalone::disconnect(view, &id, network.as_str(), now)
+                }
+            },
+            Self::RemoveContainer { id, volumes } => standalone::remove(view, &id, volumes),
+            Self::RemoveContainers(ids) => Ok(standalone::remove_all(view, &ids)),
+            Self::CreateVolume(id, spec) => volumes::create(view, reports, &id, spec, now, rng),
+            Self::UpdateVolume(id, spec) => volumes::update(view, reports, &id, spec, now),
+            Self::AcceptOutdatedCopy(id, board) => volumes::accept_outdated(view, reports, &id, &board, now),
+            Self::ReplaceLostVolume { lost, new } => volumes::replace_lost(view, reports, &lost, &new, now),
+            Self::MoveVolume(id, board) => volumes::move_to(view, reports, &id, &board, now, rng),
+            Self::RemoveVolume(id) => volumes::remove(view, reports, &id),
+            Self::CreateOperation(id, spec) => operations::create(view, reports, (&id, &*spec), now, rng),
+            Self::CancelOperation(id) => operations::cancel(view, reports, &id, now),
+            Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
+            Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
+        }
+    }
+
+    /// How the leader commits the request. The match has no wildcard, so that each new request has to choose.
+    pub fn commit_mode(&self) -> CommitMode {
+        match self {
+            Self::RotateKeys(_)
+            | Self::UpdateNode(..)
+            | Self::CreateService(_)
+            | Self::UpdateService(..)
+            | Self::CreateNetwork(..)
+            | Self::Secret(_, Edit::Create(_))
+            | Self::Config(_, Edit::Create(_))
+            | Self::CreateVolume(..) => CommitMode::Claimed,
+            Self::CreateOperation(..)
+            | Self::CancelOperation(_)
+            | Self::UseCopy(..)
+            | Self::StartEmpty(_) => CommitMode::MayStayUnstored,
+            Self::UpdateCluster(..)
+            | Self::RevokeAccess(_)
+            | Self::RemoveNode { .. }
+            | Self::RemoveService(_)
+            | Self::RemoveNetwork(_)
+            | Self::Secret(..)
+            | Self::Config(..)
+            | Self::ChangeContainer(..)
+            | Self::RemoveContainer { .. }
+            | Self::RemoveContainers(_)
+            | Self::UpdateVolume(..)
+            | Self::AcceptOutdatedCopy(..)
+            | Self::ReplaceLostVolume { .. }
+            | Self::MoveVolume(..)
+            | Self::RemoveVolume(_) => CommitMode::Plain,
+        }
+    }
+
+    /// False if the request has to be decided again after `transaction`: the containers of a network may not fit into one transaction.
+    pub fn is_completed_by(&self, transaction: &Transaction) -> bool {
+        let removes_network = |change: &Change| matches!(change, Change::Remove(Key::Network(_), _));
+        !matches!(self, Self::RemoveNetwork(_)) || transaction.changes.iter().any(removes_network)
+    }
+}
