@@ -1,9 +1,8 @@
-//! Reachability of the leader's board. Every node finds it out for itself, so that a board which is cut off while it leads leaves
-//! the routing mesh before another one is elected.
+//! Reachability of the leader's board. Every node checks it independently, so that a partitioned leader leaves the routing mesh even
+//! before a new leader is elected.
 //!
-//! A silent leader is probed: a busy or killed daemon has a kernel that answers, and nothing changes. If nothing answers, the
-//! session ends, and no new connection of this node goes to the leader's ([`NetworkState`])
-//! until it is back, or managers say so themselves.
+//! A silent leader is probed. If its kernel answers, the daemon is only busy or killed, and nothing changes. Otherwise the session
+//! ends, and this node routes no new connections to that board ([`NetworkState`]) until it is back or the managers take over.
 
 use crate::network_state::NetworkState;
 use crate::session_state::SessionState;
@@ -14,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Between two probes of a board that answered, or is known not to.
+/// The interval between probes of a board whose state is known.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The leader, and its address.
@@ -24,8 +23,8 @@ pub(crate) struct Leader {
     pub address: SocketAddr,
 }
 
-/// Ends with the leader once its board is silent and does not answer. `heartbeats`: the time of its last heartbeat; nothing is
-/// expected of one that never sent any.
+/// Returns the leader once its board is silent and fails a probe. `heartbeats` is the time of its last heartbeat; a leader that never
+/// sent one is not monitored.
 pub(crate) async fn unreachable(
     mut heartbeats: watch::Receiver<Option<Instant>>,
     session_state: &watch::Sender<SessionState>,
@@ -46,7 +45,7 @@ pub(crate) async fn unreachable(
             },
             () = silence => {}
         }
-        // Let go before the probe: the session, which runs beside this, would wait for ever to write the state.
+        // Release the borrow before probing: the concurrent session would deadlock when it writes the state.
         let known = leader(&session_state.borrow());
         if let Some(leader) = known
             && rpc::probe(leader.address).await == Probed::Silent
@@ -70,7 +69,7 @@ fn leader(session_state: &SessionState) -> Option<Leader> {
     })
 }
 
-/// Lets no new connection go to a node that is unreachable, until its daemon answers or managers know that it takes none.
+/// Routes no new connections to an unreachable node, until its daemon answers or the managers have excluded it.
 pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
     if !networks.mark_unreachable(&leader.node) {
         return;

@@ -26,7 +26,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::transport::Channel;
 
-/// Between two descriptions of the board: a stick that is pulled out is noticed within this time.
+/// The interval between descriptions of the board: an unplugged device is noticed within this time.
 const DESCRIBE_INTERVAL: Duration = Duration::from_secs(5);
 /// For the leader to tell its protocol version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -102,7 +102,7 @@ fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto
         lost: raft_numbers.lost.unwrap_or_default(),
         unfit: me.unfit(),
         known: known(worker),
-        // The whole map may be one that can be read.
+        // Ask for the whole map, which may be readable even if a change was not.
         takes_changes: !worker.state.networks.target().borrow().is_outdated(),
         takes_parts: true,
         time_ms: Timestamp::now().as_millisecond(),
@@ -111,8 +111,7 @@ fn hello(worker: &Worker, me: &NodeInfo, description: &NodeDescription) -> proto
     }
 }
 
-/// The desired states of the tasks here as far as this node knows: a new leader must not take a shutdown for known here that is
-/// not.
+/// The tasks' desired states as this node knows them: a new leader must not assume that this node has seen a shutdown.
 fn known(worker: &Worker) -> bytes::Bytes {
     let tasks = worker.tasks().into_iter();
     let known: BTreeMap<TaskId, TaskState> = tasks.map(|task| (task.id, task.desired_state)).collect();
@@ -135,7 +134,7 @@ async fn check_leader(announced: u32, channel: &Channel) -> Result<(), Status> {
     }
 }
 
-/// Explains to a person that this node can't read what the leader has sent.
+/// The message for something from the leader that this node can't parse.
 fn unreadable(what: &str, error: &serde_json::Error) -> String {
     format!(
         "this board can't read {what}, possibly because its release is older than the managers' release: update it (bramble \
@@ -150,12 +149,12 @@ struct Session<'a> {
     channel: Channel,
     out: mpsc::Sender<FromNode>,
     description: NodeDescription,
-    /// The last one that the leader has from us.
+    /// The last inventory sent to the leader.
     inventory: Option<model::VolumeInventory>,
     have: u64,
-    /// True if the leader has sent tasks that are left alone, as this node can't read them: then it does not know all that it is to have.
+    /// True if the leader has sent tasks that this node can't parse and leaves alone: its assignments are then incomplete.
     leaves_some: bool,
-    /// Statuses that the leader has from us.
+    /// The statuses already sent to the leader.
     reported: BTreeMap<model::TaskId, model::TaskStatus>,
     /// Files that the leader sent in this session for tasks to read.
     files: BTreeSet<FileKey>,
@@ -240,7 +239,7 @@ impl Session<'_> {
             from_leader::Message::Welcome(welcome) => {
                 check_leader(welcome.protocol, &self.channel).await?;
                 let period = Duration::from_millis(u64::from(welcome.heartbeat_ms).clamp(100, 600_000));
-                // The mesh wants to know soon who is gone, however patient the leader is.
+                // The routing mesh needs to detect dead nodes quickly, however long the leader's period is.
                 self.heartbeat_period.send_replace(period.min(rpc::HEARTBEAT));
                 tracing::info!("session with the leader established");
                 self.session_state
@@ -283,7 +282,7 @@ impl Session<'_> {
             from_leader::Message::SubscribeLogs(call) => logs.begin(call),
             from_leader::Message::UnsubscribeLogs(call) => logs.end(call.subscription),
             from_leader::Message::Volumes(volumes) => self.assign_volumes(volumes).await?,
-            // No part is cut into parts.
+            // Parts are never nested.
             from_leader::Message::Part(_) => {}
         }
         Ok(())
@@ -330,8 +329,8 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Takes the newest networks. If they can't be read, the node keeps those that it has. Then the next change ends the session, as it can't be
-    /// applied, and in the next one the leader sends all networks each time.
+    /// Receives a network update. If it is unreadable, the node keeps its current map. The next change then can't be applied and ends
+    /// the session, and in the new session the leader always sends the whole map.
     async fn receive_networks(&mut self, message: &proto::NetworkUpdate) -> Result<(), Status> {
         let read = if message.change.is_empty() {
             serde_json::from_slice(&message.network_map)

@@ -1,7 +1,7 @@
-//! State that survives a power cut: the tasks that this node was given, how far they came, and the cluster's networks.
+//! The agent's durable state: the tasks assigned to this node, their progress, and the network map.
 //!
-//! One small redb file. A write is a transaction with an fsync, so only what matters is written: new and gone tasks, and
-//! states from `running` on. A task that was on its way there is simply begun again.
+//! One small redb file. Each write is a transaction with an fsync, so only essential changes are written: new and removed tasks, and
+//! states from `running` on. A task in an earlier state is simply started over.
 
 use model::network_map::NetworkMap;
 use model::{DiskFault, Task, TaskId};
@@ -12,11 +12,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 const TASKS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("tasks");
 const FACTS: TableDefinition<'_, &str, &str> = TableDefinition::new("facts");
-/// The fact that names the boot in which the board is.
+/// The key of the current boot's ID.
 const BOOT: &str = "boot";
-/// The fact that is there until the tasks are known to be all that the node has.
+/// The key that is present until the task list is known to be complete.
 const INCOMPLETE: &str = "incomplete";
-/// The fact that is the cluster's networks.
+/// The key of the network map.
 const NETWORK_MAP: &str = "fabric";
 
 /// The reason why the assignments on disk can't be used.
@@ -25,7 +25,7 @@ pub enum StorageError {
     /// The disk can't be read or written.
     #[error("assignments on disk: {0}")]
     Disk(DiskFault),
-    /// The file makes no sense.
+    /// The file is corrupt.
     #[error("assignments on disk are damaged: {0}")]
     Damaged(String),
 }
@@ -47,7 +47,7 @@ pub(crate) fn failing(error: impl std::fmt::Display) -> StorageError {
 fn database(error: impl Into<redb::Error>) -> StorageError {
     match error.into() {
         redb::Error::Corrupted(what) => StorageError::Damaged(what),
-        // So says redb of a file that it did not write, or that was cut short.
+        // redb reports this for a foreign or truncated file.
         redb::Error::Io(error) if matches!(error.kind(), InvalidData | UnexpectedEof) => {
             StorageError::Damaged(error.to_string())
         }
@@ -58,11 +58,11 @@ fn database(error: impl Into<redb::Error>) -> StorageError {
 
 /// The file. Cheap to clone; calls block and belong on a blocking thread.
 ///
-/// redb closes a file for good after a failed write: it is absent here then, until [`Storage::mend`] opens it again.
+/// redb closes the file permanently after a failed write: it is then absent here until [`Storage::mend`] reopens it.
 #[derive(Clone)]
 pub(crate) struct Storage {
     path: PathBuf,
-    /// Names the boot in which the board is.
+    /// The current boot's ID.
     boot: Arc<str>,
     database: Arc<Mutex<Option<Database>>>,
 }
@@ -73,13 +73,13 @@ pub(crate) enum TaskChange {
     Put(Box<Task>),
     /// A task that is no longer ours.
     Gone(TaskId),
-    /// The tasks are all that the node has, by the leader's word.
+    /// The leader has confirmed that the task list is complete.
     Complete,
 }
 
 impl Storage {
-    /// Opens the file. A damaged one is set aside: managers send the assignments again, and a board that does not start
-    /// because of it would be of no use. `boot` names the boot in which the board is.
+    /// Opens the file. A corrupt file is set aside instead of failing the start, as the managers send the assignments again. `boot` is
+    /// the current boot's ID.
     pub fn open(dir: &Path, boot: &str) -> Result<Self, StorageError> {
         std::fs::create_dir_all(dir).map_err(|error| StorageError::Disk((&error).into()))?;
         let path = dir.join("tasks.redb");
@@ -91,8 +91,8 @@ impl Storage {
         })
     }
 
-    /// Opens the file again after the disk failed, and writes anew all that is to be in it: it may be damaged, and lacks what has changed since.
-    /// `complete`: they are all that the node has.
+    /// Reopens the file after a disk failure and rewrites its whole content, which may be corrupt or stale. `complete`: the task list
+    /// is complete.
     pub fn mend(
         &self,
         tasks: &[Task],
@@ -175,7 +175,7 @@ impl Storage {
         })
     }
 
-    /// The newest map of the cluster's networks; none if they never were, or can't be read (managers send them again).
+    /// The latest network map; `None` if it was never saved or is unreadable (the managers send it again).
     pub fn network_map(&self) -> Result<Option<NetworkMap>, StorageError> {
         self.with(|open| {
             let transaction = open.begin_read().map_err(database)?;
@@ -198,7 +198,7 @@ impl Storage {
         })
     }
 
-    /// Remembers in which boot the board is; true if it is another than last time.
+    /// Records the current boot; true if it differs from the recorded one.
     pub fn new_boot(&self) -> Result<bool, StorageError> {
         let boot = &*self.boot;
         self.with(|open| {
@@ -220,7 +220,7 @@ impl Storage {
     }
 }
 
-/// Memory for pages of the file, in bytes: it is read when the daemon starts, and written from then on.
+/// The size of the page cache, in bytes: the file is only read at startup.
 const CACHE: usize = 1 << 20;
 
 /// Opens the file, or a new one in the place of one that is damaged, which is set aside.
@@ -236,7 +236,7 @@ fn open_or_replace(path: &Path) -> Result<Database, StorageError> {
     }
 }
 
-/// Opens the file, or makes it. All of it is checked: redb panics over damage that it comes upon later.
+/// Opens or creates the file, and verifies all of it: redb panics on corruption that it finds later.
 fn open(path: &Path) -> Result<Database, StorageError> {
     let mut builder = Database::builder();
     let opened = builder
@@ -256,7 +256,7 @@ fn open(path: &Path) -> Result<Database, StorageError> {
     Ok(opened)
 }
 
-/// Notes whether the tasks in the file are all that the node has.
+/// Records whether the task list in the file is complete.
 fn note_complete(transaction: &WriteTransaction, complete: bool) -> Result<(), StorageError> {
     let mut table = transaction.open_table(FACTS).map_err(database)?;
     if complete {

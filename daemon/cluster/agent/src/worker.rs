@@ -1,4 +1,4 @@
-//! The tasks of this node: taken from the leader and from the disk, driven, and given up.
+//! This node's tasks: loaded from the leader and the disk, driven, and removed.
 
 mod leftovers;
 mod repair;
@@ -30,9 +30,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(15);
 pub struct Config {
     /// The folder that assignments are kept in.
     pub dir: PathBuf,
-    /// A place that costs no wear and that a power cut empties.
+    /// A folder in memory, which causes no wear and is cleared by a power cut.
     pub run: PathBuf,
-    /// Names this boot: another after every power cut, the same after a restart of the daemon.
+    /// The boot's ID: it changes after a power cut, but not after a restart of the daemon.
     pub boot: String,
     /// Tells the time.
     pub now: Arc<dyn Fn() -> Timestamp + Send + Sync>,
@@ -46,7 +46,7 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Reads the assignments on disk and takes them up, without any manager.
+    /// Loads the assignments on disk and resumes them, without any manager.
     ///
     /// # Errors
     /// [`StorageError`] if the disk can't be used.
@@ -60,7 +60,7 @@ impl Worker {
             let storage = Storage::open(&dir, &boot)?;
             let kept = storage.network_map()?.map(Arc::new);
             let (tasks, all) = storage.tasks()?;
-            // It says so only once: nothing may fail after that.
+            // This returns true only once, so nothing may fail after it.
             let new_boot = storage.new_boot()?;
             let noted = noted.read().filter(|_| !new_boot).map(Arc::new);
             if new_boot {
@@ -110,10 +110,10 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Takes what the leader wants: on disk first, then in effect. `whole` means that these are all tasks. Of those that are gone, a standalone
-    /// container stays that nobody has removed: see `unlisted.rs`.
+    /// Applies the leader's assignments: on disk first, then in memory. `whole` means that the list is complete. A standalone container
+    /// that is unlisted but was never removed is kept: see `unlisted.rs`.
     ///
-    /// A disk that fails does not keep a task from being ended here: see [`Worker::fault`].
+    /// A failing disk does not keep tasks from being stopped: see [`Worker::fault`].
     pub async fn assign(&self, tasks: Vec<Task>, gone: Vec<TaskId>, whole: bool) {
         let mut gone: BTreeSet<TaskId> = if whole {
             let named: BTreeSet<_> = tasks.iter().map(|task| &task.id).collect();
@@ -133,7 +133,7 @@ impl Worker {
         }
     }
 
-    /// The tasks here are all that the node has, by the leader's word.
+    /// Records that the leader has confirmed the task list as complete.
     pub(crate) async fn confirm_complete(&self) {
         if !self.state.complete.send_replace(true) {
             let writing = self.state.begin_write().await;
@@ -161,9 +161,8 @@ impl Worker {
         }
     }
 
-    /// The reason why assignments can't be kept on disk, for as long as that is so. They are in effect all the same, and are
-    /// written once the disk is well; a board that lost its power before that would begin with older ones until the leader sends
-    /// them.
+    /// The reason why assignments currently can't be saved. They still take effect, and are written once the disk recovers; after a
+    /// power cut before then, the board starts with older assignments until the leader sends them again.
     pub fn fault(&self) -> watch::Receiver<Option<DiskFault>> {
         self.state.fault.subscribe()
     }
@@ -174,7 +173,7 @@ impl Worker {
         self.state.networks.receive(network_map);
     }
 
-    /// The leader's board is gone.
+    /// Stops routing connections to a leader whose board is unreachable.
     pub(crate) fn avoid(&self, leader: Leader) {
         let state = self.state.clone();
         self.state.drivers.spawn(async move {
@@ -212,18 +211,18 @@ impl Worker {
         self.state.stopping.cancel();
         self.state.drivers.close();
         self.state.drivers.wait().await;
-        // A driver's last note may be on its way to the disk.
+        // A driver's last write may still be in flight.
         drop(self.state.begin_write().await);
     }
 
-    /// Ends what runs, because the whole board is being switched off, and begins again with it. What has not ended after `patience` is
-    /// killed. Comes after [`Self::close`].
+    /// Stops all containers because the board is shutting down; they start again at the next boot. Whatever still runs after `patience`
+    /// is killed. Call after [`Self::close`].
     pub async fn switch_off(&self, patience: Duration) {
         let ends = self.tasks().into_iter().map(|task| async move {
             let controller = self.state.engine.executor.controller(&task);
             let ended = match tokio::time::timeout(patience, controller.shutdown()).await {
                 Ok(ended) => ended,
-                // containerd may hang, and the board is to go off all the same.
+                // containerd may hang, and must not block the shutdown.
                 Err(_) => tokio::time::timeout(KILL_TIMEOUT, controller.terminate())
                     .await
                     .unwrap_or_else(|_| Err(Error::Temporary("killing the task timed out".to_owned()))),
@@ -287,8 +286,7 @@ impl Worker {
             .spawn(tracing::Instrument::instrument(driver, span));
     }
 
-    /// A task with the later of two statuses: ours, or the one that the managers know. None if it is neither new nor
-    /// changed.
+    /// Merges a task with the later of two statuses: ours, or the managers'. `None` if the task is neither new nor changed.
     fn merged(&self, mut task: Task) -> Option<Task> {
         let entries = self.state.lock();
         let Some(entry) = entries.get(&task.id) else {
@@ -298,7 +296,7 @@ impl Worker {
             task.status = entry.status.clone();
         }
         let same = entry.assigned.borrow().as_ref().is_some_and(|known| {
-            // Only what a manager may change of a task that was given.
+            // Compares only the fields that a manager may change after assignment.
             !task::differs(known, &task)
         });
         (!same).then_some(task)

@@ -1,4 +1,4 @@
-//! The tasks of this node and how far they came: what sessions and the tasks' drivers share.
+//! This node's tasks and their statuses, shared by the session and the task drivers.
 
 use crate::interrupted_tasks::InterruptedTasks;
 use crate::network_state::NetworkState;
@@ -13,7 +13,7 @@ use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-/// A card pauses for seconds now and then. One that takes longer for a write counts as failing until it answers.
+/// Cards occasionally stall for seconds. If a write takes longer than this, the card counts as failing until it responds.
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
 /// The node's tasks, the parts that carry them out, and the disk that they are saved on.
@@ -23,13 +23,13 @@ pub(crate) struct WorkerState {
     /// The cluster's networks.
     pub networks: NetworkState,
     pub storage: Storage,
-    /// Those that are to be made again after a power cut.
+    /// The tasks to recreate after a power cut.
     pub interrupted: InterruptedTasks,
     /// True if no daemon ran before this one since the board was switched on.
     pub is_first_of_boot: bool,
-    /// The reason why the disk does not have all that is here.
+    /// The reason why the state on disk is out of date.
     pub fault: watch::Sender<Option<DiskFault>>,
-    /// Held by whoever writes to the disk: see [`Self::begin_write`].
+    /// Held during writes to the disk: see [`Self::begin_write`].
     pub writing: Arc<AsyncMutex<()>>,
     pub entries: Mutex<BTreeMap<TaskId, Entry>>,
     /// Counts changes of statuses.
@@ -42,7 +42,7 @@ pub(crate) struct WorkerState {
     pub drivers: TaskTracker,
 }
 
-/// The right to write to the disk. Nobody else has it before all clones are dropped.
+/// Exclusive write access to the disk, until all clones are dropped.
 pub(crate) type Writing = Arc<OwnedMutexGuard<()>>;
 
 /// A task of this node.
@@ -68,7 +68,7 @@ impl WorkerState {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A driver's task has come to another status.
+    /// Records a new status from a task's driver.
     pub async fn report(&self, task: &Task) {
         let moved = match self.lock().get(&task.id) {
             Some(entry) => entry.status.state != task.status.state,
@@ -96,7 +96,7 @@ impl WorkerState {
         self.touch();
     }
 
-    /// Writes how far a task came, unless it is no longer ours: the next daemon would begin it again.
+    /// Saves a task's status, unless it is no longer assigned here: the next daemon would resume it.
     async fn save_status(&self, writing: &Writing, task: &Task) {
         let assigned = self.lock().get(&task.id).and_then(Entry::task);
         if let Some(assigned) = assigned {
@@ -106,7 +106,7 @@ impl WorkerState {
         }
     }
 
-    /// A driver is done with a task that is no longer ours; true if it really is not.
+    /// Called when a driver is done with an unassigned task; true if it has not been reassigned.
     pub fn forget(&self, id: &TaskId) -> bool {
         let mut entries = self.lock();
         let gone = entries
@@ -132,13 +132,12 @@ impl WorkerState {
             .await
     }
 
-    /// Waits until nobody else writes. Whoever changes which tasks are here does it meanwhile: the disk must never get an older state after a
-    /// newer one.
+    /// Acquires the write lock. Hold it while changing the set of tasks: an older state must never be written after a newer one.
     pub async fn begin_write(&self) -> Writing {
         Arc::new(self.writing.clone().lock_owned().await)
     }
 
-    /// Works on the disk, and notes its fault. Nobody else writes before that is done, also if the caller gives up.
+    /// Runs disk work and records its fault. The write lock is held until the work finishes, even if the caller is cancelled.
     pub async fn on_disk(
         &self,
         writing: &Writing,
@@ -146,11 +145,11 @@ impl WorkerState {
     ) -> Result<(), StorageError> {
         let (writing, storage) = (writing.clone(), self.storage.clone());
         let work = blocking(move || {
-            // The file is let go of first.
+            // Drop the file before the lock.
             let (_writing, storage) = (writing, storage);
             work(&storage)
         });
-        // The caller may give up before the card answers.
+        // The caller may be cancelled before the card responds.
         let noted = tokio::spawn(note_fault(self.fault.clone(), work));
         noted.await.map_err(failing)?
     }
@@ -167,13 +166,12 @@ impl WorkerState {
     }
 }
 
-/// Waits for work on the disk, and notes in `known` what is wrong if that fails or takes too long. Then all is written again: see
-/// `worker/repair.rs`.
+/// Waits for disk work, and records a failure or timeout in `known`. Everything is then rewritten: see `worker/repair.rs`.
 async fn note_fault(
     known: watch::Sender<Option<DiskFault>>,
     work: impl Future<Output = Result<(), StorageError>>,
 ) -> Result<(), StorageError> {
-    // The first one names the cause: the file stays closed after an error.
+    // Keep the first fault, which is the cause: the file stays closed after an error.
     let note = |fault| {
         known.send_if_modified(|known| {
             let is_first = known.is_none();

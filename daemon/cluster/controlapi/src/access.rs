@@ -49,7 +49,7 @@ pub struct ClientCredentials {
 /// Issues a certificate.
 ///
 /// # Errors
-/// [`Error`]: a name or a time that can't be, or too many are out.
+/// [`Error`] for an invalid name or validity, or if too many certificates are issued.
 pub fn grant(
     view: &View,
     name: &str,
@@ -96,7 +96,7 @@ pub fn grant(
 /// Revokes a certificate by its ID or an ID prefix.
 ///
 /// # Errors
-/// [`Error`]: there is none, or more than one that is meant.
+/// [`Error`] if no certificate matches, or several do.
 pub fn revoke(view: &View, id: &str, now: Timestamp) -> Result<Transaction, Error> {
     let (cluster, mut access) = keys(view)?;
     let mut meant = access

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Replaces a node's spec, if `version` is current. A role chosen by a user is exempt from the automatic choice of managers from then on.
 ///
 /// # Errors
-/// [`Error`]: gone, moved on, or it would take the last manager, or make one of a node that can't read the store.
+/// [`Error`] if the node is gone or the version is stale, or for demoting the last manager or promoting a node that can't read the store.
 pub fn update(
     view: &View,
     id: &NodeId,

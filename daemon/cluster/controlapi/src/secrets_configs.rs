@@ -240,7 +240,7 @@ fn validate<D: SecretOrConfig>(fields: &SpecFields<'_>) -> Result<(), Error> {
 /// Replaces the labels. Everything else is immutable, so that tasks can rely on it.
 ///
 /// # Errors
-/// [`Error`] if it is gone or has moved on, or more than labels is to change.
+/// [`Error`] if the object is gone, the version is stale, or more than labels would change.
 pub fn update<D: SecretOrConfig>(
     view: &View,
     id: &str,

@@ -15,9 +15,9 @@ impl Manager {
     /// Makes a standalone container and waits until its board has it ready to start, however long its image takes.
     ///
     /// # Errors
-    /// [`Error`] if it can't be, no board will do, or the board could not make it. Then nothing is left of it, nor if whoever asked
-    /// does not wait any more. If another manager leads by then, it is [`Error::Unavailable`], and the container stays until that one
-    /// discards it.
+    /// [`Error`] if the spec is invalid, no board is suitable, or the board failed to create the container. The container is then
+    /// removed, as it is if the client disconnects. After a failover the error is [`Error::Unavailable`], and the container stays until
+    /// the new leader discards it.
     pub async fn create_container(&self, asked: services::ServiceRequest) -> Result<Task, Error> {
         let (reply, made) = oneshot::channel();
         let manager = self.clone();

@@ -1,6 +1,6 @@
-//! This board's own addresses: all that it has, and the one by which others know it.
+//! This board's addresses: all of them, and the one that it advertises.
 //!
-//! A router may give it another one at any moment, a cable may be pulled and Wi-Fi take over. The kernel tells of that at once.
+//! They can change at any moment, through DHCP or when Wi-Fi takes over from a cable. The kernel reports changes immediately.
 
 use crate::config::{Advertise, Config};
 use crate::statedir::SavedMembership;
@@ -17,27 +17,27 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks, even if the kernel tells of no change.
+/// The polling interval, in case the kernel reports no change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// Changes come in groups: an address goes, another comes, then the routes.
+/// Changes come in bursts: an address is removed, another is added, then the routes follow.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// So many other boards are a sample of where the others are.
+/// The number of other boards sampled to choose the advertised address.
 const SAMPLE: usize = 32;
 
 /// This board's own addresses.
 #[derive(Clone)]
 pub struct LocalAddresses {
-    /// All that it has, whatever they are good for.
+    /// All addresses, reachable or not.
     pub held: watch::Receiver<Arc<BTreeSet<IpAddr>>>,
-    /// Those that others may reach it at.
+    /// The addresses at which other boards may reach this one.
     pub reached: watch::Receiver<Vec<IpAddr>>,
-    /// The one that the cluster knows it by.
+    /// The advertised address.
     pub address: watch::Receiver<SocketAddr>,
-    /// The address at which its settings have others call it; an unspecified one, while the board lacks it, stands for that which it calls from.
+    /// The listen address from the settings. While the board lacks it, this is unspecified, which stands for the source address.
     pub listen: watch::Receiver<SocketAddr>,
 }
 
-/// Other boards, whose addresses tell by which of its own this board is seen.
+/// Other boards, whose addresses determine which source address this board uses.
 pub struct Others {
     /// The membership, with the managers' last addresses.
     pub membership: watch::Receiver<SavedMembership>,
@@ -59,7 +59,7 @@ pub struct Watcher {
 }
 
 impl Watcher {
-    /// Reads the addresses of now.
+    /// Reads the current addresses.
     pub fn new(config: &Config) -> Self {
         let links = read();
         let reached = reached(&links, config.advertise.as_ref());
@@ -132,7 +132,7 @@ impl Watcher {
         let known = known.unwrap_or_else(|| self.address.borrow().ip());
         let listen = reached_at(self.wanted, &links);
         let address = address(listen, &reached, &towards, Some(known));
-        // First: a new address begins a new session, in which the leader is told this.
+        // Set this first: a new address starts a new session, which reports the listen address to the leader.
         set(&self.listen, listen);
         if set(&self.address, address) {
             tracing::info!(%address, "this board's advertised address changed");
@@ -156,7 +156,7 @@ struct Held {
     address: IpAddr,
     /// The LAN that it is in, if it is an IPv4 address.
     lan: Option<Subnet>,
-    /// True if anything gets through: it is up, and has a cable or a radio network.
+    /// True if the link is up and has a carrier.
     runs: bool,
 }
 
@@ -211,15 +211,16 @@ pub fn of_interface(name: &str) -> Vec<IpAddr> {
     reached(&links, None)
 }
 
-/// Those that others may reach the board at. An interface that nothing gets through counts only if no other does, also if the
-/// settings name it or its address: a board that is found at another address than its owner likes is better than one that isn't found.
+/// The addresses at which other boards may reach this one. An interface without a carrier only counts if no other has one, even if the
+/// settings name it: being found at an unwanted address is better than not being found.
 fn reached(links: &[Held], advertise: Option<&Advertise>) -> Vec<IpAddr> {
     let named = |held: &Held| match advertise {
         Some(Advertise::Interface(name)) => held.link == *name,
         Some(Advertise::Address(address)) => held.address == *address,
         None => false,
     };
-    // The board's router may have it, and pass on what comes there. One of the board's own LAN is nobody's while the board lacks it.
+    // The address may be the router's, which forwards to the board. An address in the board's own LAN is unreachable while the board
+    // lacks it.
     if let Some(Advertise::Address(address)) = advertise
         && !links.iter().any(|held| held.has_in_lan(*address))
     {
@@ -247,8 +248,8 @@ fn is_reachable(address: &IpAddr) -> bool {
     }
 }
 
-/// The address at which others are to call: that of the settings while something gets through to it. Else an unspecified one: the board is
-/// known by the address that it calls from, which networks between containers need, but it listens nowhere that its settings don't say.
+/// The listen address to advertise: the configured one while it is reachable, otherwise an unspecified one. The board is then known by
+/// its source address, which overlay networks need, but still only listens where its settings say.
 fn reached_at(wanted: SocketAddr, links: &[Held]) -> SocketAddr {
     if links.iter().any(|held| held.runs && held.address == wanted.ip()) {
         return wanted;
@@ -267,7 +268,7 @@ pub(crate) fn itself(listen: SocketAddr) -> Vec<SocketAddr> {
     all.filter(|address| !address.ip().is_unspecified()).collect()
 }
 
-/// The one that the cluster is to know this board by.
+/// The address to advertise to the cluster.
 fn address(listen: SocketAddr, reached: &[IpAddr], towards: &[IpAddr], known: Option<IpAddr>) -> SocketAddr {
     if !listen.ip().is_unspecified() {
         return listen;
@@ -276,8 +277,8 @@ fn address(listen: SocketAddr, reached: &[IpAddr], towards: &[IpAddr], known: Op
     SocketAddr::new(ip.unwrap_or(listen.ip()), listen.port())
 }
 
-/// Of several addresses the one by which this board calls others (`towards`), for that is where they see it; of several such the
-/// one that is known already, then the one that most see.
+/// Chooses the source address that this board uses towards other boards (`towards`), as that is the one they see. Prefers the already
+/// known address, then the one that most boards see.
 fn choose(reached: &[IpAddr], towards: &[IpAddr], known: Option<IpAddr>) -> Option<IpAddr> {
     let seen = |address: &IpAddr| towards.iter().filter(|one| *one == address).count();
     let any = reached.iter().any(|address| seen(address) > 0);
@@ -292,7 +293,7 @@ fn choose(reached: &[IpAddr], towards: &[IpAddr], known: Option<IpAddr>) -> Opti
     known.or_else(|| fit().rev().max_by_key(seen))
 }
 
-/// The address that this board calls another from; none if there is no way there. Sends nothing.
+/// The source address for connections to `other`; `None` if there is no route. Sends nothing.
 pub fn calls_from(other: SocketAddr) -> Option<IpAddr> {
     let any: IpAddr = match other {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),

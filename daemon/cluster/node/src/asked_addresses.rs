@@ -1,12 +1,11 @@
-//! The addresses of a board in `docker swarm init` and `join`. It listens where its settings say, managers know it by the
-//! address that it calls them from, and tunnels go there too: anything else is refused, not forgotten. It can listen
-//! somewhere else as well.
+//! The address options of `docker swarm init` and `join`. A board listens where its settings say, and managers and tunnels use its
+//! source address. Any other request is rejected rather than ignored, except for an additional listen address.
 
 use crate::addresses::of_interface;
 use model::errdefs::Error;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// The address in a request whose user named none.
+/// The docker command's default listen address.
 const DEFAULT_LISTEN: &str = "0.0.0.0:2377";
 
 /// The addresses of this board.
@@ -61,7 +60,7 @@ impl NodeAddresses {
 /// Checks `--data-path-port`.
 ///
 /// # Errors
-/// Any port but the one that tunnels have is refused.
+/// For any port other than the fixed tunnel port.
 pub fn check_data_path_port(asked: u32) -> Result<(), Error> {
     let usual = model::network_map::TUNNEL_PORT;
     if asked == 0 || asked == u32::from(usual) {
@@ -72,7 +71,7 @@ pub fn check_data_path_port(asked: u32) -> Result<(), Error> {
     )))
 }
 
-/// Reads an address or an interface, with a port perhaps; none if nothing is said.
+/// Parses an address or interface name with an optional port; `None` if the text is empty.
 ///
 /// # Errors
 /// If the board has no such interface, or it is no address.

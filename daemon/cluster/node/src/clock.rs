@@ -1,7 +1,6 @@
-//! A clock that is wrong: its board neither leads nor gets new tasks meanwhile, and says why.
+//! Detection of a wrong clock: the board then neither leads nor gets new tasks, and reports why.
 //!
-//! Nobody on a LAN without a time server knows what time it is, but most boards agree. The leader compares their clocks and tells
-//! each how far its own is off.
+//! Without a time server the true time is unknown, but most boards agree. The leader compares their clocks and tells each node its offset.
 
 use crate::node::{Node, changed, subscribe};
 use appliance::conditions::Source;
@@ -14,18 +13,17 @@ use tokio::time::Instant;
 
 /// In milliseconds.
 const DAY: u64 = 86_400_000;
-/// Days from which on a clock is wrong. Less does no harm, and where there is no time server it can't be helped: a board without a
-/// battery goes on from when it was switched off, or from when its image was made.
+/// The skew in days from which a clock counts as wrong. Less is harmless, and unavoidable without a time server: a board without a
+/// battery resumes from its shutdown time, or from its image's build time.
 const WRONG: u64 = 30;
-/// For so long a clock must be wrong, or right again: when all are set, they are so one after the other.
+/// How long a clock must stay wrong or right before its state changes: when all clocks are corrected, they change one after the other.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
-/// Between two looks whether this board leads with a wrong clock, and another could.
+/// The interval for checking whether this board leads with a wrong clock while another could lead.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// After a transfer that led to no other leader: nothing is committed during a transfer.
+/// The delay after a failed leadership transfer, as nothing is committed during a transfer.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(300);
 
-/// Lets this board count as unfit for as long as its clock is wrong. `ahead`: how far it is ahead of that of most boards, in
-/// milliseconds.
+/// Marks this board as unfit while its clock is wrong. `ahead` is its offset from the majority's clock, in milliseconds.
 pub async fn follow(node: &Node, mut ahead: watch::Receiver<i64>) -> Infallible {
     let mut session_state = subscribe(&node.session_state);
     let mut next_transfer = Instant::now();
@@ -51,8 +49,8 @@ pub async fn follow(node: &Node, mut ahead: watch::Receiver<i64>) -> Infallible 
     }
 }
 
-/// Lets another manager lead, if this one does and a better one can: the leader writes down times that others decide by. Returns the pause until
-/// the next look.
+/// Transfers leadership if this manager leads and a better one is available: the leader records times that others depend on. Returns
+/// the delay until the next check.
 async fn give_up_lead(node: &Node) -> Duration {
     let manager = node.manager.borrow().clone();
     let Some(manager) = manager.filter(has_better_successor) else {
@@ -67,14 +65,14 @@ async fn give_up_lead(node: &Node) -> Duration {
     }
 }
 
-/// True if a manager can lead at once whose clock is right.
+/// True if an electable manager has a correct clock.
 fn has_better_successor(manager: &Manager) -> bool {
     let successors = manager.store().successors();
     is_any_right(successors.iter().map(|node| manager.clock_ahead(node)))
 }
 
-/// True if one of these clocks is right. All of the managers' may be wrong: they were off for a month, the other boards were not, and no time server
-/// answers. They would hand over to each other for ever.
+/// True if one of these clocks is correct. All managers' clocks may be wrong, if only they were off for a month and no time server
+/// answers; they would then pass leadership around forever.
 fn is_any_right(mut ahead: impl Iterator<Item = i64>) -> bool {
     ahead.any(|ahead| explain_wrong_clock(ahead).is_none())
 }

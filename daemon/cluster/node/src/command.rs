@@ -1,4 +1,4 @@
-//! Commands of users, which reach a node's life by way of the Engine API.
+//! Users' commands to the node's life cycle, received through the Engine API.
 
 use model::errdefs::Error;
 use model::{Availability, ClusterSpec};
@@ -38,7 +38,7 @@ pub enum Command {
 }
 
 impl Command {
-    /// Answers that it is not carried out.
+    /// Replies with an error.
     pub fn refuse(self, why: Error) {
         match self {
             Self::Init(_, done) | Self::ForceNewCluster { done, .. } => drop(done.send(Err(why))),
@@ -82,7 +82,7 @@ pub struct Join {
     pub availability: Availability,
 }
 
-/// The refusal of a member that is to found or join a cluster.
+/// The error for a member that is asked to found or join a cluster.
 pub(crate) fn already_in() -> Error {
     Error::Unavailable(
         "This node is already part of a swarm. Use \"docker swarm leave\" to leave this swarm and join another one."
@@ -90,19 +90,19 @@ pub(crate) fn already_in() -> Error {
     )
 }
 
-/// The refusal of a board outside of clusters that is to leave one.
+/// The error for a board outside any cluster that is asked to leave.
 pub(crate) fn not_in() -> Error {
     Error::Unavailable("This node is not part of a swarm".to_owned())
 }
 
-/// The refusal of a board outside of clusters that is to go on alone.
+/// The error for a board outside any cluster that is asked to force a new cluster.
 pub(crate) fn no_cluster_to_force() -> Error {
     Error::Unavailable(
         "This node is not part of a swarm: there is no state to force a new cluster from.".to_owned(),
     )
 }
 
-/// The refusal of a board that is to be unlocked and is not locked.
+/// The error for unlocking a board that is not locked.
 pub(crate) fn not_locked() -> Error {
     Error::Conflict("swarm is not locked".to_owned())
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// For a connection to another member.
+/// The timeout for connecting to another member.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Connections to other members, made with the node's identity.
@@ -17,9 +17,9 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Connections {
     /// Makes connections.
     pub(crate) dialer: Dialer,
-    /// Those of the store.
+    /// The store's connections.
     pub(crate) store: Pool,
-    /// Those for what users ask of other boards: however many streams they hold, none is in the way of the store.
+    /// Connections for users' requests to other boards, kept separate so that their streams never block the store.
     pub requests: Pool,
 }
 
@@ -55,13 +55,13 @@ impl Connections {
         self.requests.clear().await;
     }
 
-    /// Ends the connections to a node, and what waits there for an answer.
+    /// Closes the connections to a node, and fails their pending requests.
     pub(crate) async fn cut(&self, node: &str) {
         self.store.cut(node).await;
         self.requests.cut(node).await;
     }
 
-    /// Notes where members call from. Connections to one that has moved are made anew, without waiting for answers that will not come.
+    /// Tracks members' source addresses. Connections to a member that has moved are reopened without waiting for a timeout.
     pub(crate) fn callers(&self) -> Callers {
         let pools = [self.store.clone(), self.requests.clone()];
         Callers::new(move |node| {

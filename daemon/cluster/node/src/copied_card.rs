@@ -1,4 +1,4 @@
-//! Another machine with a copy of this card: looked for before this board takes part as the node that the card says.
+//! Detection of cloned cards: before this board acts as the card's node, it looks for another machine with the same card.
 //!
 //! ```text
 //! start ─ is the board where it was? ─ yes ──────────────────────────────→ tasks run
@@ -7,8 +7,8 @@
 //!                                                     └ me → set aside, a key of its own, joins as another node
 //!         a manager also asks first whether others lead, and whether they know its node elsewhere ─→ opens its store
 //! ```
-//! Copies that none of this finds are distinguished by the leader (`manager::copied_card`). Where there is no leader but the node itself, or none
-//! at all, the two find each other by mDNS.
+//! Clones that these checks miss are told apart by the leader (`manager::copied_card`). If the node itself is the leader, or there is
+//! none, the two machines find each other by mDNS.
 
 use crate::addresses;
 use crate::node::{Node, changed, subscribe};
@@ -24,15 +24,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For an answer of another machine.
+/// The timeout for another machine's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-/// For the other machine to start: both get their power in the same moment after a power cut.
+/// How long to wait for the other machine to boot: after a power cut, both start at the same moment.
 const START_TIMEOUT: Duration = Duration::from_secs(3);
-/// Between two tries.
+/// The retry interval.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// Between two questions to machines that have this board's key.
+/// The polling interval for machines that have this board's key.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// For a leader's first message to a manager that has just started. After a power cut there is no leader, and all managers wait so long.
+/// How long a newly started manager waits for a leader's first message. After a power cut there is no leader, and all managers wait
+/// this long.
 const LEADER_WAIT: Duration = Duration::from_secs(1);
 
 /// The answer of another machine that is the same node.
@@ -42,7 +43,7 @@ struct OtherMachine {
     takes_part: bool,
 }
 
-/// Looks for the board that this card may be a copy of; true if it is.
+/// Looks for a board with the original of this card; true if this card is a clone.
 pub async fn has_original(node: &Node) -> bool {
     let found = look(node).await;
     let copy = found
@@ -64,8 +65,8 @@ fn log(copy: bool) {
     }
 }
 
-/// Notes on the card that it takes part now, and where. Returns what is reported to managers: the starts before this one; nothing if the
-/// card can't be written, for managers must not know of a start that the card may have lost later.
+/// Records on the card that it is participating now, and where. Returns the earlier starts to report to managers; none if the card
+/// can't be written, as managers must not learn of a start that the card may lose.
 pub fn record_start(node: &Node, membership: &Membership) -> CardHistory {
     let card_history = node.card_history();
     let start = card_history.start().to_owned();
@@ -101,7 +102,7 @@ pub fn note_address(node: &Node, saved: &mut SavedMembership) {
     }
 }
 
-/// True if the other machine goes on as the node that both are: it is where the card was last, so it was there first.
+/// True if the other machine keeps the shared node identity: the card was last there, so it was there first.
 fn is_theirs(mine: &CardHistory, other: &OtherMachine) -> bool {
     copied_card(&other.card_history, other.takes_part, mine) == CopiedCard::Newcomer
 }
@@ -137,7 +138,7 @@ async fn look(node: &Node) -> Option<OtherMachine> {
 
 enum Answer {
     OtherMachine(OtherMachine),
-    /// Somebody else, or this machine itself.
+    /// Another node, or this machine itself.
     Other,
     Nobody,
 }
@@ -150,7 +151,7 @@ async fn ask(node: &Node, me: &str, at: SocketAddr) -> Answer {
     };
     let dialed = match rpc::dial(at, config, &node.clock, ANSWER_TIMEOUT).await {
         Ok(dialed) => dialed,
-        // TLS came to nothing: another node has that address.
+        // The TLS handshake failed: another node has that address.
         Err(rpc::DialError::Io(_, error)) if error.kind() == std::io::ErrorKind::InvalidData => {
             return Answer::Other;
         }
@@ -174,7 +175,8 @@ async fn ask(node: &Node, me: &str, at: SocketAddr) -> Answer {
     }
 }
 
-/// Ends once another machine shows itself that goes on as this node. Only where no other node leads, for that one would tell them apart.
+/// Completes when another machine appears that keeps this node's identity. Only applies while no other node leads, as a leader would
+/// tell the two apart.
 pub async fn appears(node: &Node) {
     let mut duplicates = node.duplicates.clone();
     let mut told = false;
@@ -223,8 +225,8 @@ fn is_led(node: &Node, me: &str) -> bool {
     led || (status.is_leader && status.members.len() > 1)
 }
 
-/// Waits for a leader's message before a manager that has just started opens its store: the leader knows whether another machine votes
-/// under the same number. Once for each start of the machine.
+/// Makes a newly started manager wait for a leader's message before opening its store: the leader knows whether another machine votes
+/// under the same Raft ID. Runs once per boot.
 pub async fn wait_for_leader_contact(node: &Node) {
     let asked = asked(node);
     let others = node.membership.borrow().managers.len() > 1;

@@ -1,5 +1,5 @@
-//! The daemon's tasks. All of them run as long as the daemon does: one that ends before is a fault of the daemon, which then stops in
-//! good order and is started again (systemd's `Restart=always`).
+//! The daemon's background tasks. Each runs until shutdown; if one exits early, the daemon shuts down cleanly and is restarted
+//! (systemd's `Restart=always`).
 
 use std::collections::HashMap;
 use tokio::task::{Id, JoinError, JoinSet};
@@ -13,7 +13,7 @@ pub struct Tasks {
 }
 
 impl Tasks {
-    /// None yet. They end after `shutdown`, and not before.
+    /// An empty set of tasks, which must run until `shutdown`.
     pub fn new(shutdown: CancellationToken) -> Self {
         Self {
             set: JoinSet::new(),
@@ -28,7 +28,7 @@ impl Tasks {
         self.names.insert(id, name);
     }
 
-    /// Starts a task that the daemon can do without, as a board without an LED does: only its panic is a fault.
+    /// Starts an optional task, such as the LED's: it may exit early, and only a panic is a fault.
     pub fn spawn_optional(&mut self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let shutdown = self.shutdown.clone();
         self.spawn(name, async move {

@@ -1,5 +1,5 @@
-//! The fault of a board whose containerd does not answer, so that no container can be started or stopped: it gets no new tasks meanwhile. Its
-//! own tasks wait, and go on once containerd answers.
+//! The fault of an unresponsive containerd, which can neither start nor stop containers. The board gets no new tasks meanwhile; its own
+//! tasks wait, and continue once containerd responds.
 
 use appliance::conditions::{BoardConditions, Source};
 use exec::{Error, Executor};
@@ -21,7 +21,7 @@ pub async fn follow(executor: &dyn Executor, conditions: &BoardConditions) -> In
     }
 }
 
-/// The fault to report. One failed check is none yet, as containerd may be restarting.
+/// The fault to report. A single failed check does not count, as containerd may be restarting.
 fn fault(answer: &Result<(), Error>, failed_before: bool) -> Option<Condition> {
     let error = answer.as_ref().err().filter(|_| failed_before);
     error.map(|error| {

@@ -1,7 +1,6 @@
-//! The join key of a board: it moves from the card to the state folder once the board is in its cluster, and follows rotations.
+//! The board's join key: it moves from the card to the state folder once the board has joined, and follows rotations.
 //!
-//! A card can be pulled and read by anyone, and it lies around. A key in the settings wins over the kept one, as a user has put it there,
-//! unless it was replaced.
+//! Anyone can remove and read a card. A key in the settings overrides the stored one, as a user has put it there, unless it was replaced.
 
 use crate::cluster_news::ClusterNews;
 use crate::config::Config;
@@ -20,10 +19,10 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-/// After the disk or the card could not be written.
+/// The delay before retrying a failed write to the disk or the card.
 const RETRY_INTERVAL: Duration = Duration::from_secs(300);
 
-/// The join key in use and what follows from it; their only writer.
+/// The only writer of the current join key and the values derived from it.
 pub(crate) struct JoinKeys {
     /// What the state folder is to have.
     kept: watch::Sender<Option<KeptJoinKey>>,
@@ -61,7 +60,8 @@ impl JoinKeys {
         self.saved_id.subscribe()
     }
 
-    /// Uses and saves the newest key of this member's cluster, and takes the key off the card. A failure is a condition until it is done.
+    /// Uses and saves the cluster's latest join key, and removes the key from the card. A failure is reported as a condition until a
+    /// retry succeeds.
     pub async fn keep(&self, node: &Node) -> Infallible {
         let cluster = node.membership.borrow().cluster.clone();
         if cluster.is_empty() {
@@ -75,7 +75,7 @@ impl JoinKeys {
             let wanted = self.wanted(&cluster, is_on_card, &mut news);
             let is_due = wanted != tried || retry_at.is_some_and(|at| at <= Instant::now());
             if let Some(kept) = wanted.filter(|_| is_due) {
-                // In use before it is saved: a card that fails must not keep the old key alive.
+                // Use the key before saving it: a failing card must not keep the old key valid.
                 if is_on_card {
                     self.take_into_use(kept.key()).await;
                 }
@@ -92,7 +92,7 @@ impl JoinKeys {
         }
     }
 
-    /// What is to be kept for the cluster. `is_on_card`: the settings name it, so that the key in use is its key.
+    /// The key to store for the cluster. `is_on_card`: the settings name this cluster, so the current key belongs to it.
     fn wanted(&self, cluster: &str, is_on_card: bool, news: &mut ClusterNews) -> Option<KeptJoinKey> {
         let (session, view) = news.read();
         let stored = view.and_then(|view| manager::join_key_update(view.cluster_keys()?));

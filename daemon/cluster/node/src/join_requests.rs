@@ -1,4 +1,4 @@
-//! Answers to other boards that are no members yet, or that have a copy of this board's card.
+//! Answers to boards that are not members yet, or that have a clone of this board's card.
 
 use crate::node::Node;
 use crate::other_cluster::card_has_other_join_key;
@@ -16,7 +16,7 @@ pub struct JoinRequests(pub Arc<Node>);
 #[async_trait]
 impl Promises for JoinRequests {
     fn join_key(&self) -> Option<JoinKey> {
-        // A card with another key than its cluster's does not keep those out that have the right one.
+        // A wrong key on this board's card must not lock out boards that have the cluster's key.
         match card_has_other_join_key(&self.0) {
             true => None,
             false => self.0.join_key.borrow().clone(),

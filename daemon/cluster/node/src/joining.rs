@@ -1,4 +1,4 @@
-//! Asking to be let in: the joiner's end of the membership service.
+//! Joining a cluster: the client side of the membership service.
 
 pub mod containers;
 
@@ -17,26 +17,26 @@ use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-/// For a connection and a handshake.
+/// The timeout for connecting, including the handshake.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
-/// For an answer: a founder may be busy with its first write.
+/// The timeout for a reply: a founder may be busy with its first write.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The right of a board to come in.
+/// A board's credential for joining.
 #[derive(Clone)]
 pub enum JoinCredential {
-    /// By the key on its card.
+    /// The join key on its card.
     JoinKey {
         /// The cluster's name on the card.
         cluster: String,
         /// The key.
         key: JoinKey,
     },
-    /// By a token that a person typed.
+    /// A join token that a user entered.
     Token(Token),
 }
 
-/// A board that asks to be let in.
+/// A board that requests to join.
 #[derive(Clone)]
 pub struct Joiner {
     /// The board.
@@ -57,7 +57,7 @@ pub struct Joined {
     pub managers: Vec<Manager>,
 }
 
-/// A refusal that trying elsewhere or later does not change.
+/// A permanent rejection, which no retry changes.
 #[derive(Debug, thiserror::Error)]
 #[error("{why}")]
 pub struct Rejected {
@@ -72,7 +72,7 @@ pub struct Rejected {
 #[error("{0} has a different join key")]
 pub struct OtherKey(SocketAddr);
 
-/// Asks the managers at `addresses` in turn; follows one that says who leads.
+/// Tries the managers at `addresses` in turn, and follows redirects to the leader.
 ///
 /// # Errors
 /// [`Rejected`] if a manager said no; else why none could be reached.
@@ -85,8 +85,8 @@ pub async fn join(
     ask_in_turn(addresses, |at| ask(joiner, credential, availability, at)).await
 }
 
-/// Asks at one address after the other until one lets this board in. It goes on after a refusal: that may come from a neighbour's cluster with the
-/// same name.
+/// Tries one address after the other until this board is admitted. Continues after a rejection, which may come from a neighbouring
+/// cluster with the same name.
 async fn ask_in_turn<T, F>(addresses: &[SocketAddr], ask: impl Fn(SocketAddr) -> F) -> anyhow::Result<T>
 where
     F: Future<Output = Result<T, JoinFailure>>,
@@ -232,8 +232,8 @@ async fn dial(joiner: &Joiner, pin: Option<Digest>, at: SocketAddr) -> anyhow::R
     Ok(rpc::dial(at, config, &joiner.clock, DIAL_TIMEOUT).await?)
 }
 
-/// Asks one board at its addresses, until it answers. That it has another join key is only believed if no other address answers: some may be
-/// another board's by now.
+/// Tries a board's addresses until one answers. A join key mismatch only counts if no other address answers, as an address may belong
+/// to another board by now.
 ///
 /// # Errors
 /// [`OtherKey`], or why it can't be reached.
@@ -289,7 +289,7 @@ pub async fn ask_member(
     Ok(peer.filter(|_| is_member))
 }
 
-/// The answer to the request for a promise, and the certificate of who gave it. Both have proved the join key to each other.
+/// The reply to a promise request, and the responder's certificate. Both sides have proved the join key to each other.
 async fn prove_join_key(
     joiner: &Joiner,
     cluster: &str,
@@ -325,8 +325,8 @@ async fn prove_join_key(
     Ok((promise, peer))
 }
 
-/// A new certificate for a member, for the role that it is to have. Also one whose certificate has expired, and which so has
-/// no session, finds the leader: any manager says who leads.
+/// Requests a new certificate for a member's assigned role. Works with an expired certificate and no session, as any manager redirects
+/// to the leader.
 ///
 /// # Errors
 /// If the leader can't be reached or says no.
@@ -340,7 +340,7 @@ pub async fn renew(uplink: &Uplink) -> anyhow::Result<Identity> {
     Identity::new(&reply.certificate, &key, &reply.ca).context("checking the issued certificate")
 }
 
-/// Has the leader, who may be here, let this manager out of the quorum.
+/// Asks the leader, which may be this node, to remove this manager from the quorum.
 ///
 /// # Errors
 /// If the leader can't be reached or refuses.
@@ -350,7 +350,7 @@ pub async fn step_out(uplink: &Uplink) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The leader's answer. Any manager says who leads.
+/// Sends a request to the leader, following a redirect from any manager.
 async fn ask_leader<T, F>(uplink: &Uplink, ask: impl Fn(MembershipClient<Channel>) -> F) -> anyhow::Result<T>
 where
     F: Future<Output = Result<Response<T>, Status>>,

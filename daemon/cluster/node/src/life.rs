@@ -1,4 +1,4 @@
-//! The node's life as a state machine, which owns all that changes in it.
+//! The node's life cycle: a state machine that owns all of the node's mutable state.
 //!
 //! ```text
 //!            docker swarm init, join,
@@ -14,8 +14,7 @@
 //! `outside` and `formation` are the states without a membership; `member` is the life with one, of which `standalone` and `locked` are
 //! special cases; `transition` and `moving` go from one state to another.
 //!
-//! A board whose card turns out to be a copy of another one's sets aside what it was, and the daemon starts anew as a board with a
-//! key of its own.
+//! A board that discovers its card is a clone sets its membership aside, and the daemon restarts with a new board key.
 
 mod formation;
 mod locked;
@@ -60,16 +59,16 @@ use std::sync::Arc;
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-/// The daemon's way on after a life.
+/// What the daemon does after the life cycle ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
     /// Nothing: the daemon ends.
     Stop,
-    /// The daemon starts anew: the state folder says that this is another board.
+    /// The daemon restarts, as the state folder now has a different board identity.
     StartAnew,
 }
 
-/// Things that the board gives its node.
+/// The parts that the board provides to its node.
 pub struct Inputs {
     /// Runs the node's tasks, and connects them.
     pub engine: Engine,
@@ -91,7 +90,7 @@ pub struct Life {
     commands: mpsc::Receiver<Command>,
 }
 
-/// The owners of all that changes in the node's life. Each value has one, and nobody else can write it.
+/// The owners of the node's mutable state. Each value has exactly one writer.
 struct Parts {
     node: Arc<Node>,
     engine: Engine,
@@ -110,7 +109,7 @@ struct Parts {
 }
 
 impl Life {
-    /// Finds out from the disk what this board was; nothing runs yet.
+    /// Loads the board's previous state from disk; nothing runs yet.
     ///
     /// # Errors
     /// If the state folder can't be used.
@@ -233,10 +232,10 @@ impl Life {
         &self.parts.node
     }
 
-    /// Lives until shutdown, or until this is another board.
+    /// Runs until shutdown, or until the board's identity changes.
     ///
     /// # Errors
-    /// If the disk can't be written when one state follows another. The next start goes on from there.
+    /// If the disk can't be written during a transition. The next start resumes from there.
     pub async fn run(self, shutdown: CancellationToken) -> anyhow::Result<Next> {
         let Self { parts, mut commands } = self;
         // A command that ended the last membership, and is for the state after it.
@@ -265,7 +264,7 @@ impl Life {
                 End::Shutdown => return Ok(Next::Stop),
                 End::Left(answer) => {
                     parts.leave(parts.stays_out()).await?;
-                    // Whoever asked may found or join another cluster at once.
+                    // Reply only now: the client may found or join another cluster immediately.
                     let _ = answer.send(Ok(()));
                 }
                 End::Replaced(command) => {

@@ -1,4 +1,4 @@
-//! The second listener of a board, which `--listen-addr` asked for. It is there as long as the board is a member.
+//! The additional listener requested by `--listen-addr`. It stays open while the board is a member.
 
 use crate::statedir::membership::Membership;
 use model::LastMessage;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-/// Between two tries to listen.
+/// The interval between attempts to listen.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Begins to listen.
@@ -41,8 +41,8 @@ impl SecondListener {
         self.0.send_replace(listener);
     }
 
-    /// Listens again where it did before the daemon was restarted, once that works: the board may get the address later. A member does without
-    /// meanwhile, as others know it by its own address.
+    /// Restores the listener after a restart of the daemon, retrying as the board may get the address later. A member works without it,
+    /// as other nodes use its advertised address.
     pub async fn resume(&self, membership: &Membership) -> Infallible {
         let mut last_error = LastMessage::default();
         loop {

@@ -1,4 +1,4 @@
-//! Autolock: a manager's keys are sealed on its disk, and after a restart a person gives the unlock key.
+//! Autolock: a manager's keys are sealed on its disk, and a user supplies the unlock key after a restart.
 //!
 //! ```text
 //! state/lock ──opened by── the unlock key (in the replicated store, and with the person)
@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
-/// After the disk could not be written.
+/// The delay after a failed write.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The refusal of a locked manager, in Docker's words.
@@ -66,7 +66,7 @@ pub(crate) fn locked(state: &Path) -> Result<bool, pki::Error> {
     Ok(is_locked(&seal_file(state))? || is_locked(&pki::identity::key_file(state))?)
 }
 
-/// Opens the keys in the state folder, and takes on the identity there.
+/// Unseals the keys in the state folder, and switches to that identity.
 ///
 /// # Errors
 /// [`Error::Invalid`] if it is another key, [`Error::Internal`] if the files can't be used.
@@ -154,18 +154,18 @@ fn wanted(view: &state::View) -> Option<Option<UnlockKey>> {
     Some(text.and_then(|text| text.reveal().parse().ok()))
 }
 
-/// Brings the files into the wanted state. A power cut at any point leaves keys that open with the unlock key, or open ones.
+/// Seals or unseals the files as wanted. A power cut at any point leaves keys that are unsealed, or that the unlock key opens.
 fn apply(state: &Path, credentials: &Credentials, wanted: Option<&UnlockKey>) -> anyhow::Result<()> {
     let Some(key) = wanted else {
         return off(state, credentials);
     };
     let lock = match credentials.lock() {
         Some(lock) => lock,
-        // One that a power cut kept from sealing anything, perhaps.
+        // A lock file may exist from an attempt that a power cut interrupted.
         None => match Lock::open(&file(state), key) {
             Ok(Some(lock)) => lock,
             _ => {
-                // A lock that could not be taken off may still seal the node's key.
+                // A lock that could not be removed may still seal the node's key.
                 off(state, credentials)?;
                 Lock::generate()?
             }
@@ -179,7 +179,7 @@ fn apply(state: &Path, credentials: &Credentials, wanted: Option<&UnlockKey>) ->
     Ok(())
 }
 
-/// Opens this board's keys for good: managers are not locked any more, or it is none.
+/// Permanently unseals this board's keys: autolock is off, or the board is no longer a manager.
 ///
 /// # Errors
 /// If the disk can't be written.
@@ -192,7 +192,7 @@ pub(crate) fn off(state: &Path, credentials: &Credentials) -> anyhow::Result<()>
         reseal(state, Some(&lock), None)?;
         credentials.set_lock(None);
     }
-    // Also if there is only the file of the lock: a full card may have kept the node's key or its copy sealed at the last try.
+    // Even if only the lock file is left: on the last attempt, a full card may have left the node's key or its copy sealed.
     credentials.save()?;
     atomicfile::remove(&saved).context("removing the lock")?;
     tracing::info!("this board's keys are no longer sealed with the unlock key");

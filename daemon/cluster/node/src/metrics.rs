@@ -1,7 +1,7 @@
-//! `GET /metrics`: numbers of this board and of its daemon for Prometheus, and of the cluster where its leader is.
+//! `GET /metrics`: Prometheus metrics of this board and its daemon, and on the leader also of the cluster.
 //!
-//! They are gathered when asked for. How many there are depends on states and kinds, never on how many nodes, services or tasks
-//! there are. Where Docker's engine has a metric of the same meaning, it has the same name here.
+//! They are gathered on request. Their cardinality depends on states and kinds, never on the number of nodes, services or tasks.
+//! Metrics that Docker's engine also has keep its names.
 
 mod board;
 mod cluster;
@@ -14,11 +14,11 @@ use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
-/// Gathers all metrics as Prometheus reads them (OpenMetrics 1.0). `containers`: this board's; none if they can't be counted now, which is
-/// no reason to say nothing of the board. `conditions`: those of the whole cluster.
+/// Renders all metrics in the OpenMetrics 1.0 format. `containers` are this board's, or `None` if they can't be listed now, which does
+/// not affect the other metrics. `conditions` are the whole cluster's.
 ///
 /// # Errors
-/// None that is known: text always takes more text.
+/// Never in practice: writing to a `String` can't fail.
 pub fn gather(
     node: &Node,
     containers: Option<&[LocalContainer]>,

@@ -1,10 +1,10 @@
-//! Addresses from what people write: `10.0.0.7`, `[fd00::7]:2377`, `home-1.local:2377`.
+//! Resolution of user-supplied addresses: `10.0.0.7`, `[fd00::7]:2377`, `home-1.local:2377`.
 //!
-//! Names are asked for in this process: glibc's getaddrinfo would load libraries of the board's own glibc into a static program.
+//! Names are resolved in this process: glibc's getaddrinfo would load the board's own glibc libraries into a static program.
 
 use std::net::{IpAddr, SocketAddr};
 
-/// The port of managers, if nothing else is said.
+/// The managers' default port.
 const PORT: u16 = 2377;
 
 /// All addresses of a remote.
@@ -19,7 +19,7 @@ pub async fn resolve(remote: &str) -> Result<Vec<SocketAddr>, String> {
     let mut found = resolver::addresses(host)
         .await
         .map_err(|error| format!("{host}: {error}"))?;
-    // IPv4 first: overlay networks go by the address from which a node calls.
+    // IPv4 first, as overlay networks use a node's source address.
     found.sort_by_key(IpAddr::is_ipv6);
     Ok(found.into_iter().map(|ip| SocketAddr::new(ip, port)).collect())
 }

@@ -1,4 +1,4 @@
-//! Explanations for a person whose card and membership don't go together.
+//! Conditions for a board whose card settings and membership disagree.
 //!
 //! | the card says | the board is in | seen | what is decided |
 //! |---|---|---|---|
@@ -13,7 +13,7 @@ use crate::status::LocalNodeState;
 use discovery::{Announcement, Role};
 use model::{Condition, ConditionKind};
 
-/// The condition, if this board's card or its neighbours say otherwise than its membership.
+/// The condition, if this board's card or its neighbours contradict its membership.
 pub(crate) fn condition(node: &Node) -> Option<Condition> {
     if *node.state.borrow() == LocalNodeState::Standalone {
         let card = node
@@ -51,7 +51,7 @@ fn mismatch(message: String, advice: impl Into<String>) -> Option<Condition> {
     Some(Condition::new(ConditionKind::OtherCluster, message).advise(advice))
 }
 
-/// True if the card has another join key than the cluster that this board manages: somebody has changed it since.
+/// True if the card's join key differs from that of the cluster that this board manages: a user has changed it.
 pub(crate) fn card_has_other_join_key(node: &Node) -> bool {
     let (view, own) = (
         node.store().map(|store| store.view()),
@@ -60,7 +60,7 @@ pub(crate) fn card_has_other_join_key(node: &Node) -> bool {
     let Some((keys, own)) = view.as_ref().and_then(|view| view.cluster_keys()).zip(own) else {
         return false;
     };
-    // A replaced key gives way to the cluster's in a moment.
+    // A replaced key is about to be updated to the cluster's key.
     let was_replaced = keys.replaced_join_keys.iter().any(|old| old.key == own);
     !was_replaced && keys.join_key.as_ref().is_some_and(|known| *known != own)
 }
@@ -71,8 +71,7 @@ pub fn card_names_other_cluster(node: &Node) -> bool {
     saved.standalone && !saved.left && node.config.forms()
 }
 
-/// `card`: the cluster that it names, and whether it has another join key than the one that this board is in. `alone`: none of the managers
-/// that this board knows answers.
+/// `card`: the cluster that the card names, and whether its join key differs from the current cluster's. `alone`: no known manager answers.
 fn explain<'a>(
     (card, has_other_key): (Option<&str>, bool),
     saved: &SavedMembership,

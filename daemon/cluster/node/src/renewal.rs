@@ -1,6 +1,6 @@
-//! A member's certificate: renewed in good time, for another role, and when it has expired.
+//! Renewal of a member's certificate: before it expires, after a change of role, and after it has expired.
 //!
-//! Sessions and connections that stand go on with the certificate that they began with; new ones show the new.
+//! Existing sessions and connections keep their certificate; new ones use the renewed certificate.
 
 use crate::credentials::Credentials;
 use crate::joining;
@@ -19,7 +19,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(1800);
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), MAX_PAUSE);
 /// The longest delay once the certificate has expired, as the node is out of the cluster until the renewal.
 const EXPIRED_PAUSE: Duration = Duration::from_secs(10);
-/// Between two looks at the time: when clocks are set, certificates may expire in one moment, on all boards.
+/// The polling interval: when clocks are corrected, certificates may expire on all boards at once.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The delay after an attempt to renew a certificate that is `valid_for` some more time.
@@ -30,8 +30,8 @@ fn next_pause(backoff: &mut Backoff, valid_for: Duration) -> Duration {
     backoff.advance().min(EXPIRED_PAUSE.max(valid_for / 2))
 }
 
-/// Waits for a pause, but no longer than a certificate lasts that was valid at the last look. It may expire in one moment: a board without a battery
-/// that was off for months has the right time only once its network is back.
+/// Sleeps, but wakes when a certificate that was valid at the last check expires. That can happen abruptly: a board without a battery
+/// that was off for months only gets the right time once its network is back.
 async fn wait(pause: Duration, identity: &Identity, last_look: Timestamp, clock: &Clock) {
     let expired = async {
         while !identity.expired(clock.now()) {
@@ -44,8 +44,8 @@ async fn wait(pause: Duration, identity: &Identity, last_look: Timestamp, clock:
     }
 }
 
-/// Refuses a certificate that has expired already: a leader whose clock is far behind has signed it. With it, this board would be out of the
-/// cluster as soon as anybody's clock is right.
+/// Rejects a certificate that has already expired, signed by a leader whose clock is far behind. With it, this board would be locked
+/// out as soon as any clock is correct.
 fn check_valid(renewed: &Identity, now: Timestamp) -> anyhow::Result<()> {
     anyhow::ensure!(
         !renewed.expired(now),
@@ -64,13 +64,13 @@ pub(crate) struct Renewal {
 }
 
 impl Renewal {
-    /// Renews the certificate at some point between 50 and 80 % of its life, over and over.
+    /// Repeatedly renews the certificate at a random point between 50 and 80 % of its lifetime.
     pub async fn in_time(&self) -> Infallible {
         let (mut identities, mut last_error) = (self.credentials.subscribe(), LastMessage::default());
         let mut backoff = BACKOFF;
         loop {
             let identity = identities.borrow_and_update().clone();
-            // Drawn once a certificate, so that a cluster does not renew all at once.
+            // Drawn once per certificate, so that the nodes don't all renew at once.
             let fraction = rand::random();
             loop {
                 let now = self.node.clock.now();
@@ -81,7 +81,8 @@ impl Renewal {
                     match renewed {
                         Ok(_) => {
                             last_error.clear();
-                            // The leader's clock may have been as far behind as this board's: then the new certificate expires as they are set.
+                            // The leader's clock may have been as far behind as this board's: the new certificate then expires when
+                            // they are corrected.
                             wait(pause, &self.credentials.identity(), now, &self.node.clock).await;
                             break;
                         }
@@ -106,7 +107,7 @@ impl Renewal {
         }
     }
 
-    /// Trusts whom the managers say: when a new root takes over, the certificate is renewed, and later the old root dropped.
+    /// Follows a rotation of the root: renews the certificate, and later drops the old root.
     pub async fn follow_trust(&self) -> Infallible {
         let mut session_state = subscribe(&self.node.session_state);
         let (mut backoff, mut last_error) = (BACKOFF, LastMessage::default());
@@ -169,8 +170,8 @@ impl Renewal {
         Ok(role)
     }
 
-    /// A manager whose certificate has expired signs its own with the root's key, which it holds: after a long time on the shelf
-    /// no other manager could, as none would let another in.
+    /// A manager with an expired certificate signs its own with the root's key. After the cluster was off for a long time, no other
+    /// manager could, as they would all reject each other.
     fn by_myself(&self) -> anyhow::Result<Option<Identity>> {
         let Some(manager) = self.node.manager.borrow().clone() else {
             return Ok(None);

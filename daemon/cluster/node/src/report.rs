@@ -1,4 +1,4 @@
-//! The node's state for a person at the board: `GET /bramble/board`, and the board's LED.
+//! The node's state for local display: `GET /bramble/board`, and the board's LED.
 
 use crate::node::{Node, subscribe};
 use crate::status::LocalNodeState;
@@ -12,9 +12,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The most other boards in a report.
+/// The maximum number of other boards in a report.
 const SEEN: usize = 64;
-/// Between two looks at the state, which depends on more than what [`follow`] watches.
+/// The polling interval, as the state depends on more than what [`follow`] watches.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Gathers what this board knows of itself and of its cluster now. Blocks: it reads files of a card that may be failing.

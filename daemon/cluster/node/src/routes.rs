@@ -1,4 +1,4 @@
-//! Routes of the cluster's networks beside those of the LAN: where both have the same addresses, the LAN comes first.
+//! Conflicts between the cluster's networks and the LAN: where their addresses overlap, the LAN's routes win.
 
 use crate::node::{Node, subscribe};
 use appliance::conditions::Source;
@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks, even if this board's addresses stay.
+/// The polling interval while this board's addresses don't change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Lets the board's network know when the LAN may be another one, until shutdown. What the board can't reach as both have the same
-/// addresses is a condition.
+/// Notifies the board's network when the LAN may have changed, until shutdown. Networks that an overlap makes unreachable are reported
+/// as conditions.
 pub async fn follow(node: Arc<Node>, network: Network, shutdown: CancellationToken) {
     let (mut held, mut unreached) = (subscribe(&node.own.held), subscribe(&node.unreached));
     let mut last_error = LastMessage::default();
@@ -49,7 +49,7 @@ pub async fn follow(node: Arc<Node>, network: Network, shutdown: CancellationTok
     }
 }
 
-/// The problem of a board whose LAN has the addresses that every board gives its containers. Nobody can move those.
+/// The condition of a board whose LAN overlaps the containers' default subnet, which can't be changed.
 fn own_subnet(reached: &[IpAddr]) -> Option<Condition> {
     let in_both =
         |address: &&IpAddr| matches!(address, IpAddr::V4(address) if BOARD_SUBNET.contains(*address));

@@ -1,8 +1,7 @@
-//! The daemon's settings: the card's file, then the system's, or those that a command line names; later ones over earlier.
+//! The daemon's settings: the card's file, then the system's, or the files named on the command line. Later files override earlier ones.
 //!
-//! A file that someone names with `--config` is read strictly: whoever types it sees the mistake and mends it. The card's and
-//! the system's are read leniently, as nobody stands before the board: what is right counts, mistakes become
-//! [`crate::Config::problems`].
+//! A file named with `--config` is parsed strictly, as the user sees the error and can fix it. The card's and the system's files are
+//! parsed leniently, as the board is unattended: valid settings apply, and errors become [`crate::Config::problems`].
 
 mod authorities;
 
@@ -21,13 +20,13 @@ use std::path::{Path, PathBuf};
 /// The system's own file.
 const SYSTEM: &str = "/etc/bramble/bramble.toml";
 
-/// `image-cleanup`, if no file says it.
+/// The default of `image-cleanup`.
 const IMAGE_CLEANUP: u8 = 85;
 
 /// The sources of settings.
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
-    /// The card's file, if it is not where it usually is.
+    /// The card's file, if not at its default path.
     pub card: Option<PathBuf>,
     /// Files that are read strictly. With these alone, neither the usual card nor the system's file counts.
     pub files: Vec<PathBuf>,
@@ -54,9 +53,9 @@ pub struct Config {
     pub registry_authorities: Vec<RegistryAuthority>,
     /// The URL of the HTTP proxy for registries, which may have a password.
     pub proxy: Option<model::Hidden<String>>,
-    /// Hosts that are asked without it, if not those of the LAN.
+    /// Hosts that bypass the proxy, instead of the default: the LAN.
     pub no_proxy: Option<Vec<String>>,
-    /// The part of the data partition, in percent, from which on unused images go by themselves; 0: they don't.
+    /// The usage of the data partition, in percent, from which unused images are removed automatically; 0 disables that.
     pub image_cleanup: u8,
     /// The image of BuildKit, if it is not the usual one.
     pub buildkit_image: Option<String>,
@@ -77,9 +76,9 @@ pub struct Config {
 pub enum Listen {
     /// Not at all.
     Off,
-    /// At the usual port, if it is free.
+    /// On the default port, if it is free.
     Usual,
-    /// There.
+    /// On this address.
     At(SocketAddr),
 }
 
@@ -157,7 +156,7 @@ fn restore_join_key(config: &mut crate::Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Reads files as far as they are right.
+/// Parses files leniently, keeping their valid settings.
 #[derive(Default)]
 struct Lenient {
     card: Card,
@@ -165,8 +164,7 @@ struct Lenient {
 }
 
 impl Lenient {
-    /// Takes a file. What was kept of the last card counts where `bramble setup` says so too: instead of one that is not there, or on
-    /// which nothing is right.
+    /// Loads a file. As in `bramble setup`, the copy kept from the last card replaces a file that is missing or entirely invalid.
     fn take(&mut self, path: &Path, kept: Option<&Path>) {
         let mut is_missing = false;
         let reading = match card_file::read(path) {
@@ -221,7 +219,7 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
     };
     let api_tls = Listen::read("api-tls", said.api_tls.as_deref())?;
     let web = match Listen::read("web", said.web.as_deref())? {
-        // Whoever wants no Engine API on the network has not asked for a page there that can do the same.
+        // A user who turns off the Engine API on the network does not want a page there with the same powers.
         Listen::Usual if api_tls == Listen::Off => Listen::Off,
         web => web,
     };

@@ -1,7 +1,7 @@
-//! The cluster's certificate authority: a root made at founding or given by a user, which signs nodes' certificates.
+//! The cluster's certificate authority: a root, generated at founding or supplied by a user, that signs node certificates.
 //!
-//! A new root that takes over is signed by the old one too ([`Ca::cross_sign`]). Who trusts only the old root still follows
-//! `certificate → new root, signed by the old → old root`; who trusts the new one has no need of that middle piece.
+//! During a rotation, the old root cross-signs the new one ([`Ca::cross_sign`]). A node that trusts only the old root verifies
+//! `certificate → cross-signed new root → old root`; a node that trusts the new root needs no intermediate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub const MIN_VALIDITY: Duration = Duration::from_secs(3600);
 /// The root's validity and the longest that a node's certificate can have: 20 years.
 pub const ROOT_VALIDITY: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
 
-/// The node that a certificate is for. The certificate says this and nothing that the request asked for.
+/// The subject of a certificate. It is set by the CA; the names in the request are ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subject {
     /// The node's id.
@@ -76,14 +76,14 @@ impl Ca {
         params
             .distinguished_name
             .push(DnType::OrganizationName, cluster_id);
-        // A new root stands below the old one until all trust it.
+        // The new root is an intermediate of the old one until all nodes trust it.
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let cert = params.self_signed(&key).map_err(unusable)?;
         Self::from_pem(cluster_id, &cert.pem(), &Hidden::new(key.serialize_pem()))
     }
 
-    /// Takes up a root made before, for this cluster.
+    /// Loads an existing root for this cluster.
     ///
     /// # Errors
     /// [`Error::Unusable`] if either is damaged, or the key is not the certificate's.
@@ -112,7 +112,7 @@ impl Ca {
         &self.cert_pem
     }
 
-    /// The root's key in PEM (PKCS #8). Whoever has it can be anyone in the cluster.
+    /// The root's key in PEM (PKCS #8). Its holder can impersonate any node.
     #[must_use]
     pub fn key_pem(&self) -> Hidden<String> {
         Hidden::new(self.issuer.key().serialize_pem())
@@ -143,7 +143,7 @@ impl Ca {
         let unusable = |why: rcgen::Error| Error::unusable("the new root", why);
         let (_, theirs) = x509_parser::parse_x509_certificate(&new.cert)
             .map_err(|why| Error::unusable("the new root", why))?;
-        // It has to outlive what the new root signs meanwhile, which may be valid for as long as a root.
+        // It must outlive everything that the new root signs meanwhile, which may be valid as long as a root.
         let mut params = params(now, 2 * ROOT_VALIDITY)?;
         params.distinguished_name = names::subject_of(&theirs)?;
         if let Some(id) = names::key_id_of(&theirs) {
@@ -161,7 +161,7 @@ impl Ca {
     /// and is kept between [`MIN_VALIDITY`] and [`ROOT_VALIDITY`].
     ///
     /// # Errors
-    /// [`Error::Unusable`] if the request is not a good one, or its key is not ECDSA P-256.
+    /// [`Error::Unusable`] if the request is invalid, or its key is not ECDSA P-256.
     pub fn sign(
         &self,
         csr_pem: &str,
@@ -204,7 +204,7 @@ impl Ca {
     }
 }
 
-/// Valid from 1970 until `validity` after now, with nothing else said yet.
+/// Certificate parameters with only the validity set: from 1970 until `validity` after now.
 pub(crate) fn params(now: Timestamp, validity: Duration) -> Result<CertificateParams, Error> {
     let now = not_before_build(now);
     let issued = Duration::from_secs(u64::try_from(now.as_second()).unwrap_or(0));

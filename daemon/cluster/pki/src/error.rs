@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-/// Something about identity could not be done. None of these is temporary, except [`Error::File`] perhaps.
+/// An identity operation failed. Only [`Error::File`] may be temporary.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The kernel gave no random bytes.
     #[error("reading random bytes from the system failed")]
     Random,
-    /// A certificate, key or request is not what it should be: the sender's fault, or a damaged file.
+    /// A certificate, key or request is invalid: the sender's fault, or a corrupt file.
     #[error("{what} is not usable: {why}")]
     Unusable {
         /// The thing: "the certificate request", "the node's key".
@@ -25,7 +25,7 @@ pub enum Error {
     /// A file is sealed, and the lock that opens it is not there.
     #[error("locked: the unlock key is required")]
     Locked,
-    /// Sealed data was changed, cut, sealed by another key or for another place.
+    /// Sealed data was modified or truncated, or sealed with another key or for another location.
     #[error("decryption failed: the data is damaged, or sealed with another key")]
     Sealed,
     /// A file could not be read or written.

@@ -1,4 +1,4 @@
-//! A root that a user gives.
+//! A root CA supplied by a user.
 
 use jiff::Timestamp;
 use model::Hidden;
@@ -9,7 +9,7 @@ use crate::pem::certificate;
 use crate::{Ca, DEFAULT_VALIDITY, Error, Identity};
 
 impl Ca {
-    /// Takes up a root that a user gives, and tries it: what it would sign must hold.
+    /// Loads a root supplied by a user, and checks that a test certificate signed by it verifies.
     ///
     /// # Errors
     /// [`Error::Unusable`] with what is wrong with it.
@@ -37,7 +37,7 @@ impl Ca {
                 "expected exactly one certificate in PEM format",
             ));
         };
-        // Its file may have the key as well, and all nodes get this text.
+        // Strip everything else: the file may also contain the key, and all nodes receive this text.
         let cert_pem = format!("{BEGIN}{content}{END}\n");
         let cert = certificate(WHAT, &cert_pem)?;
         let (_, parsed) =

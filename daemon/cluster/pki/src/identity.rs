@@ -1,6 +1,6 @@
 //! A node's identity: its key, its certificate, and the root that vouches for it.
 //!
-//! The certificate may be followed by those that lead from it to the root, when a new root is taking over.
+//! During a rotation of the root, the certificate may be followed by intermediates.
 //!
 //! On disk, `tls/node.key` (0600) holds all and is the only file that is read, so that a power cut during a
 //! renewal can not leave a key with another key's certificate. `tls/node.crt` and `tls/ca.crt` are copies for
@@ -37,8 +37,7 @@ pub fn key_file(state_dir: &Path) -> PathBuf {
     state_dir.join(FOLDER).join(KEY_FILE)
 }
 
-/// Makes a new key and a request to have it certified: `(key in PEM, request in PEM)`. The request names nobody:
-/// who a certificate is for is the authority's to say.
+/// Generates a key and a certificate request: `(key in PEM, request in PEM)`. The request has no subject, as the CA chooses it.
 ///
 /// # Errors
 /// [`Error::Unusable`] if no key can be made.
@@ -60,14 +59,15 @@ pub struct Identity {
     cert_pem: String,
     key_pem: Hidden<String>,
     ca_pem: String,
-    /// The certificate, then what leads from it to the root.
+    /// The certificate, then its intermediates.
     chain: Vec<CertificateDer<'static>>,
     ca: CertificateDer<'static>,
     names: Names,
 }
 
 impl Identity {
-    /// Puts together what [`new_key`] and [`Ca::sign`] made; `cert_pem` may go on with cross-signed roots. The certificate may have expired: it can be renewed.
+    /// Combines the outputs of [`new_key`] and [`Ca::sign`]; `cert_pem` may be followed by cross-signed roots. An expired certificate
+    /// is accepted, so that it can be renewed.
     ///
     /// # Errors
     /// [`Error::Unusable`] if one is damaged, the key is not the certificate's, or the root did not sign it.
@@ -106,8 +106,8 @@ impl Identity {
         })
     }
 
-    /// An identity that nobody vouches for, for a board that answers before it belongs to a cluster. It has a root
-    /// and a cluster of its own, both thrown away: only a proof of the join key makes its words count.
+    /// A self-signed identity for a board that serves requests before it belongs to a cluster. Its root and cluster are throwaways:
+    /// only a proof of the join key authenticates it.
     ///
     /// # Errors
     /// As [`Ca::found`].
@@ -116,7 +116,7 @@ impl Identity {
         Self::issue(&ca, board, Role::Worker, DEFAULT_VALIDITY, now)
     }
 
-    /// Makes a key and has it signed on the spot: the founder's way.
+    /// Generates a key and signs it directly, as the founder does.
     ///
     /// # Errors
     /// As [`new_key`] and [`Ca::sign`].
@@ -240,7 +240,7 @@ impl Identity {
         self.names.role
     }
 
-    /// The certificate's end.
+    /// The certificate's expiry time.
     #[must_use]
     pub fn not_after(&self) -> Timestamp {
         self.names.not_after
@@ -306,8 +306,7 @@ impl Identity {
         crate::ca::issuer_of_der(signer.unwrap_or(&self.ca))
     }
 
-    /// The certificate, what leads from it to the root, and the root, as TLS presents them: a joiner finds its token's root
-    /// at the end.
+    /// The chain as TLS presents it: certificate, intermediates and root. A joiner finds its token's root at the end.
     pub(crate) fn chain(&self) -> Vec<CertificateDer<'static>> {
         self.chain.iter().chain([&self.ca]).cloned().collect()
     }

@@ -55,7 +55,7 @@ pub(crate) fn serial(issued: Timestamp) -> Result<Vec<u8>, crate::Error> {
     Ok(bytes)
 }
 
-/// Tells a certificate from all others: the random end of its serial number, in hexadecimal.
+/// A certificate's unique ID: the random suffix of its serial number, in hexadecimal.
 pub(crate) fn id_of(serial: &[u8]) -> Option<String> {
     let (_, random) = serial.split_at_checked(SERIAL_LEN - 8)?;
     let hex = |text: String, byte: &u8| text + &format!("{byte:02x}");
@@ -73,7 +73,7 @@ fn issued_of(serial: &[u8]) -> Option<Timestamp> {
     Timestamp::from_second(i64::from_be_bytes(*seconds)).ok()
 }
 
-/// A node's certificate, read but not judged.
+/// A node's certificate, parsed but not verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Names {
     pub node_id: String,
@@ -119,7 +119,7 @@ pub(crate) fn subject_of(root: &X509Certificate<'_>) -> Result<DistinguishedName
             _ => return Err(odd()),
         };
         let kind = DnType::from_oid(&oid);
-        // One that is there twice would be written once.
+        // A repeated attribute would be written only once.
         if name.get(&kind).is_some() {
             return Err(odd());
         }
@@ -137,7 +137,7 @@ pub(crate) fn key_id_of(root: &X509Certificate<'_>) -> Option<Vec<u8>> {
         })
 }
 
-/// The one value of an attribute; none if it is missing, empty or there twice (which one would be meant?).
+/// The single value of an attribute; `None` if it is missing, empty or repeated.
 pub(crate) fn only<'a, I>(name: &'a X509Name<'a>, iter: impl FnOnce(&'a X509Name<'a>) -> I) -> Option<String>
 where
     I: Iterator<Item = &'a x509_parser::x509::AttributeTypeAndValue<'a>>,

@@ -1,6 +1,6 @@
-//! The choice between the machine's containerd and our own. It is noted in the state folder: a board stays with the one that has its images
-//! and containers, and waits for it as long as that takes. The other one would create them again, without what users have made or
-//! written, and while the old containers may still run.
+//! The choice between the system's containerd and our own, recorded in the state folder. A board stays with the containerd that has its
+//! images and containers, and waits for it indefinitely. The other one would recreate the containers without their data, possibly while
+//! the old ones still run.
 
 use crate::client::{answers, dial, dial_later};
 use crate::{Client, Config};
@@ -9,18 +9,18 @@ use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 
-/// For one that has this board's containers and is being started. The daemon starts without it after that, and takes up its tasks later.
+/// The timeout for a starting containerd that has this board's containers. The daemon then starts without it, and resumes its tasks later.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// Between two tries to reach it.
+/// The retry interval for connecting.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// For one that answers to say whether it has containers.
+/// The timeout for listing a containerd's containers.
 const LIST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The containerd that has this board's images and containers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Choice {
-    /// The machine's, which others start.
+    /// The system's containerd, started externally.
     Machine,
     /// Ours.
     Own,
@@ -32,7 +32,7 @@ struct Record {
     containerd: Choice,
 }
 
-/// The traces of the containerd that a board has used.
+/// Evidence of which containerd a board has used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Traces {
     noted: Option<Choice>,
@@ -58,13 +58,13 @@ enum Machines {
 /// A board's use of the machine's containerd.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Decision {
-    /// It uses that from now on.
+    /// Use it from now on.
     Use,
-    /// It uses that, and the next start decides anew.
+    /// Use it for now, and decide again at the next start.
     Try,
-    /// It waits until that answers.
+    /// Wait until it answers.
     Await,
-    /// It uses our own.
+    /// Use our own containerd.
     Refuse,
 }
 
@@ -95,7 +95,7 @@ impl Traces {
 /// The machine's containerd, if this board uses it. It may not answer yet.
 ///
 /// # Errors
-/// If it ends at this moment.
+/// If containerd exits at this very moment.
 pub(crate) async fn machines(config: &Config) -> Result<Option<Client>, String> {
     let traces = Traces {
         noted: load(config).await,
@@ -167,7 +167,7 @@ pub(crate) async fn has_containers(client: &Client) -> Option<bool> {
     Some(listed.ok()?.ok()?.is_some())
 }
 
-/// A record that can't be read is as good as none.
+/// An unreadable record counts as missing.
 async fn load(config: &Config) -> Option<Choice> {
     let path = config.record.clone();
     let read = tokio::task::spawn_blocking(move || atomicfile::read_json::<Record>(&path)).await;

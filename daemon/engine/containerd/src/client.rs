@@ -1,4 +1,4 @@
-//! containerd's services, all asked in Bramble's own namespace.
+//! Clients of containerd's services, all in Bramble's own namespace.
 
 use containerd_client::events::TaskOom;
 use containerd_client::services::v1::containers_client::ContainersClient;
@@ -37,17 +37,17 @@ const NAMESPACE: &str = "bramble";
 pub const SNAPSHOTTER: &str = "overlayfs";
 /// The kernel's words for a full disk. containerd passes them on after a path.
 const NO_SPACE: &str = "no space left on device";
-/// The same in words that say what to do.
+/// The same error with advice.
 pub const CARD_IS_FULL: &str =
     "no space left on device: the board's card is full (docker system df shows the disk usage)";
 /// Largest answer that is taken: containerd sends none that is larger.
 const MAX_MESSAGE: usize = 16 << 20;
-/// The flow-control window of a connection (HTTP/2), in bytes: larger than all that ever waits for its readers. Whoever unpacks or saves images
-/// reads more slowly than containerd sends. With a smaller window, that would hold up the answers to all other calls.
+/// The HTTP/2 flow-control window of a connection, in bytes: larger than any backlog of unread data. Unpacking and saving images read
+/// more slowly than containerd sends, and with a smaller window they would block the replies to all other calls.
 const CONNECTION_WINDOW: u32 = 1 << 30;
-/// For containerd to answer the shortest question.
+/// The timeout for the cheapest request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Between checks whether containerd answers, during a question that may take long.
+/// The interval of liveness checks during a long request.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// containerd, as one caller sees it. Cheap to clone.
@@ -65,7 +65,7 @@ pub(crate) async fn dial(socket: &Path) -> Result<Client, String> {
     Ok(dial_later(socket))
 }
 
-/// A client of the containerd that will be at a socket. Until then all calls fail for now.
+/// A lazy client for a containerd that is not listening yet. Until it is, all calls fail with a temporary error.
 pub(crate) fn dial_later(socket: &Path) -> Client {
     let (path, socket) = (Arc::from(socket), socket.to_owned());
     let connector = tower::service_fn(move |_: Uri| {
@@ -139,7 +139,7 @@ impl Client {
         }
     }
 
-    /// Asks containerd whether it is there.
+    /// Checks that containerd responds.
     ///
     /// # Errors
     /// [`Error::Temporary`] if it does not answer.
@@ -153,7 +153,7 @@ impl Client {
         }
     }
 
-    /// Waits for the answer to a question that may take long, unless containerd answers nothing at all any more.
+    /// Waits for a long request, but fails if containerd stops responding altogether.
     ///
     /// # Errors
     /// Those of the question, and [`Error::Temporary`] if containerd does not answer.
@@ -175,7 +175,7 @@ impl Client {
         }
     }
 
-    /// Adds a resource to this client's lease. Look for it again afterwards: then it is there to stay, or gone.
+    /// Adds a resource to this client's lease. Look it up again afterwards: it is then either protected or gone.
     ///
     /// # Errors
     /// If containerd can't be asked.
@@ -256,7 +256,8 @@ impl Client {
     }
 }
 
-/// Makes a task's error of containerd's. What passes by itself (containerd restarting) is temporary. `what` says what it is about.
+/// Converts containerd's status into a task's error; transient failures (such as a restart of containerd) are temporary. `what` names
+/// the operation.
 pub fn status_error(what: &str) -> impl Fn(Status) -> Error + '_ {
     move |status| match status.code() {
         _ if status.message().contains(NO_SPACE) => Error::Fatal(format!("{what}: {CARD_IS_FULL}")),
@@ -264,7 +265,7 @@ pub fn status_error(what: &str) -> impl Fn(Status) -> Error + '_ {
         Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Aborted => {
             Error::Temporary(format!("{what}: containerd: {}", status.message()))
         }
-        // This is no answer of containerd's: the connection broke during the call.
+        // The status did not come from containerd: the connection broke during the call.
         _ if std::error::Error::source(&status).is_some() => Error::Temporary(format!(
             "{what}: containerd does not answer: {}",
             status.message()
@@ -273,7 +274,7 @@ pub fn status_error(what: &str) -> impl Fn(Status) -> Error + '_ {
     }
 }
 
-/// The same status, with words for people if it is about a full card.
+/// The same status, with advice if it is about a full card.
 pub fn explained(status: Status) -> Status {
     match status.message().contains(NO_SPACE) {
         true => Status::new(status.code(), CARD_IS_FULL),

@@ -1,4 +1,4 @@
-//! containerd itself: the machine's, or our own, supervised.
+//! Connects to the system's containerd, or supervises our own.
 //!
 //! Ours is in a process group of its own, so that it and the containers' shims outlive this daemon; the next daemon finds it by
 //! its socket.
@@ -12,26 +12,26 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-/// For our own to answer after its start. The daemon goes on without it after that, and takes up its tasks later.
+/// The timeout for our containerd to respond after starting. The daemon then continues without it, and resumes its tasks later.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
-/// Interval of checks of one that another started.
+/// The polling interval for a containerd that another process started.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// Between two starts of one that ends at once; grows to the longest.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(10));
-/// One that ran for so long did not end at once.
+/// A containerd that ran this long counts as stable.
 const STABLE: Duration = Duration::from_secs(60);
 /// The log of our own, by its folder. Bytes that it may have, and the interval of checks.
 const LOG: &str = "containerd.log";
 const MAX_LOG: u64 = 1 << 20;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// Characters of its last line that are repeated.
+/// The number of characters quoted from its last line.
 const MAX_LINE: usize = 500;
 
-/// Connects to the machine's containerd, or keeps our own running: a board stays with the one that it has used. If our own does not start, as from a
-/// read-only card, a board that has images in it tries again and again: only a daemon that runs can tell people about the card.
+/// Connects to the system's containerd, or keeps our own running; a board stays with the one that it has used. If ours does not start,
+/// on a read-only card for example, a board with images in it retries indefinitely: only a running daemon can report the card's fault.
 ///
 /// # Errors
-/// Says why there is none.
+/// The reason why no containerd is available.
 pub async fn connect(config: &Config) -> Result<Client, String> {
     if let Some(client) = choice::machines(config).await? {
         return Ok(client);
@@ -63,7 +63,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
     tokio::fs::write(&path, settings(config, socket))
         .await
         .map_err(failed)?;
-    // Appending keeps what the one before it said at its end, and lets `limit_log` empty the file.
+    // Appending keeps the previous process's last lines, and lets `limit_log` truncate the file.
     let mut log = tokio::fs::OpenOptions::new();
     let log = log.create(true).append(true).open(config.own.join(LOG)).await;
     let log = log.map_err(failed)?.into_std().await;
@@ -97,7 +97,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
             ready?;
             tracing::info!("containerd started");
         }
-        // Another one would wait for its database.
+        // A second containerd would block on this one's database.
         Err(_) => tracing::warn!("containerd does not answer yet"),
     }
     Ok(child)
@@ -129,7 +129,7 @@ async fn supervise(config: Config, socket: PathBuf, mut child: Option<Child>) {
     }
 }
 
-/// The last line of a log: a program that ends at once says why there.
+/// The last line of a log, where a program that exits immediately gives its reason.
 fn last_line(log: &[u8]) -> String {
     let log = String::from_utf8_lossy(log);
     let line = log.trim_end().lines().last().unwrap_or_default();

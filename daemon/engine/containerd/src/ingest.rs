@@ -1,5 +1,5 @@
-//! Content that is still being written. containerd's API gives only what is whole, so this is read from its files: each write has a folder
-//! with its name (`ref`) and what has come so far (`data`). That file is still readable after containerd has moved or removed it.
+//! Reading content that is still being written. containerd's API only serves complete content, so this reads its files: each write has
+//! a folder with its name (`ref`) and the data so far (`data`). An open file stays readable after containerd moves or removes it.
 
 use crate::{Client, status_error};
 use containerd_client::services::v1::PluginsRequest;
@@ -11,8 +11,7 @@ use std::path::{Path, PathBuf};
 /// The type of the plugin that has the content.
 const PLUGIN: &str = "io.containerd.content.v1";
 
-/// Opens what is there of content that is written by this name (the `ref` of a write); none if nobody writes it now, or containerd doesn't
-/// say where.
+/// Opens the partial content of the write with this `ref`; `None` if there is no such write, or containerd does not report its folder.
 ///
 /// # Errors
 /// If containerd can't be asked, or its files can't be read.
@@ -35,7 +34,7 @@ async fn root(client: &Client) -> Result<Option<PathBuf>, Error> {
     Ok(content.and_then(|plugin| plugin.exports.get("root").map(PathBuf::from)))
 }
 
-/// Looks through the writes under way, of which there are few. containerd puts its namespace and a number before their names.
+/// Scans the few active writes. containerd prefixes their names with its namespace and a number.
 fn find(folder: &Path, reference: &str) -> io::Result<Option<File>> {
     let ending = format!("/{reference}");
     let ignore_gone = |error: io::Error| match error.kind() {
@@ -48,7 +47,7 @@ fn find(folder: &Path, reference: &str) -> io::Result<Option<File>> {
     };
     for write in writes {
         let write = write?.path();
-        // One that ends meanwhile takes its folder with it.
+        // A write that finishes concurrently removes its folder.
         if std::fs::read_to_string(write.join("ref")).is_ok_and(|name| name.ends_with(&ending)) {
             return File::open(write.join("data")).map(Some).or_else(ignore_gone);
         }

@@ -1,4 +1,4 @@
-//! Archives of layers that are kept unpacked: described when they are unpacked, and made again when somebody wants them.
+//! The archives of layers that are stored unpacked: described when they are unpacked, and reassembled on demand.
 
 use crate::content;
 use crate::tar_split;
@@ -20,22 +20,22 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-/// On a layer's snapshot: the digest of what describes its archive. By this containerd keeps the one as long as the other.
+/// A label on a layer's snapshot with the digest of its archive's description, so that containerd keeps both together.
 const LABEL: &str = "containerd.io/gc.ref.content.tar-split";
 
-/// The same for a layer whose archive can't be made again: the archive itself, which is kept for other boards.
+/// The same for a layer whose archive is not reproducible: the archive itself, kept for other boards.
 const KEPT_LABEL: &str = "containerd.io/gc.ref.content.archive";
 
-/// For the layers of other images to be described: a slow card takes minutes for each.
+/// The timeout for waiting behind other layers: describing each takes minutes on a slow card.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Threads for that. A board that gets forty images at once would else have none left for anything that reads or writes a file.
+/// A dedicated pool: a board that gets forty images at once would otherwise have no threads left for file I/O.
 static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("layer indexing jobs", 4));
 
 /// Describes the archive of a layer, which is in the content store: labels for its snapshot.
 ///
 /// # Errors
-/// If the archive can't be read now, or its description can't be stored. That says nothing of whether it can be made again.
+/// If the archive can't be read now, or its description can't be stored. That says nothing about whether it is reproducible.
 pub(crate) async fn describe(client: &Client, layer: &str) -> Result<HashMap<String, String>, Error> {
     let thread = THREADS.acquire(TIMEOUT).await?;
     let pieces = content::stream(client, layer).await?;
@@ -52,10 +52,10 @@ pub(crate) async fn describe(client: &Client, layer: &str) -> Result<HashMap<Str
     }
 }
 
-/// Reads an archive as it comes. Returns its description, or the reason why it can't be made again.
+/// Reads an archive as a stream. Returns its description, or the reason why it is not reproducible.
 ///
 /// # Errors
-/// If the archive breaks off: the next try may read all of it.
+/// If the stream is interrupted; a retry may succeed.
 async fn read_description(
     pieces: impl Stream<Item = Result<Bytes, Error>> + Send + Unpin + 'static,
     thread: Permit,
@@ -63,7 +63,7 @@ async fn read_description(
     let failure = Arc::new(OnceLock::new());
     let noted = failure.clone();
     let pieces = pieces.map_err(move |error: Error| {
-        // What reads the archive may make another error of this one.
+        // The archive's reader may convert this error into another.
         let _ = noted.set(error.clone());
         io::Error::other(error)
     });
@@ -181,7 +181,7 @@ async fn with_folder<T>(
     done
 }
 
-/// Makes an archive again, from a byte on, until it is whole or nobody takes it any more. An error is its last piece.
+/// Reassembles an archive from an offset, until it is complete or the receiver is dropped. An error is sent as the last chunk.
 pub(crate) fn assemble(
     description: &[u8],
     folder: &Path,

@@ -83,7 +83,7 @@ impl ImageConfig {
     }
 }
 
-/// Reads an image's config as a value whose fields can be set. Fields that nobody here knows stay.
+/// Parses an image's config as an editable value. Unknown fields are preserved.
 ///
 /// # Errors
 /// [`Error::Fatal`] if something else is where an object has to be: to set a field of that would panic.

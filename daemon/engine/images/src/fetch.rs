@@ -1,8 +1,8 @@
-//! Fetches an image into containerd: what is missing here comes from other boards, and from its registry only if none of them has it.
+//! Fetches an image into containerd: missing parts come from other boards, and from the registry only if no board has them.
 //!
-//! Boards ask a registry for the same content in turns, and each looks around again when its turn has come: so it comes from there once.
-//! Two images that are fetched at the same time may share parts. A part that is found may be there for the other one alone, and be
-//! collected with its lease: so it is held first, then looked for again.
+//! Boards take turns to fetch the same content from a registry, and each checks its peers again on its turn, so the content is
+//! downloaded once. Concurrent fetches may share parts, and a part may be held only by the other fetch's lease: so a part is leased
+//! first, then looked up again.
 
 mod archive;
 mod choose;
@@ -51,7 +51,7 @@ fn leases(name: &str, now: Timestamp) -> [String; 3] {
 }
 
 impl Fetch<'_> {
-    /// Fetches it under a lease, which keeps what is half there for a later try, and records it with these labels.
+    /// Fetches the image under a lease, which keeps partial content for a retry, and records it with these labels.
     ///
     /// # Errors
     /// [`Error::NotFound`] if there is no such image, [`Error::Fatal`] if it does not run on this platform, [`Error::Temporary`] if it
@@ -125,8 +125,8 @@ impl Fetch<'_> {
         Ok(config)
     }
 
-    /// Records the image, with labels by which no registry has to be asked for it later. From here on the record keeps all that belongs
-    /// to it, but for the layers' archives: they are unpacked, and a card has better uses for the space.
+    /// Records the image, with labels that avoid later requests to the registry. From here on the record protects all of its content
+    /// except the layers' archives, which are unpacked and would waste space on the card.
     async fn record(
         &self,
         chosen: SourceImage,

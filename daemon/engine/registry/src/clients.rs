@@ -1,5 +1,4 @@
-//! HTTP clients of registries. They are made when a registry is first asked: the system's certificates are read for that, which takes a slow
-//! board seconds.
+//! HTTP clients for registries. They are created lazily, as loading the system's certificates takes a slow board seconds.
 
 use crate::Config;
 use crate::trust::Trust;
@@ -17,10 +16,10 @@ use std::time::Duration;
 
 /// For a connection, with DNS and TLS. hyper divides it among the addresses of a name, of which [`Lookup`] gives few.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// For the next bytes of an answer.
+/// The timeout for the next bytes of a response.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The patience of a client.
+/// The timeout profile of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Patience {
     /// That of most requests.
@@ -61,7 +60,7 @@ impl LazyClients {
             return Ok(known);
         }
         let this = self.clone();
-        // The thread goes on if its caller gives up, so the next caller has the client sooner.
+        // The thread continues if the caller is cancelled, so the next caller gets the client sooner.
         let made = run_blocking(move || {
             let client = this.make(&key.0, patience)?;
             Ok::<_, String>(this.made().entry(key).or_insert(client).clone())

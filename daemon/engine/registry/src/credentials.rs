@@ -20,7 +20,7 @@ const LENIENT: GeneralPurpose = GeneralPurpose::new(
 pub struct Credentials {
     /// Name and password.
     pub(super) basic: Option<(String, String)>,
-    /// Stands for them: given by a registry's token server at login.
+    /// An identity token from a registry's token server, which replaces name and password.
     pub(super) identity: Option<String>,
     /// A token for the registry itself.
     pub(super) registry: Option<String>,
@@ -47,7 +47,7 @@ fn read<T: Default + DeserializeOwned>(header: &str) -> Result<T, &'static str> 
     if header.len() > MAX_HEADER {
         return Err("too long");
     }
-    // Not all clients write it for URLs.
+    // Not all clients use the URL-safe alphabet.
     let header = header.trim().replace('+', "-").replace('/', "_");
     let bytes = LENIENT.decode(header).map_err(|_| "not valid base64")?;
     let read: Option<T> = model::any_case::from_slice(&bytes).map_err(|_| "not the expected JSON object")?;
@@ -67,8 +67,8 @@ impl Credentials {
         Ok(Self::sent(sent))
     }
 
-    /// Reads what the docker command sends for all registries that it knows: credentials by their names there. As with Docker, what can't
-    /// be read is none.
+    /// Parses the docker command's credentials for all registries, keyed by registry name. As in Docker, unreadable credentials are
+    /// ignored.
     pub fn read_all(header: &str) -> BTreeMap<String, Self> {
         let all: BTreeMap<String, Sent> = read(header).unwrap_or_default();
         let all = all.into_iter();

@@ -23,7 +23,7 @@ impl Access {
     }
 }
 
-/// A registry's answer that is not what was asked for.
+/// An unsuccessful response from a registry.
 pub(super) struct Answer<'a> {
     pub status: StatusCode,
     /// Its header `Retry-After`.
@@ -57,7 +57,7 @@ impl Reason {
     }
 }
 
-/// The error for an image that a registry does not show to this user, or does not take.
+/// The error for an image that a registry does not let this user pull or push.
 pub(super) fn denied(reference: &Reference, access: Access, said: &str) -> Error {
     let said = match said {
         "" => "denied: requested access to the resource is denied",
@@ -88,7 +88,7 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
         (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, _) | (_, "DENIED") => {
             denied(reference, access, &said)
         }
-        // The registry has lost an upload: another one may succeed.
+        // The registry has lost the upload: a retry may succeed.
         (_, "BLOB_UPLOAD_UNKNOWN" | "BLOB_UPLOAD_INVALID") => Error::Temporary(said),
         (StatusCode::PAYLOAD_TOO_LARGE, _) if said.is_empty() => Error::Fatal(format!(
             "received unexpected HTTP status: {status}: raise the upload limit of the registry's reverse proxy (nginx: \
@@ -130,7 +130,7 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
     }
 }
 
-/// True if the registry would answer the same again.
+/// True if a retry would get the same response.
 fn is_settled(status: StatusCode) -> bool {
     let passes = [StatusCode::TOO_MANY_REQUESTS, StatusCode::REQUEST_TIMEOUT];
     !status.is_server_error() && !passes.contains(&status)
@@ -146,7 +146,7 @@ pub(super) fn delay(header: &str) -> Option<Duration> {
     at.duration_since(jiff::Timestamp::now()).try_into().ok()
 }
 
-/// The same for people.
+/// The same, formatted for a message.
 fn later(header: &str) -> Option<String> {
     let header = header.trim();
     match header.parse::<u64>() {

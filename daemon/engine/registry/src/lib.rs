@@ -73,7 +73,7 @@ pub struct Registry {
     credentials: Option<Arc<Credentials>>,
     authorizer: Authorizer,
     endpoints: Arc<Endpoints>,
-    /// True if a busy registry is asked again.
+    /// True if requests to a busy registry are retried.
     retries: bool,
     pauses: Arc<Pauses>,
     silences: Arc<UnresponsiveRegistries>,
@@ -88,7 +88,7 @@ pub struct RawManifest {
     pub media_type: String,
 }
 
-/// The facts of a manifest that a registry gives without the manifest.
+/// A manifest's metadata, from a HEAD request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
     /// Its digest.
@@ -100,7 +100,7 @@ pub struct Head {
 }
 
 impl Registry {
-    /// A client for those who have no credentials.
+    /// An anonymous client.
     pub fn new(config: Config) -> Self {
         let config = Arc::new(config);
         Self {
@@ -114,7 +114,7 @@ impl Registry {
         }
     }
 
-    /// The same, for one who has credentials.
+    /// The same client with credentials.
     pub fn with(&self, credentials: Option<Credentials>) -> Self {
         Self {
             config: self.config.clone(),
@@ -176,8 +176,7 @@ impl Registry {
         Err(failure.unwrap_or_else(|| Error::Temporary("no registry endpoint is configured".to_owned())))
     }
 
-    /// The digest of what a name means now, and what else is known of it. Registries count manifests that are given out, and not this
-    /// question.
+    /// Resolves a name to its current digest and metadata. Unlike fetching the manifest, this does not count against rate limits.
     ///
     /// # Errors
     /// As for [`Self::manifest`].
@@ -213,7 +212,7 @@ impl Registry {
                 size: size.and_then(|text| text.parse().ok()).unwrap_or(0),
             });
         }
-        // The registry's explanation comes with an answer that has a body.
+        // Only a response with a body carries the registry's explanation.
         let once = Self {
             retries: self.retries && !pauses::is_busy(response.status()),
             ..self.clone()
@@ -306,7 +305,7 @@ impl Registry {
             .await
     }
 
-    /// Sends a request, unless the registry wants to be left alone for now. Returns the answer, whatever its status.
+    /// Sends a request, unless the registry has asked to back off. Returns the response, whatever its status.
     async fn send(&self, request: Request<'_>) -> Result<Response, Error> {
         if let Some(error) = self.pauses.error(request.url, self.credentials.as_deref()) {
             return Err(error);

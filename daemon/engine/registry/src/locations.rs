@@ -1,5 +1,5 @@
-//! URLs that a registry names: in redirects, for uploads and for tokens. Behind a reverse proxy a registry often does not know its own
-//! scheme, port or host, so URLs that mean the registry itself are rebased onto the origin that was asked.
+//! URLs returned by a registry, for redirects, uploads and tokens. Behind a reverse proxy, a registry often does not know its own
+//! scheme, port or host, so URLs that refer to the registry itself are rebased onto the requested origin.
 
 use super::reference::is_loopback;
 use super::response::{header, unreachable};
@@ -54,7 +54,7 @@ fn redirect(asked: &Url, said: &str) -> Result<Url, Error> {
 /// The URL for the next request of an upload.
 ///
 /// # Errors
-/// If the image would be sent in the clear there, though the registry is asked by TLS.
+/// If the upload would use plain HTTP although the registry uses TLS.
 pub(super) fn upload(asked: &Url, said: &str) -> Result<Url, Error> {
     let next = redirect(asked, said)?;
     if !is_downgrade(asked, &next) {
@@ -85,7 +85,7 @@ fn is_downgrade(asked: &Url, next: &Url) -> bool {
     asked.scheme() == "https" && next.scheme() == "http"
 }
 
-/// True if a registry on another computer names loopback: the address at which its reverse proxy asks it.
+/// True if a remote registry returns a loopback address: the one that its reverse proxy uses.
 fn is_backend(asked: &Url, next: &Url) -> bool {
     let is_local = |url: &Url| is_loopback(url.host_str().unwrap_or_default().trim_matches(['[', ']']));
     is_local(next) && !is_local(asked)

@@ -1,4 +1,4 @@
-//! The HTTP proxy by which a board reaches registries, and the hosts that it asks directly. Pure.
+//! The HTTP proxy for registries, and the hosts that bypass it. Pure.
 
 use crate::reference::{host_of, is_loopback};
 use ipnet::IpNet;
@@ -91,7 +91,8 @@ impl Proxy {
         !url.is_ok_and(|url| self.route(&url).is_some())
     }
 
-    /// The variables that say the same to another program; none without a proxy. Those of `registries` that are direct are added to `NO_PROXY`.
+    /// The equivalent environment variables for another program; empty without a proxy. The `registries` that bypass it are added to
+    /// `NO_PROXY`.
     pub(super) fn variables<'a>(
         &'a self,
         registries: impl Iterator<Item = &'a str>,

@@ -1,4 +1,4 @@
-//! A registry's answers: read with a bound, and judged.
+//! Registry responses: bounded reading and error checking.
 
 use super::errors::{Access, Answer, error_of};
 use crate::Reference;
@@ -49,7 +49,7 @@ pub(super) async fn read(mut response: Response, most: usize) -> Result<Vec<u8>,
     Ok(body)
 }
 
-/// The error of a registry that does not answer, with its causes: reqwest's own text says only that something went wrong.
+/// The error for an unreachable registry, with its chain of causes: reqwest's own message has no detail.
 pub(super) fn unreachable(error: reqwest::Error) -> Error {
     let mut text = error.to_string();
     let mut cause = std::error::Error::source(&error);

@@ -1,5 +1,5 @@
-//! Time limits for callers that can do without a registry. A registry that takes connections is slow and gets time. One that takes none is
-//! out of reach: it is waited for once, and checked in the background from then on.
+//! Timeouts for callers that can do without a registry. A registry that accepts connections is slow, and gets time. One that does not
+//! is unreachable: it is waited for once, then polled in the background.
 
 use super::config::Place;
 use super::{Head, Registry};
@@ -17,19 +17,19 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-/// For an answer, before a connection of its own checks whether the registry is in reach.
+/// How long to wait for a response before a separate connection probes the registry.
 const PROBE_DELAY: Duration = Duration::from_millis(300);
-/// A failure that comes sooner costs little, and is not remembered.
+/// A faster failure is cheap, and is not remembered.
 const SLOW_FAILURE: Duration = Duration::from_secs(1);
-/// Between two short tries for people while a registry is known to be silent.
+/// The interval between short attempts for interactive requests while a registry is known to be unreachable.
 const TRIAL_INTERVAL: Duration = Duration::from_secs(10);
-/// For an answer to somebody without credentials.
+/// The timeout of an anonymous request.
 const PUBLIC_TIMEOUT: Duration = Duration::from_secs(4);
-/// Between two looks whether a registry answers again.
+/// The polling interval for an unreachable registry.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
-/// Most looks. Then the next one who asks finds out.
+/// The maximum number of polls; after that, the next caller checks.
 const MAX_CHECKS: usize = 240;
-/// Most registries that are looked after.
+/// The maximum number of registries tracked.
 const MAX_REGISTRIES: usize = 16;
 
 /// The time that a caller has.
@@ -37,7 +37,7 @@ const MAX_REGISTRIES: usize = 16;
 enum Wait {
     /// A task that has an image already.
     Short,
-    /// A person who wants the newest image.
+    /// A user who wants the latest image.
     Long,
 }
 
@@ -52,7 +52,7 @@ impl Wait {
 }
 
 struct Silence {
-    /// The longest wait that was in vain.
+    /// The longest wait that timed out.
     waited: Wait,
     next_trial: Instant,
 }
@@ -79,7 +79,7 @@ impl UnresponsiveRegistries {
         })
     }
 
-    /// Notes a wait that was in vain; true if the place has to be checked from now on.
+    /// Records a timeout; true if polling has to start.
     fn insert(&self, url: &str, waited: Wait, now: Instant) -> bool {
         let mut all = self.all();
         if let Some(known) = all.get_mut(url) {
@@ -112,7 +112,7 @@ impl Registry {
         self.head_within(reference, Wait::Short).await
     }
 
-    /// The same as [`Self::head`], for a person who waits: a slow registry gets time, and one that is out of reach does not.
+    /// The same as [`Self::head`], for an interactive user: waits for a slow registry, but not for an unreachable one.
     ///
     /// # Errors
     /// As for [`Self::manifest`].
@@ -178,8 +178,8 @@ impl Registry {
         probes.any(ready).await
     }
 
-    /// True if the registry gives an image to its user, and not to somebody without credentials. It has just given it, so that its answer
-    /// is waited for even if it was silent before: other users would get the image after a wrong one.
+    /// True if the registry serves an image to this user, but not anonymously. It has just responded, so the check waits for it even if
+    /// it was unreachable before: a wrong result would give other users the image.
     pub async fn is_private(&self, reference: &Reference) -> bool {
         if !self.has_credentials() {
             return false;
@@ -208,7 +208,7 @@ async fn answers(address: IpAddr, port: u16) -> bool {
     refusal.is_none_or(|error| error.kind() == ErrorKind::ConnectionRefused)
 }
 
-/// True if a registry has answered, and not with the image. One that can't be asked says nothing of who may have it.
+/// True if a registry has responded and denied the image. An unreachable registry says nothing about access.
 fn is_refused(answer: &Result<Head, Error>) -> bool {
     matches!(answer, Err(Error::Fatal(_) | Error::NotFound(_)))
 }

@@ -1,4 +1,4 @@
-//! Answers to a registry's challenge: a name and a password, or a token that is had for them.
+//! Responses to a registry's authentication challenge: basic credentials, or a token obtained with them.
 
 use super::challenge::Challenge;
 use super::errors::{Access, denied};
@@ -54,7 +54,7 @@ impl RefusedAccess<'_> {
     /// Makes the authorization that a challenge asks for.
     ///
     /// # Errors
-    /// [`Error::Fatal`] if nothing that we have will do.
+    /// [`Error::Fatal`] if no available credentials satisfy it.
     pub async fn authorize(&self, challenge: &Challenge) -> Result<Authorization, Error> {
         match challenge.scheme.as_str() {
             "basic" => match self.login() {
@@ -101,7 +101,7 @@ impl RefusedAccess<'_> {
             self.access,
         );
         let mut url = locations::realm(self.url, realm).ok_or_else(|| self.denied(""))?;
-        // A registry that was asked in private does not make us show a password in the clear.
+        // Never send a password over plain HTTP on behalf of a registry that uses TLS.
         if self.credentials.is_some() && url.scheme() != "https" && self.url.scheme() == "https" {
             return Err(Error::Fatal(format!(
                 "{realm}: refusing to send credentials to a token server that does not use TLS"

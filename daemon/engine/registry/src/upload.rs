@@ -21,11 +21,11 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// For a registry to take the next bytes.
+/// The timeout for a registry to accept more data.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
-/// For a registry to answer when it has all of a blob: it checks that, and may move it to another place.
+/// The timeout for the response after a blob's last byte: the registry verifies the blob, and may move it.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
-/// For a registry to give an upload up. One that does not answer forgets it by itself, after days.
+/// The timeout for cancelling an upload. Otherwise the registry expires it after some days.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Says that a request has no body.
 const NO_BODY: (HeaderName, &str) = (CONTENT_LENGTH, "0");
@@ -133,7 +133,7 @@ impl Registry {
         put.await.map(drop)
     }
 
-    /// The way to the registry that a push goes to, which is never a mirror.
+    /// The endpoint of a push, which is never a mirror.
     async fn target(&self, to: &Reference) -> Result<Endpoint, Error> {
         self.endpoint(&Place::of(&to.registry)).await
     }
@@ -208,8 +208,8 @@ impl Registry {
     }
 }
 
-/// Checks the answer to a blob's data. One that demands an authorization is an error for now: the token that the registry accepted for the
-/// beginning of the upload may have expired, and the next upload gets a new one.
+/// Checks the response to a blob's data. An authentication challenge is a temporary error: the token may have expired during the
+/// upload, and a retry gets a new one.
 async fn check_data_answer(answer: Response, to: &Reference) -> Result<Response, Error> {
     let is_unauthorized = answer.status() == StatusCode::UNAUTHORIZED;
     let checked = check(answer, to, Access::Push).await;
@@ -245,7 +245,7 @@ fn silent() -> Error {
 /// The URL for the next request of an upload, from the header `Location`.
 ///
 /// # Errors
-/// If the image would be sent in the clear there, though the registry is asked by TLS.
+/// If the upload would use plain HTTP although the registry uses TLS.
 fn location(answer: &Response) -> Result<Url, Error> {
     let said = header(answer, LOCATION.as_str()).unwrap_or_default();
     locations::upload(answer.url(), &said)

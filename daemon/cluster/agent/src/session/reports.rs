@@ -7,9 +7,9 @@ use rpc::proto::{self, FromNode, from_node};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Statuses are gathered for so long: a burst is one message.
+/// Statuses are batched for this long, so that a burst becomes one message.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-/// For a card to list its volumes.
+/// The timeout for listing the volumes on the card.
 const INVENTORY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Statuses are sent in pieces of about so many bytes.
 const CHUNK_SIZE: usize = 256 << 10;
@@ -52,7 +52,7 @@ impl Session<'_> {
     async fn report_inventory(&mut self) -> Result<(), ()> {
         let inventory =
             tokio::time::timeout(INVENTORY_TIMEOUT, self.worker.state.engine.executor.inventory());
-        // An incomplete one, by which the leader forgets no volume.
+        // On timeout, send an incomplete inventory, which makes the leader forget no volume.
         let inventory = inventory.await.unwrap_or_default();
         if *self.inventory.get_or_insert_default() == inventory {
             return Ok(());
@@ -95,7 +95,7 @@ impl Session<'_> {
         if has_ended || self.inventory.is_none() {
             self.report_inventory().await?;
         }
-        // The leader takes none of what it doesn't list: it gets them once it does.
+        // The leader ignores statuses of tasks that it doesn't list: they are sent once it does.
         let unlisted = self.worker.unlisted();
         self.reported.retain(|id, _| !unlisted.borrow().contains_key(id));
         for statuses in pieces(statuses) {

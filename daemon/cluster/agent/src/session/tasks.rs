@@ -1,5 +1,4 @@
-//! Tasks as a leader sends them. A node that can't read one, as its release is older than the leader's, rejects that one and goes on with all
-//! others.
+//! Parsing of the tasks that a leader sends. A node on an older release rejects a task that it can't parse, and continues with the others.
 
 use super::unreadable;
 use model::{Task, TaskId, TaskState, TaskStatus, Timestamp};
@@ -7,8 +6,8 @@ use serde_json::Value;
 
 /// Reads a task. `known` returns the one that the node has under an id.
 ///
-/// Of a task that can't be read, one that the node has ends when it is to, and stays as it is otherwise. Any other one is rejected. None if it has
-/// to be left alone: it has no id, or it is a standalone container whose files may be here.
+/// If a task is unreadable, a task that the node already has follows its desired state and is otherwise unchanged; any other task is
+/// rejected. `None` if it must be left alone: it has no ID, or is a standalone container whose files may be here.
 pub(super) fn read(text: &[u8], known: impl FnOnce(&TaskId) -> Option<Task>, now: Timestamp) -> Option<Task> {
     let error = match serde_json::from_slice(text) {
         Ok(task) => return Some(task),

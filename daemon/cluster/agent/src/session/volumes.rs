@@ -1,4 +1,4 @@
-//! Replicated volumes in a session: the leader's list, the node's reports, and the question of a writer that has lost its peer.
+//! Replicated volumes in a session: the leader's assignments, the node's reports, and the request of a writer that has lost its peer.
 
 use super::{Session, unreadable};
 use async_trait::async_trait;
@@ -36,7 +36,7 @@ impl VolumeLeader for Leader {
     }
 }
 
-/// Gives the board's copies the way to the leader until it is dropped.
+/// Gives the replication driver a connection to the leader, until dropped.
 pub(super) struct LeaderGuard(Arc<dyn exec::Replication>);
 
 impl LeaderGuard {
@@ -59,7 +59,7 @@ impl Session<'_> {
             id: id.as_str().into(),
             ..GoneVolume::default()
         });
-        // One that can't be read is none: its files stay.
+        // An unreadable entry is skipped, so its files are kept.
         let forked = volumes
             .gone_after_fork
             .iter()
@@ -68,7 +68,7 @@ impl Session<'_> {
         let (volumes, confirmed) = (volumes.volumes.iter(), volumes.confirmed);
         let volumes: Result<Vec<VolumeAssignment>, _> =
             volumes.map(|volume| serde_json::from_slice(volume)).collect();
-        // Whoever uses one that is not known here gets an empty local volume of its name. Better no tasks than that.
+        // A task that mounts an unknown replicated volume would get an empty local volume of that name. Running no tasks is safer.
         let volumes = volumes
             .map_err(|error| Status::data_loss(unreadable("a replicated volume's assignment", &error)))?;
         let replication = &self.worker.state.engine.replication;
@@ -81,7 +81,7 @@ impl Session<'_> {
         reports: &mut watch::Receiver<VolumeReports>,
     ) -> Result<(), ()> {
         let reports = reports.borrow_and_update().clone();
-        // A board that can't hold copies has nothing to say. One that can also reports that it has no room.
+        // A board that can't hold copies reports nothing. One that can also reports when it has no room.
         if reports == VolumeReports::default() && !self.description.replicates_volumes() {
             return Ok(());
         }

@@ -1,8 +1,8 @@
-//! Drives one task through its life, a step at a time.
+//! Drives one task through its life cycle, a step at a time.
 //!
-//! A step that may take long (prepare, start, wait) is dropped when the task is to end meanwhile. A step that fails for a
-//! passing reason is tried again a few times, with the reason shown; then it counts as failed, and the managers
-//! decide what to do. Meanwhile its process is ended, and its ports and addresses are freed.
+//! A long step (prepare, start, wait) is cancelled when the task has to stop. A step with a transient error is retried a few times,
+//! with the error shown; then the task fails, and the managers decide what to do. Meanwhile its process is stopped, and its ports and
+//! addresses are released.
 
 mod assignment;
 mod cleanup;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Pauses between tries of one step.
+/// The backoff between attempts of one step.
 const PAUSES: [Duration; 5] = [
     Duration::from_millis(500),
     Duration::from_secs(1),
@@ -31,16 +31,16 @@ const PAUSES: [Duration; 5] = [
     Duration::from_secs(10),
 ];
 
-/// The first and the longest pause between tries of what has to succeed.
+/// The first and the longest delay between retries of an operation that must succeed.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
 /// A task that waits for its networks longer than this reports it.
 const NETWORK_REPORT_DELAY: Duration = Duration::from_secs(2);
 
-/// For a controller to take a changed assignment. After that the task goes on, and the controller gets it later.
+/// The timeout for a controller to apply a changed assignment. The task then continues, and the update is retried later.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// For finding out whether a task runs already when the board has just been switched on, and nothing should.
+/// The timeout for checking whether a task is already running right after boot, when none should be.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Drives a task until it is no longer this node's. `revive`: the board lost power while it was to run.
@@ -71,7 +71,7 @@ pub(crate) async fn drive(
     while Box::pin(driver.advance()).await {}
 }
 
-/// A task on its way, and the means to take it further.
+/// A task and the state needed to drive it.
 struct Driver {
     worker: Arc<WorkerState>,
     task: Task,
@@ -87,20 +87,21 @@ struct Driver {
 }
 
 impl Driver {
-    /// True if a daemon before this one has started the task again since the power cut, and perhaps waited for its health, or if it is to end.
+    /// True if a previous daemon has already restarted the task since the power cut (and may have been waiting for its health), or if
+    /// the task has to stop.
     async fn was_revived(&mut self) -> bool {
         tokio::select! {
             runs = runs(&*self.controller) => runs,
             () = self.assignment.ending() => true,
-            // A card that can't say how it ended must not keep it from running again.
+            // A card that is too slow to report the exit must not block the restart.
             () = tokio::time::sleep(BOOT_TIMEOUT), if self.worker.is_first_of_boot => false,
         }
     }
 
-    /// Makes the task's container again after a power cut, and starts it if it was started before.
+    /// Recreates the task's container after a power cut, and starts it if it was running before.
     async fn revive(&mut self) {
         tracing::info!(state = %self.task.status.state, "recreating the container after a power cut");
-        // It counts as running all the while; without a process it gets no connections.
+        // The task counts as running throughout; without a process it gets no connections.
         self.task.status.container_status.get_or_insert_default().pid = 0;
         self.worker.report(&self.task).await;
         let revived = tokio::select! {
@@ -163,7 +164,7 @@ impl Driver {
         true
     }
 
-    /// Removes what is left of a task that is no longer this node's. False if the task was given again meanwhile.
+    /// Removes the leftovers of a task that is no longer assigned to this node. False if it was reassigned in the meantime.
     async fn remove(&mut self) -> bool {
         let removed = remove::remove(&self.worker, &self.task, &*self.controller).await;
         if !removed && !self.task.status.state.is_final() {
@@ -185,7 +186,7 @@ impl Driver {
         if renumbered {
             self.controller = self.worker.engine.executor.controller(&self.task);
         }
-        // What a standalone container is connected to may be on its way here.
+        // A network that a standalone container was just connected to may not have arrived yet.
         if self.task.is_standalone() && !self.has_networks().await {
             return false;
         }
@@ -212,7 +213,7 @@ impl Driver {
         }
     }
 
-    /// Waits before a step that failed is tried again. After its last try, the task has failed.
+    /// Backs off before retrying a failed step. After the last attempt, the task fails.
     async fn back_off(&mut self, error: &Error) {
         // A running task does not fail because its state is unknown: containerd may be restarting. Nor does a container that waits for its user.
         if self.tried == Step::Wait || self.tried == Step::Start && self.task.is_standalone() {
@@ -255,8 +256,8 @@ impl Driver {
     }
 }
 
-/// Returns the pause before a step is tried again; none after the last try. While containerd can't say whether a task that is to stop still
-/// runs, its tries begin anew: managers would start the next task beside one that counts as ended.
+/// Returns the delay before retrying a step; `None` after the last attempt. While containerd can't tell whether a stopping task still
+/// runs, the attempts start over: if the task counted as ended, managers would start its replacement beside it.
 async fn next_pause(tries: &mut usize, step: Step, controller: &dyn Controller) -> Option<Duration> {
     if *tries == PAUSES.len() && step == Step::Shutdown && controller.observe().await.is_err() {
         *tries = 0;
@@ -266,7 +267,7 @@ async fn next_pause(tries: &mut usize, step: Step, controller: &dyn Controller) 
     pause
 }
 
-/// True if a task had a container when the power went. A job that was started is left as it is: it must not do its work twice.
+/// True if a task had a container when the power failed. A started job is left alone: it must not run twice.
 fn was_interrupted(task: &Task) -> bool {
     let had_container = match task.status.state {
         TaskState::Ready => true,
@@ -276,8 +277,8 @@ fn was_interrupted(task: &Task) -> bool {
     had_container && task.desired_state <= TaskState::Running
 }
 
-/// True if a task has a process. As long as that is not known, as containerd may be starting like the daemon, it is asked again: what runs must not
-/// be made anew.
+/// True if a task has a process. Retries while that is unknown, as containerd may still be starting: a running container must not be
+/// recreated.
 async fn runs(controller: &dyn Controller) -> bool {
     let mut retries = Retries::new(BACKOFF);
     loop {
@@ -289,7 +290,7 @@ async fn runs(controller: &dyn Controller) -> bool {
     }
 }
 
-/// Makes a task's container anew, once the board has its networks, and starts it if it was started before.
+/// Recreates a task's container once the board has its networks, and starts it if it was running before.
 async fn make_again(worker: &WorkerState, task: &Task, controller: &dyn Controller) -> Result<(), Error> {
     network_state::ready(&mut worker.networks.applied(), task).await;
     let (mut renewed, mut last_error) = (false, LastMessage::default());
@@ -297,7 +298,7 @@ async fn make_again(worker: &WorkerState, task: &Task, controller: &dyn Controll
     loop {
         let started = async {
             if !renewed {
-                // What a power cut leaves of a container is not trusted: it is made anew from its image.
+                // A container's state after a power cut is not trusted: recreate it from its image.
                 controller.reset().await?;
                 renewed = true;
             }
@@ -309,7 +310,7 @@ async fn make_again(worker: &WorkerState, task: &Task, controller: &dyn Controll
         };
         let pause = match pauses.next() {
             Some(pause) => pause,
-            // Managers start no other one in its place.
+            // Managers never replace a standalone container.
             None if task.is_standalone() => PAUSES[PAUSES.len() - 1],
             None => return Err(error),
         };
@@ -328,7 +329,7 @@ async fn prepare_again(task: &Task, controller: &dyn Controller) -> Result<(), E
     }
 }
 
-/// Gives the controller a changed assignment, again for as long as that fails for a passing reason.
+/// Passes a changed assignment to the controller, and retries on transient errors.
 async fn update(controller: &dyn Controller, task: &Task) {
     let mut retries = Retries::new(BACKOFF);
     while let Err(error) = controller.update(task).await {
@@ -339,7 +340,7 @@ async fn update(controller: &dyn Controller, task: &Task) {
     }
 }
 
-/// The same during a step, which is not cut off by it: never ends.
+/// The same, concurrently with a step. Never returns, so that it does not cancel the step.
 async fn update_beside(controller: &dyn Controller, task: &Task, needs_update: &mut bool) {
     update(controller, task).await;
     *needs_update = false;

@@ -11,10 +11,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 /// Between two tries to find out whether a task has a process.
 const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// True if managers are not to know yet how far a task came: a standalone container has ended, and the card can't take a note of that (see
-/// `worker/unlisted.rs`).
+/// True if a task's state must be withheld from managers for now: a standalone container has ended, and that can't be recorded on the
+/// card (see `worker/unlisted.rs`).
 ///
-/// They hear at once of one that could not be made, as its user waits. On a full card, one that is to go makes room for the note.
+/// A failed creation is reported immediately, as its user is waiting. On a full card, removing a container frees space for the record.
 pub(crate) fn is_held_back(task: &Task, state: TaskState, fault: Option<&DiskFault>) -> bool {
     let has_ended = state.is_final() && state != TaskState::Rejected;
     let waits_for_card = match fault {
@@ -42,7 +42,7 @@ pub(super) async fn progress(worker: &WorkerState, task: &Task, controller: &dyn
             continue;
         }
         let mut shown = task.clone();
-        // Where `docker service ps` and the docker command's own progress look.
+        // `docker service ps` and the docker command's progress display show this field.
         shown.status.err.clone_from(&now);
         shown.status.timestamp = (worker.now)();
         worker.report(&shown).await;
@@ -50,7 +50,7 @@ pub(super) async fn progress(worker: &WorkerState, task: &Task, controller: &dyn
     }
 }
 
-/// Reports the process of a running task, now and whenever it begins or ends, for ever: without one it gets no connections.
+/// Reports a running task's process, now and on every start or exit; never returns. A task without a process gets no connections.
 pub(super) async fn processes(worker: &WorkerState, task: &Task, controller: &dyn Controller) {
     let mut shown = task.clone();
     loop {
@@ -63,7 +63,7 @@ pub(super) async fn processes(worker: &WorkerState, task: &Task, controller: &dy
     }
 }
 
-/// Reports why a step is tried again.
+/// Reports why a step is being retried.
 pub(super) async fn retry(worker: &WorkerState, task: &mut Task, error: &Error) {
     let text = Some(error.to_string());
     if task.status.err != text {
@@ -74,7 +74,7 @@ pub(super) async fn retry(worker: &WorkerState, task: &mut Task, error: &Error) 
     }
 }
 
-/// Reports that a task can't go on.
+/// Reports that a task has failed.
 pub(super) async fn failure(worker: &WorkerState, task: &mut Task, error: &Error) {
     tracing::warn!(%error, "task failed");
     let before_start = task.status.state < TaskState::Starting;

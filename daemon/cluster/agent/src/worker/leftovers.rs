@@ -7,24 +7,24 @@ use model::{Backoff, TaskId};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The first and the longest pause between two tries to remove them.
+/// The first and the longest delay between attempts to remove them.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(5), Duration::from_secs(300));
 
-/// After the start, containers of unknown tasks are removed. Where the assignments on disk were lost, only
-/// the leader can tell which those are: what a standalone container wrote would be gone with it.
+/// Removes the containers of unknown tasks after startup. If the assignments on disk were lost, waits for the leader's list: removing a
+/// standalone container would lose its data.
 pub(super) async fn remove_unknown(worker: Arc<WorkerState>) {
     let mut complete = worker.complete.subscribe();
     let work = async {
         if complete.wait_for(|complete| *complete).await.is_ok() {
-            // Looked up each time: a task may have been given meanwhile.
+            // Looked up each time, as a task may be assigned concurrently.
             remove_leftovers(&worker, |id| worker.lock().contains_key(id)).await;
         }
     };
     worker.stopping.run_until_cancelled(work).await;
 }
 
-/// Removes the containers of all tasks but those that are wanted, however long it takes. One that can't be removed holds up no others: its
-/// volume's server may be gone.
+/// Removes the containers of all unwanted tasks, retrying indefinitely. A container that can't be removed, because its volume's server
+/// is gone for example, does not block the others.
 pub(super) async fn remove_leftovers(worker: &WorkerState, wanted: impl Fn(&TaskId) -> bool) {
     let executor = &worker.engine.executor;
     let listed = retry(move || async move {

@@ -1,9 +1,9 @@
-//! Assignments on a disk that failed.
+//! Recovery of the saved assignments after a disk failure.
 
 use super::Worker;
 use std::time::Duration;
 
-/// Between two tries to use a disk that failed.
+/// The retry interval for a failed disk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Writes all tasks to a disk that failed, as soon as it works again.
@@ -24,7 +24,7 @@ pub(super) async fn repair(worker: Worker) {
                 tracing::info!("assignments are being saved to disk again");
             }
             state.fault.send_replace(mended.err().map(|error| error.fault()));
-            // Some ends were held back until now.
+            // Some final statuses were withheld until now.
             state.touch();
         }
     };

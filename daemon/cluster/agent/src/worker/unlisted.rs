@@ -1,10 +1,11 @@
-//! Standalone containers that the managers don't list, although nobody has removed them.
+//! Standalone containers that the managers don't list, although they were never removed.
 //!
-//! Managers list a standalone container until its board has ended it. If they don't, their store is older than the container: the card of the only
-//! manager was set back to a backup, or the cluster was restored from one while this board was on. What was written in the container is nowhere
-//! else, so it stays, and the session offers it to the leader until that lists it again.
+//! Managers list a standalone container until its board has stopped it. If they don't, their store predates the container: the only
+//! manager's card or the cluster was restored from a backup while this board was running. The container's data exists nowhere else, so
+//! it is kept, and the session offers it to the leader until it is listed again.
 //!
-//! So a container that was removed would come back if its board forgot that. Managers learn of its end when the card has a note of it.
+//! A removed container would therefore come back if its board forgot the removal. So managers only learn of its end once that is
+//! recorded on the card.
 
 use super::Worker;
 use crate::task::is_held_back;
@@ -13,13 +14,13 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::watch;
 
-/// True if a task is a standalone container that nobody has told to end. `state`: how far it came.
+/// True if a task is a standalone container that was never told to stop. `state` is its current state.
 fn is_kept(task: &Task, state: TaskState) -> bool {
     task.is_standalone() && task.desired_state < TaskState::Shutdown && !state.is_final()
 }
 
 impl Worker {
-    /// The newest statuses, as far as managers may know them.
+    /// The latest statuses that may be reported to managers.
     pub(crate) fn reportable(&self) -> BTreeMap<TaskId, TaskStatus> {
         let fault = self.state.fault.borrow().clone();
         let entries = self.state.lock();
@@ -32,8 +33,8 @@ impl Worker {
             .collect()
     }
 
-    /// The standalone containers that stay here although the managers don't list them, each with its name and the leader's reason once it has
-    /// refused to.
+    /// The standalone containers kept here although the managers don't list them, each with its name and the leader's reason once it
+    /// has refused to list it.
     pub fn unlisted(&self) -> watch::Receiver<BTreeMap<TaskId, Option<String>>> {
         self.state.unlisted.subscribe()
     }
@@ -59,7 +60,7 @@ impl Worker {
             });
     }
 
-    /// Takes from `gone`, the tasks that the managers don't list any more, those that stay. `listed`: tasks that they list.
+    /// Removes the containers to keep from `gone`, the tasks that the managers no longer list. `listed` are the tasks that they do list.
     pub(super) fn keep_unlisted(&self, listed: &[Task], gone: &mut BTreeSet<TaskId>) {
         let mut kept = BTreeMap::new();
         {

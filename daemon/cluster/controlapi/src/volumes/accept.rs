@@ -9,7 +9,7 @@ use state::{Transaction, View};
 /// Declares the copy on a board (by name or ID) complete. The other copies are dropped; if their boards return, they keep their files.
 ///
 /// # Errors
-/// [`Error`] if there is no such copy, it was never complete, or a board that may be there has everything.
+/// [`Error`] if there is no such copy, it was never complete, or a board that may be up has an up-to-date copy.
 pub fn accept_outdated(
     view: &View,
     reports: &Reports,

@@ -1,4 +1,5 @@
-//! Forming: boards with the same card become one cluster by themselves. `discovery::founding` decides, this carries it out.
+//! Cluster formation: boards with the same card settings form one cluster automatically. `discovery::founding` decides, and this module
+//! acts.
 
 use super::Parts;
 use super::transition::Purpose;
@@ -15,12 +16,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After a try that failed.
+/// The delay after a failed attempt.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// For this time a board is known to have the same join key, or another one: somebody may correct its card.
+/// How long a comparison of join keys is cached: a user may correct the card.
 const KEY_LIFETIME: Duration = Duration::from_secs(30);
 
-/// The way into the card's cluster.
+/// How this board enters the card's cluster.
 pub(super) enum FormationOutcome {
     /// Enough boards have agreed that this one founds the cluster of this name.
     Found(String),
@@ -33,7 +34,7 @@ enum Done {
     Wait(Duration),
 }
 
-/// Boards that were asked for their join key lately: whether it is that of this board's card, and when they said so.
+/// The recently asked boards: whether their join key matches this card's, and when they answered.
 #[derive(Default)]
 struct AskedBoards(BTreeMap<String, (bool, Instant)>);
 
@@ -59,7 +60,7 @@ fn cannot_join(reason: &str) -> Condition {
 }
 
 impl Parts {
-    /// Looks for the way into the card's cluster. May be dropped at any time.
+    /// Finds out whether to found or join the card's cluster. Cancellation-safe.
     pub(super) async fn form(&self) -> FormationOutcome {
         let (mut peers, mut reached) = (self.node.peers.clone(), self.node.own.reached.clone());
         let (mut started, mut asked) = (Instant::now(), AskedBoards::default());
@@ -104,7 +105,7 @@ impl Parts {
                 {
                     tracing::info!(%because, "forming a cluster");
                 }
-                // One with another join key would be waited for in vain.
+                // Waiting for a board with a different join key would be futile.
                 if let WaitReason::Candidate { board, .. } = &because
                     && !asked.contains(board)
                     && let Some(same) = self.has_same_key(&key, seen, board).await
@@ -158,7 +159,7 @@ impl Parts {
         }
     }
 
-    /// Makes this board a member; false if that failed. Nothing may interrupt it: a store that was begun would stay open.
+    /// Makes this board a member; false on failure. Not cancellation-safe: a partly opened store would stay open.
     pub(super) async fn enter_by_card(&self, way: FormationOutcome) -> bool {
         let entered = match way {
             FormationOutcome::Found(cluster) => self.found_by_card(cluster).await,
@@ -195,7 +196,7 @@ impl Parts {
             ..Announcement::default()
         };
         for other in &mut others {
-            // They take this spelling too.
+            // Adopt the other boards' spelling of the name.
             if other.role == Role::New && other.cluster.eq_ignore_ascii_case(cluster) {
                 cluster.clone_into(&mut other.cluster);
             }
@@ -276,10 +277,10 @@ impl Parts {
     }
 }
 
-/// Explains to a person that a member of the card's cluster doesn't let this board in.
+/// The message for the user when a member of the card's cluster rejects this board.
 fn refused(cluster: &str, seen: &[Peer], Rejected { at, why }: &Rejected) -> String {
     let member = seen.iter().find(|peer| reach(peer).any(|address| address == *at));
-    // A leader to which another manager has sent this board may not be in sight.
+    // After a redirect, the leader may not have been discovered yet.
     let name = member.map_or_else(|| at.to_string(), |peer| peer.announcement.hostname.clone());
     format!(
         "{name} does not let this board into the cluster {cluster}: {why}. If their join-keys differ, write the same key on both \
@@ -287,7 +288,8 @@ fn refused(cluster: &str, seen: &[Peer], Rejected { at, why }: &Rejected) -> Str
     )
 }
 
-/// Explains to a person that only workers of the card's cluster are in sight, which can let nobody in; none if a manager is.
+/// The message for the user when only workers of the card's cluster are visible, as they can't admit boards; `None` if a manager is
+/// visible.
 fn without_manager(cluster: &str, seen: &[Peer]) -> Option<String> {
     let announced = seen.iter().map(|peer| &peer.announcement);
     let members: Vec<_> = announced

@@ -44,7 +44,7 @@ impl Parts {
                 Command::Leave { done, .. } => {
                     drop(done.send(Err(locked("or use `--force` to ignore this message."))));
                 }
-                // What is asked for next says that the board is locked.
+                // The next request reports that the board is locked.
                 Command::StartStandalone(done) => drop(done.send(Ok(()))),
                 Command::Init(_, done) => drop(done.send(Err(command::already_in()))),
                 Command::Join(_, done) => drop(done.send(Err(command::already_in()))),

@@ -1,4 +1,4 @@
-//! A member's life: its tasks, its session, its part in the quorum, its certificate.
+//! The life of a member: its tasks, its session, its part in the quorum and its certificate.
 
 use super::Parts;
 use super::locked::Waited;
@@ -17,13 +17,14 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-/// For the other managers to let one go that leaves.
+/// The timeout for the other managers to remove a leaving manager.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// For tasks to end when the board leaves: the default grace, and time to clean up.
+/// The timeout for stopping tasks when the board leaves: the default grace period, plus time to clean up.
 const TASKS_TIMEOUT: Duration = Duration::from_secs(40);
-/// For a board's tasks to be taken up before it is a manager without them. Before that, the leader would not be asked whether the card was set back.
+/// How long to wait for the board's tasks to resume before acting as a manager without them. Starting earlier would skip asking the
+/// leader whether the card was rolled back.
 const TAKE_UP_TIMEOUT: Duration = Duration::from_secs(60);
-/// Between two tries to use a disk that fails.
+/// The retry interval for a failing disk.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Sources of conditions that only a member checks. Their conditions end with the membership.
@@ -43,19 +44,19 @@ const SOURCES_OF_MEMBER: [Source; 9] = [
 pub(super) enum End {
     /// The daemon stops; containers go on.
     Shutdown,
-    /// A user said so, who is answered once this board is out.
+    /// A user asked the board to leave, and gets a reply once it has.
     Left(Answer),
     /// A user asked a board that has nothing of its own to found or join a cluster.
     Replaced(Box<Command>),
-    /// A cluster has adopted what this board had outside of one: it goes on there.
+    /// A cluster has adopted this standalone board's containers and networks.
     Moved(Moved),
     /// The card of a board that has nothing of its own names a cluster now.
     CardNamesCluster,
-    /// The other boards of the card's cluster have founded one too, and theirs stays.
+    /// The other boards with the same card settings have founded a cluster too, and theirs wins.
     GaveWay,
     /// The managers do not know this node any more.
     Removed,
-    /// Another machine that is on is this node: the card here is a copy.
+    /// Another running machine has this node's identity: this card is a clone.
     Copied,
 }
 
@@ -66,7 +67,7 @@ impl Parts {
         commands: &mut mpsc::Receiver<Command>,
         shutdown: &CancellationToken,
     ) -> End {
-        // Before anything runs: nothing of a node may run twice.
+        // Check this before anything runs: no part of a node may run twice.
         let copy = tokio::select! {
             () = shutdown.cancelled() => return End::Shutdown,
             copy = copied_card::has_original(&self.node) => copy,
@@ -114,7 +115,7 @@ impl Parts {
             End::Moved(_) => tasks.close().await,
             _ => {
                 tasks.leave(TASKS_TIMEOUT).await;
-                // The files of its copies of volumes stay on its card: nobody has removed them.
+                // The files of its volume copies stay on the card, as the volumes were not removed.
                 self.engine.replication.assign(Vec::new(), Vec::new(), true).await;
             }
         }
@@ -126,7 +127,7 @@ impl Parts {
         end
     }
 
-    /// Does all that a member does, side by side, until one of them ends the life. Its tasks run already.
+    /// Runs all of a member's activities concurrently, until one of them ends the membership. Its tasks are already running.
     async fn take_part(
         &self,
         tasks: Worker,
@@ -169,7 +170,7 @@ impl Parts {
         }
     }
 
-    /// Opens what the disk has of this board's tasks, however long the disk takes to be well, and containers to be there; none at shutdown.
+    /// Resumes the tasks saved on disk, waiting indefinitely for the disk and containerd; `None` at shutdown.
     async fn open_tasks(
         &self,
         commands: &mut mpsc::Receiver<Command>,
@@ -213,8 +214,9 @@ impl Parts {
         }
     }
 
-    /// Takes part in the quorum if this board's tasks can't be taken up for long. Where containerd is broken on the only manager, or by an update on
-    /// all of them, the cluster would have no leader: nobody could change anything, and no board would take over the tasks.
+    /// Joins the quorum even if this board's tasks can't be resumed for a long time. If containerd were broken on the only manager, or
+    /// on all managers after an update, the cluster would otherwise have no leader: nothing could be changed, and no board would take
+    /// over the tasks.
     async fn manage_without_tasks(&self) -> Infallible {
         tokio::time::sleep(TAKE_UP_TIMEOUT).await;
         if *self.node.state.borrow() == LocalNodeState::Locked {
@@ -223,7 +225,7 @@ impl Parts {
         self.quorum.follow_role(&self.status).await
     }
 
-    /// Lets this board count as unfit for as long as its assignments can't be kept.
+    /// Marks this board as unfit while its assignments can't be saved.
     async fn follow_fault(&self, mut fault: watch::Receiver<Option<DiskFault>>) -> Infallible {
         loop {
             let now = fault.borrow_and_update().as_ref().map(DiskFault::condition);
@@ -268,7 +270,7 @@ impl Parts {
         }
     }
 
-    /// A worker may go unless files are lost with it. A manager goes by force, and is let out of the quorum first if that can be done.
+    /// A worker may leave unless that loses files. A manager needs force, and is first removed from the quorum if possible.
     async fn may_leave(&self, force: bool) -> Result<(), Error> {
         let lost = match self.keeps_containers() {
             true => None,
@@ -293,7 +295,7 @@ impl Parts {
                 lost.map(|lost| format!(" {lost}")).unwrap_or_default()
             )));
         }
-        // Also those that are getting their votes: the quorum may need this one until then.
+        // Includes members that are being promoted: the quorum may need this node until then.
         if status.members.len() > 1 {
             let out = tokio::time::timeout(LEAVE_TIMEOUT, self.quorum.ask_out(&self.uplink)).await;
             tracing::info!(
@@ -309,7 +311,7 @@ impl Parts {
         let mut session_state = subscribe(&self.node.session_state);
         loop {
             let mut managers = candidates::addresses_of(&session_state.borrow_and_update().managers);
-            // Which of them leads changes more often than who they are: not worth a write.
+            // The leader changes more often than the set of managers, and is not worth a write.
             managers.sort();
             if !managers.is_empty()
                 && let Err(error) = self.membership.update(|saved| {
@@ -327,7 +329,7 @@ impl Parts {
     }
 }
 
-/// The consequence for these volumes, of which only this board's copies have everything.
+/// The warning for volumes whose only up-to-date copy is on this board.
 fn only_copies(volumes: &[String]) -> Option<String> {
     let are_lost = |names: String| {
         format!(

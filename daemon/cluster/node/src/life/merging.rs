@@ -1,11 +1,12 @@
-//! Giving up a cluster that this board founded alone, for the one that its card means as well. `discovery::merging` decides which stays.
+//! Merging: a board abandons the cluster that it founded alone, and joins another cluster that matches its card. `discovery::merging`
+//! decides which cluster stays.
 //!
-//! Anybody can announce a cluster: first its members prove the join key, and show certificates of another cluster than this one. Then the
-//! store is taken from all who could join or change it, and looked at once more: a cluster that anybody has used stays. Where two clusters
-//! stay, a condition says what a person can do. What is given up is set aside: `bramble restore` has it.
+//! Announcements are unauthenticated, so the other members must first prove the join key and show certificates of a different cluster.
+//! Then the store is closed to joins and changes, and checked again: a cluster that has been used is never abandoned. If both clusters
+//! stay, a condition tells the user what to do. The abandoned membership is set aside for `bramble restore`.
 //!
-//! A board whose card has a mistyped join key founds a cluster alone if it is on first, and keeps the other boards out. It says so, and gives
-//! the cluster up once somebody has written another join key on its card.
+//! A board with a mistyped join key founds a cluster alone if it starts first, and locks the other boards out. It reports that, and
+//! abandons the cluster once the key on its card is corrected.
 
 use super::Parts;
 use crate::candidates::reach;
@@ -24,13 +25,13 @@ use std::time::Duration;
 use store::{RaftStatus, Store};
 use tokio::time::Instant;
 
-/// Between two looks at the neighbours, if they don't change.
+/// The polling interval while the neighbours don't change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// For the board that has the higher key to give way: it looks, ends its tasks and leaves.
+/// The time for the board with the higher key to yield: it checks, stops its tasks and leaves.
 const TURN_TIMEOUT: Duration = Duration::from_secs(90);
-/// For one of two clusters to give way, before it is reported that neither does.
+/// The time for one of two clusters to yield before the conflict is reported.
 const MERGE_TIMEOUT: Duration = Duration::from_secs(180);
-/// Boards that are asked at one look: anybody can announce many.
+/// The number of boards queried per check, as anyone can announce many.
 const MAX_BOARDS: usize = 16;
 
 impl Parts {
@@ -44,7 +45,7 @@ impl Parts {
             two_since = (!others.is_empty()).then(|| two_since.unwrap_or_else(Instant::now));
             let two_for = two_since.map_or(Duration::ZERO, |since| since.elapsed());
             let is_corrected = self.managed_by_card().is_some() && card_has_other_join_key(&self.node);
-            // Boards that know how many found a cluster together know it from a person.
+            // A configured number of founding boards is the user's explicit choice.
             let yields = self.node.config.boards.is_none()
                 && gives_way(&self.node.board.key, &others, two_for >= TURN_TIMEOUT);
             if (is_corrected || yields) && self.close_unused_store().await {
@@ -92,7 +93,7 @@ impl Parts {
         Some(store.view())
     }
 
-    /// The names of boards that are in sight for a while, want to be in the cluster that this one is alone in, and have another join key.
+    /// The boards that have been visible for a while and want to join this single-node cluster, but have a different join key.
     async fn kept_out(&self, seen: &[Peer]) -> Vec<String> {
         let is_alone = |view: &View| view.nodes().nth(1).is_none();
         let key = self.node.join_key.borrow().clone();
@@ -131,9 +132,9 @@ impl Parts {
         None
     }
 
-    /// Closes the store, if nobody else has come to it and nobody has used it.
+    /// Closes the store, if no other node has joined and it is unused.
     async fn close_unused_store(&self) -> bool {
-        // A cluster in use is not disturbed at each look.
+        // Check first, so that a cluster in use is not disturbed every time.
         if !self
             .node
             .store()
@@ -153,7 +154,7 @@ impl Parts {
             return false;
         };
         withheld.close().await;
-        // Requests that had the manager already were carried out until now: a board may have joined.
+        // Requests that already held the manager ran until now: a board may have joined.
         let unused = single_node::is_unused(&views.borrow());
         if !unused {
             self.quorum.open_again().await;
@@ -161,7 +162,7 @@ impl Parts {
         unused
     }
 
-    /// True if nothing is lost with this store, and with the tasks of this board: they may be of a store that was newer.
+    /// True if nothing is lost by discarding this store and this board's tasks, which may belong to a newer store.
     fn can_be_given_up(&self, store: &Store) -> bool {
         let has_tasks = |tasks: &Worker| !tasks.tasks().is_empty();
         !self.tasks.borrow().as_ref().is_some_and(has_tasks)
@@ -191,7 +192,7 @@ impl Parts {
     }
 }
 
-/// True if nobody has used the swarm of this board alone. Until it leads, its view may lack what was committed last before a restart.
+/// True if this single-node swarm is unused. Until the board leads, its view may lack the last commits before a restart.
 fn is_unused(status: &RaftStatus, view: &View) -> bool {
     status.is_leader && single_node::is_unused(view)
 }

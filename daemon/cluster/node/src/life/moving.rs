@@ -1,4 +1,4 @@
-//! Joining a cluster with what this board has: its containers run on, as standalone containers of the cluster.
+//! Joining a cluster with this board's containers, which keep running as standalone containers of the cluster.
 //!
 //! ```text
 //! a node of the cluster ─→ the leader has adopted all ─→ joining/ is on disk ─→ a member
@@ -32,7 +32,7 @@ pub(super) struct Moved {
 }
 
 impl Parts {
-    /// Lets a cluster adopt what this board has. If that fails, the board is as it was, and the user gets the reason.
+    /// Lets a cluster adopt this board's containers and networks. On failure the board is unchanged, and the user gets the error.
     pub(super) async fn join_with_containers(&self, join: Join, done: Answer) -> Option<Moved> {
         match Box::pin(self.be_adopted(&join)).await {
             Ok(()) => Some(Moved {
@@ -86,7 +86,7 @@ impl Parts {
         };
         let written = block_in_place(|| replacement::write(&self.node.board.state, &saved, &joined.identity));
         written.map_err(failed)?;
-        // Nothing is written any more to what nobody reads.
+        // Close the old store, which is never read again.
         withheld.close().await;
         Ok(())
     }

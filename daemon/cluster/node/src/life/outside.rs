@@ -1,4 +1,4 @@
-//! Outside of clusters: waits for a command, or forms the card's cluster.
+//! The state outside any cluster: the board waits for a command, or forms the card's cluster.
 
 use super::Parts;
 use super::formation::FormationOutcome;
@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// The refusal of a container on a board that forms a cluster by itself.
+/// The error for creating a container on a board that is still forming its cluster.
 const FORMING: &str = "This node is not a swarm manager yet: it is looking for the other boards of its cluster (docker info shows what it is \
      waiting for). Use \"docker swarm leave\" to run it standalone.";
 
@@ -24,8 +24,8 @@ enum Event {
     Formed(FormationOutcome),
 }
 
-/// Refuses commands that a board can't carry out while it forms a cluster, and returns those that end the forming. Else a client that asks
-/// again and again for a container would have the forming begin anew each time.
+/// Rejects commands that can't run during formation, and returns those that end it. Otherwise a client that keeps requesting a
+/// container would restart the formation each time.
 fn refuse_while_forming(command: Command) -> Option<Command> {
     let why = match &command {
         Command::StartStandalone(_) => Error::Unavailable(FORMING.to_owned()),
@@ -50,7 +50,7 @@ impl Parts {
             let state = LocalNodeState::at_start(&self.membership.get(), self.node.config.forms());
             let forms = state == LocalNodeState::Pending;
             self.status.enter(state);
-            // One that forms a cluster by itself needs all of it in a moment.
+            // A board that is forming a cluster needs its networking again in a moment.
             if !forms && let Err(error) = self.engine.networking.tear_down().await {
                 tracing::warn!(%error, "tearing down the task networks failed, retrying");
             }
@@ -87,13 +87,13 @@ impl Parts {
         }
     }
 
-    /// Carries out a command; true if this board is a member by it.
+    /// Executes a command; true if it made this board a member.
     async fn carry_out_outside(&self, command: Command) -> bool {
         match command {
             Command::Init(init, done) => {
                 let founded = self.found_by_hand(*init).await;
                 if founded.is_ok() {
-                    // Whoever asked may ask on at once.
+                    // Become active before replying: the client may send its next request immediately.
                     self.status.enter(LocalNodeState::Active);
                 }
                 let entered = founded.is_ok();
@@ -122,7 +122,7 @@ impl Parts {
             Command::ForceNewCluster { done, .. } => drop(done.send(Err(command::no_cluster_to_force()))),
             Command::Unlock(_, done) => drop(done.send(Err(command::not_locked()))),
             Command::Leave { done, .. } => {
-                // Stops a board from forming by itself, until a user asks for it.
+                // Stops automatic formation until a user asks for it.
                 let answer = if self.membership.get().left || !self.node.config.forms() {
                     Err(command::not_in())
                 } else {
@@ -145,7 +145,7 @@ impl Parts {
         founded.map_err(|error| failed(&error))
     }
 
-    /// The settings of a cluster that a person founds.
+    /// The settings of a cluster that a user founds.
     pub(super) fn by_hand(&self, init: Init) -> Founding {
         Founding {
             name: model::DEFAULT_CLUSTER_NAME.to_owned(),
@@ -196,10 +196,10 @@ impl Parts {
     }
 }
 
-/// The token that a person gave, and the managers' addresses.
+/// The user's token, and the managers' addresses.
 ///
 /// # Errors
-/// If it is none, or their names stand for nothing.
+/// If the token is invalid, or the managers' names don't resolve.
 pub(super) async fn invited(join: &Join) -> Result<(Token, Vec<SocketAddr>), Error> {
     let token: Token = join
         .token

@@ -1,4 +1,4 @@
-//! The node as the state folder has it when the daemon starts.
+//! The node's saved state, loaded when the daemon starts.
 
 use crate::lock;
 use crate::statedir::set_aside::{self, Reason};
@@ -13,7 +13,7 @@ pub(super) struct Saved {
     /// Provisional for a board outside of clusters, and for one that is locked.
     pub identity: Identity,
     pub is_locked: bool,
-    /// Files that were damaged, and what became of them: for a person.
+    /// Messages for the user about damaged files and their repair.
     pub repairs: Vec<String>,
 }
 

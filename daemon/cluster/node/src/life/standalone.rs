@@ -1,7 +1,8 @@
-//! A board that is in no cluster and has containers or networks of its own: how it comes into a cluster with them, and out of one.
+//! A standalone board with its own containers or networks: how it takes them into a cluster, and out of one.
 //!
-//! `node.json` decides whether the store is the board's own or a cluster's. It is written before the store is when a board leaves, and
-//! after it when a board founds a cluster: after a power cut between the two, the store still has the cluster, which then is ended.
+//! `node.json` decides whether the store is standalone or a cluster's. It is written before the store when a board leaves, and after
+//! the store when a board founds a cluster. After a power cut between the two writes, the store still contains the cluster, which is
+//! then ended.
 
 use super::Parts;
 use super::member::End;
@@ -17,11 +18,11 @@ use model::errdefs::Error;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// After the store could not be written.
+/// The delay after a failed write to the store.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Parts {
-    /// Carries out a command of a user. Ends with the command if the board gets another store by it.
+    /// Executes a user's command. Ends with the command if it gives the board another store.
     pub(super) async fn carry_out_standalone(&self, command: Command) -> Option<End> {
         let manager = self.node.manager.borrow().clone();
         let Some(manager) = manager else {
@@ -47,7 +48,7 @@ impl Parts {
         None
     }
 
-    /// Returns once nothing keeps a board from the cluster that its card has come to name.
+    /// Returns once nothing keeps the board from joining the cluster that its card now names.
     pub(super) async fn card_can_be_followed(&self) {
         let is_free = |view: &state::View| view.cluster().is_some() && single_node::is_empty(view);
         let called = || other_cluster::card_names_other_cluster(&self.node);
@@ -60,7 +61,8 @@ impl Parts {
         self.leader_of(single_node::is_swarm, is_own).await
     }
 
-    /// Waits until this board leads, by a store as it is wanted. `applies` is asked whenever the manager or the membership changes.
+    /// Waits until this board leads with a store that satisfies `wanted`. `applies` is re-evaluated whenever the manager or the
+    /// membership changes.
     async fn leader_of(&self, wanted: impl Fn(&state::View) -> bool, applies: impl Fn() -> bool) -> Manager {
         let wanted = &wanted;
         let leads = |manager: Manager| async move {
@@ -142,8 +144,8 @@ fn after_leaving(saved: &SavedMembership, card: Option<&str>) -> SavedMembership
     }
 }
 
-/// Waits until the newest of `subjects` is ready while `applies` is true. One that was replaced is dropped: its store could not be opened again
-/// otherwise.
+/// Waits until the latest of `subjects` is ready while `applies` is true. A replaced subject is dropped, as its store could not be
+/// reopened otherwise.
 async fn ready_while<T: Clone, F: Future<Output = bool>>(
     mut subjects: watch::Receiver<Option<T>>,
     mut memberships: watch::Receiver<SavedMembership>,

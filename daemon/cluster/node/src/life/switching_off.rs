@@ -1,12 +1,13 @@
-//! The end of the whole board, not of the daemon alone: tasks end while the network is there, and volumes are closed after them.
+//! Shutdown of the whole board, as opposed to the daemon: tasks stop while the network is still up, then volumes are closed.
 //!
-//! systemd would end them once the network is gone. A program that writes to a replicated volume could not end then, nor could the board.
+//! systemd would stop the tasks after the network is down. A program that writes to a replicated volume would then hang, and block the
+//! shutdown.
 
 use super::Parts;
 use agent::Worker;
 use std::time::Duration;
 
-/// For tasks to end by themselves. The daemon's unit gives all of it 90 seconds.
+/// The grace period for tasks. The daemon's unit allows 90 seconds in total.
 const TASKS_TIMEOUT: Duration = Duration::from_secs(25);
 
 impl Parts {

@@ -1,5 +1,4 @@
-//! Transitions into a membership and out of one. Until the last write, the board is what it was: a power cut in the middle leaves
-//! nothing that counts.
+//! Transitions into and out of a membership. The last write is the commit point: a power cut before it changes nothing.
 
 use super::Parts;
 use crate::candidates;
@@ -120,7 +119,7 @@ impl Parts {
         entered
     }
 
-    /// Ends the membership. `stays_out`: until a person says otherwise.
+    /// Ends the membership. With `stays_out`, the board stays outside until a user asks otherwise.
     ///
     /// # Errors
     /// If the disk can't be written: the next start finishes it.
@@ -138,7 +137,7 @@ impl Parts {
         stays_out(&self.membership.get(), self.node.config.cluster.as_deref())
     }
 
-    /// Keeps what made this board a member, where nothing reads it.
+    /// Moves this board's membership files aside.
     ///
     /// # Errors
     /// If the disk can't be written: the next start finishes it.
@@ -159,7 +158,7 @@ impl Parts {
             .context("setting the membership aside")
     }
 
-    /// This board, as it asks to be let in.
+    /// This board's description for a join request.
     pub(super) fn joiner(&self) -> Joiner {
         let node = &self.node;
         Joiner {

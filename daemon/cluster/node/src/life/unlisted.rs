@@ -1,4 +1,5 @@
-//! Containers that the managers' store is too old to list, and that the leader can't list again. The agent keeps them; a person reads of them here.
+//! The condition for containers that the managers' store is too old to list, and that the leader can't adopt again. The agent keeps
+//! them; this module reports them.
 
 use super::Parts;
 use crate::node::changed;

@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 
 /// A reading, by the way in which it becomes a metric. Bytes and counts are exact up to 2^53, which is more than any disk has.
 enum Reading {
-    /// It only grows.
+    /// A monotonic counter.
     Counter(fn(&Readings) -> Option<u64>),
     /// 1 or 0.
     Flag(fn(&Readings) -> Option<bool>),

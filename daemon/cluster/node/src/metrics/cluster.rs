@@ -34,7 +34,7 @@ pub(super) fn add(all: &mut Registry, manager: &Manager) {
     }
 }
 
-/// Only of the leader, who alone knows what nodes said last: so no sum counts a thing twice.
+/// Only the leader reports these: it alone has the nodes' latest reports, and sums don't count anything twice.
 fn of_cluster(all: &mut Registry, manager: &Manager) {
     let seen = manager.seen();
     let nodes: Vec<NodeState> = seen

@@ -1,4 +1,4 @@
-//! Follows what the managers say of this node's role, and what happens to its store.
+//! Follows the role that the managers assign to this node, and handles failures of its store.
 
 use super::steps::{Part, Step, steps};
 use super::{Quorum, files};
@@ -16,9 +16,9 @@ use std::convert::Infallible;
 use std::time::Duration;
 use tokio::task::block_in_place;
 
-/// After something went wrong.
+/// The delay after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// The explanation for a person until the leader has given a new number.
+/// The message for the user until the leader has assigned a new Raft ID.
 const SET_ASIDE: &str = "this manager's store was damaged and set aside (raft.damaged in the state folder); the store is copied from the other \
      managers once a majority of them is reachable";
 /// The same if this board is the only manager.
@@ -54,7 +54,7 @@ impl Quorum {
             tokio::select! {
                 () = changed(&mut session_state) => {}
                 () = changed(&mut generation) => {}
-                // A command of a user has closed the store and opened it again, or could not: then it is opened here, once that works.
+                // A user's command has closed and reopened the store. If reopening failed, it is retried here.
                 Ok(()) = managers.changed() => {}
                 never = self.follow_hangs() => match never {},
                 fault = self.failed() => {
@@ -65,7 +65,7 @@ impl Quorum {
                         let _turn = self.turn().await;
                         self.close().await;
                     }
-                    // Not over and over, each time with new writes to a disk that has no room for them.
+                    // Back off: each attempt writes to a disk that has no room.
                     tokio::time::sleep(RETRY_INTERVAL).await;
                 }
             }
@@ -77,8 +77,8 @@ impl Quorum {
         self.node.conditions.set(Source::Store, condition);
     }
 
-    /// Names a disk that hangs under the store, for as long as it does. The store stays open: the hardware watchdog asks it whether the board is
-    /// to be restarted.
+    /// Reports a hung disk under the store for as long as it hangs. The store stays open: the hardware watchdog asks it whether to
+    /// restart the board.
     async fn follow_hangs(&self) -> Infallible {
         let Some(mut hang) = self.node.store().map(|store| store.hang()) else {
             return std::future::pending().await;
@@ -101,7 +101,7 @@ impl Quorum {
     async fn follow(&self) -> anyhow::Result<()> {
         let _turn = self.turn().await;
         self.give_way().await?;
-        // Read only now: who had the turn may have made the orders void.
+        // Read only now: the previous holder of the turn may have invalidated the role.
         let wanted = self.node.session_state.borrow().role;
         let saved = self.membership.get();
         let now = Part {
@@ -133,7 +133,7 @@ impl Quorum {
                     "the store on this card is older than this manager's votes: replacing it with the other managers' store"
                 );
                 self.close().await;
-                // The managers answer with a new number.
+                // The managers respond with a new Raft ID.
                 self.set_store_aside(raft_id, stores::SET_BACK)
             }
             Step::Open(raft_id) => {
@@ -169,11 +169,11 @@ impl Quorum {
         }
     }
 
-    /// Opens the store that this board has. One that is damaged, or not there any more, is set aside, and reported to the managers:
-    /// a board that doesn't know what it voted must have a new number, or it could vote twice.
+    /// Opens this board's store. A damaged or missing store is set aside and reported to the managers: a node that has lost its votes
+    /// needs a new Raft ID, or it could vote twice.
     pub(super) async fn reopen(&self, raft_id: u64) -> anyhow::Result<()> {
         let state = &self.node.board.state;
-        // What says that there is a store is beside it: without that, all of the disk is not there.
+        // `node.json` is beside the store: if it is missing too, the whole disk is.
         if !block_in_place(|| state.join("node.json").exists()) {
             let what = format!("{} is empty: is it mounted?", state.display());
             return Err(store::OpenError::Disk(DiskFault::Failing(what)).into());
@@ -197,7 +197,7 @@ impl Quorum {
         Ok(())
     }
 
-    /// Sets the store aside under `name`, and tells the managers that the number is void.
+    /// Sets the store aside under `name`, and tells the managers that its Raft ID is invalid.
     fn set_store_aside(&self, raft_id: u64, name: &str) -> anyhow::Result<()> {
         block_in_place(|| files::set_aside(&self.node.board.state, name))?;
         self.membership.update(|saved| {
@@ -208,15 +208,15 @@ impl Quorum {
         Ok(())
     }
 
-    /// If a manager has gone on alone, the quorum that this board's store is of is over: the store is set aside, and the board
-    /// asks in the new one what it is to be.
+    /// If another manager has forced a new cluster, this board's quorum is obsolete: its store is set aside, and it asks the new quorum
+    /// for its role.
     async fn give_way(&self) -> anyhow::Result<()> {
         let Some(store) = self.node.store() else {
             return Ok(());
         };
         let reported = self.generation.borrow().of(store.me());
         let view = store.view();
-        // One that the new quorum has only begun to fill does not know yet which it is of.
+        // A store that the new quorum has only started to fill does not know its generation yet.
         if view.cluster().is_none() {
             return Ok(());
         }
@@ -233,7 +233,7 @@ impl Quorum {
             saved.raft_id = None;
             saved.generation = reported;
         })?;
-        // The new quorum may have given this board a number already, which it says once: only the old one's is void.
+        // The new quorum may already have assigned a Raft ID, which it sends only once: invalidate only the old ID.
         self.session.invalidate_role(saved.raft_id);
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! `docker swarm init --force-new-cluster`: a manager goes on alone, with what it has of the store.
+//! `docker swarm init --force-new-cluster`: a manager continues alone with its copy of the store.
 
 use super::{CLOSE_TIMEOUT, Quorum, files};
 use crate::command::failed;
@@ -7,14 +7,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two looks whether a store is closed.
+/// The polling interval while waiting for a store to close.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Quorum {
-    /// Goes on as a cluster of this manager alone; the other managers are let go. Gives this node's id.
+    /// Continues as a single-manager cluster, without the other managers. Returns this node's ID.
     ///
     /// # Errors
-    /// This node has no store, or the disk can't be used. Then all is as it was.
+    /// If this node has no store, or the disk can't be used. Nothing has changed then.
     pub async fn force_new_cluster(&self, address: SocketAddr) -> Result<String, Error> {
         let _turn = self.turn().await;
         let Some(old) = self.membership.get().raft_id else {
@@ -46,7 +46,7 @@ impl Quorum {
                 store::force_new_cluster(&dir, seal, |view| manager::force_new_cluster(view, &me, address))
             };
             match tokio::task::spawn_blocking(change).await? {
-                // What was closed a moment ago may have work under way.
+                // A store that was just closed may still have work in flight.
                 Err(store::OpenError::Busy) if Instant::now() < until => {
                     tokio::time::sleep(CHECK_INTERVAL).await
                 }
@@ -59,7 +59,7 @@ impl Quorum {
             saved.lost = None;
             saved.managers = vec![me.clone()];
         })?;
-        // Orders of a leader that is no more.
+        // Discard the orders of the former leader.
         self.session.only(&me.0);
         let store = self.open(member.id, address).await?;
         let mut status = store.status();

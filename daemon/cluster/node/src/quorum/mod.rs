@@ -32,9 +32,9 @@ use std::time::Duration;
 use store::{Member, Store};
 use tokio::sync::{Mutex, MutexGuard, watch};
 
-/// For a store to be closed, or to have a leader that needs nobody else.
+/// The timeout for a store to close, or to elect itself as the only voter.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// After the leader could not be asked to let this node out.
+/// The delay before retrying a request to leave the quorum.
 const ASK_OUT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// This node's part in the quorum.
@@ -52,12 +52,12 @@ pub(crate) struct Quorum {
     pub generation: watch::Sender<ReportedGeneration>,
     /// The manager here whose node is removed, by the word of another; written by the store's transport.
     pub removed_manager: watch::Sender<Option<Member>>,
-    /// Held by whoever opens or closes the store.
+    /// Held while opening or closing the store.
     pub turn: Mutex<()>,
 }
 
 impl Quorum {
-    /// Waits until nobody else opens or closes the store, and keeps others from it.
+    /// Acquires the exclusive right to open or close the store.
     pub async fn turn(&self) -> MutexGuard<'_, ()> {
         self.turn.lock().await
     }
@@ -107,11 +107,11 @@ impl Quorum {
     /// Closes the store, and has it opened again as the managers want it.
     pub async fn open_again(&self) {
         self.close().await;
-        // Whoever follows the managers' orders looks again.
+        // Wake the task that follows the managers' orders.
         self.generation.send_modify(|_| {});
     }
 
-    /// Hides the manager from the Engine API and other boards until the guard is dropped, so that nobody changes its store.
+    /// Hides the manager from the Engine API and other boards until the guard is dropped, so that its store can't change.
     pub fn withhold(&self) -> Option<HiddenManager<'_>> {
         let manager = self.manager.send_replace(None)?;
         Some(HiddenManager {
@@ -120,7 +120,7 @@ impl Quorum {
         })
     }
 
-    /// Asks the leader, who may be here, to let this node out of the quorum, and waits until it is.
+    /// Asks the leader, which may be this node, to remove this node from the quorum, and waits until it has.
     pub async fn ask_out(&self, uplink: &Uplink) {
         let me = self.me();
         let Some(manager) = self.manager.borrow().clone() else {
@@ -147,7 +147,7 @@ impl Quorum {
         self.raft_numbers.send_replace(RaftNumbers { open, lost });
     }
 
-    /// By this board's own key, which may be locked away.
+    /// Sealing with this board's own key, which autolock may protect.
     fn seal(&self) -> anyhow::Result<Arc<dyn store::Seal>> {
         let (state, lock) = (&self.node.board.state, self.credentials.lock());
         let sealer = tokio::task::block_in_place(|| lock::sealer(state, lock.as_ref()));
@@ -172,7 +172,7 @@ impl Quorum {
         })
     }
 
-    /// Keeps that another manager says that `me` is removed.
+    /// Records that another manager reports `me` as removed.
     fn note_removal(&self, me: Member) -> manager::Removed {
         let removed_manager = self.removed_manager.clone();
         Arc::new(move || {

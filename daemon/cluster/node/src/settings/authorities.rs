@@ -1,4 +1,4 @@
-//! Certificates that the owner trusts for registries: a file beside `bramble.toml`, and Docker's folder for them.
+//! Additional CA certificates for registries: a file beside `bramble.toml`, and Docker's certificate folder.
 
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 const FILE: &str = "registries.pem";
 /// Has a folder `host[:port]` for each registry, with files `*.crt`.
 pub(super) const DOCKERS: &str = "/etc/docker/certs.d";
-/// Most that is read of a file, in bytes.
+/// The maximum size of a file, in bytes.
 const MAX_SIZE: u64 = 1 << 20;
 
 /// A file of certificates.

@@ -1,4 +1,4 @@
-//! This board: its own key, its boot, its folders, and which machine the card is in.
+//! This board's identity: its key, its boot, its folders, and the machine that the card is in.
 
 use super::{SavedMembership, formats, membership, replacement, set_aside};
 use anyhow::Context as _;
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 /// Changes with every boot of the kernel.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-/// Machines that a card is remembered to have been in.
+/// The number of earlier machines that a card remembers.
 const MACHINES: usize = 8;
 
 /// This board, as it names itself to others.
@@ -18,17 +18,17 @@ const MACHINES: usize = 8;
 pub struct BoardIdentity {
     /// Its own key: random, made once.
     pub key: String,
-    /// Proves that the key is its own.
+    /// The key pair that proves ownership of the key.
     pub proof: BoardKey,
-    /// Names this boot: another after every power cut, the same after a restart of the daemon.
+    /// The boot's ID: it changes after a power cut, but not after a restart of the daemon.
     pub boot: String,
     /// The serial number of the machine that the card is in, or what stands in for one; empty if it has none.
     pub machine: String,
-    /// Machines that the card was in before, the last one last.
+    /// The machines that the card was in before, oldest first.
     pub machines_before: Vec<String>,
     /// The state folder.
     pub state: PathBuf,
-    /// Files of the state folder that were damaged when the daemon started, and what became of them: for a person.
+    /// Messages for the user about state files that were damaged at startup, and how they were repaired.
     pub repairs: Vec<String>,
 }
 
@@ -44,15 +44,15 @@ struct Note {
     /// The serial number, or what stands in for one.
     #[serde(default)]
     machine: Option<String>,
-    /// Machines that the card was in before, the last one last.
+    /// The machines that the card was in before, oldest first.
     #[serde(default)]
     before: Vec<String>,
 }
 
 impl BoardIdentity {
-    /// Finds out who this board is: what its card says. A card that is in another machine than before stays who it was, and notes
-    /// the new one: only a card that is a copy, of one in a machine that is on, gets a key of its own (see `manager::copied_card`).
-    /// `root`: where the kernel's files about the board are.
+    /// Loads this board's identity from its card. A card moved to another machine keeps its identity and records the new machine. Only
+    /// a clone of a card in a running machine gets a new key (see `manager::copied_card`). `root` is the root of the kernel's files
+    /// about the board.
     ///
     /// # Errors
     /// If the folders can't be used.
@@ -72,7 +72,7 @@ impl BoardIdentity {
             Err(error) => return Err(error).with_context(|| format!("reading {}", path.display())),
         };
         let saved = SavedMembership::load(state)?;
-        // Managers take a member with another key for a copied card: its containers would go.
+        // Managers would treat a member with a different key as a cloned card, and it would lose its containers.
         let members_key = Some(saved.board).filter(|key| saved.member && !key.is_empty());
         let mut note = known.clone().unwrap_or_else(|| Note {
             key: members_key.unwrap_or_else(random_id),
@@ -86,7 +86,7 @@ impl BoardIdentity {
             if saved.member {
                 tracing::warn!(%before, %now, "this card was moved here from another board: it keeps its node identity");
             } else {
-                // Nothing is lost, and cards that were copied before they were in a cluster are many boards.
+                // Nothing is lost, and cards cloned before they joined a cluster are meant to be separate boards.
                 note.key = random_id();
                 note.proof = None;
             }
@@ -103,7 +103,7 @@ impl BoardIdentity {
         if known.as_ref() != Some(&note) {
             let text = serde_json::to_vec_pretty(&note)?;
             match atomicfile::write(&path, &text, atomicfile::PRIVATE) {
-                // A card that can't be written for a while keeps no board from its work that has a key.
+                // A temporarily unwritable card must not stop a board that already has a key.
                 Err(error) if known.as_ref().is_some_and(|known| known.key == note.key) => {
                     tracing::warn!(%error, "writing board.json failed");
                 }
@@ -123,10 +123,10 @@ impl BoardIdentity {
 }
 
 impl Note {
-    /// Notes the machine that the card is in; gives the one that it was in, if that is another.
+    /// Records the machine that the card is in; returns the previous machine, if it differs.
     fn record_machine(&mut self, serial: Option<String>, address: Option<String>) -> Option<String> {
         let known = self.machine.take().or_else(|| self.serial.clone());
-        // A network card that is not there yet is no other machine.
+        // A network interface that has not appeared yet does not mean a different machine.
         let lacking = self.serial.is_none() && serial.is_none() && address.is_none();
         self.machine = serial.clone().or(address);
         self.serial = serial;
@@ -148,7 +148,7 @@ fn random_id() -> String {
     NodeId::generate(&mut rand::rng()).to_string()
 }
 
-/// The kernel's boot and a file that goes with a reboot: either tells of a power cut.
+/// Combines the kernel's boot ID and a file that a reboot removes: a change of either indicates a power cut.
 fn boot(run: &Path) -> anyhow::Result<String> {
     let path = run.join("boot");
     let ours = match std::fs::read_to_string(&path) {

@@ -1,24 +1,24 @@
-//! Copies of the small files that say who this board is. If a card damages one of them, the board would no longer know its node, and lose its
-//! containers with it.
+//! Backup copies of the small files that hold this board's identity. If the card corrupted one of them, the board would lose its node
+//! identity, and its containers with it.
 //!
 //! ```text
 //! state/copies/node.json tls/node.key seal.key    as they were when they were last written, or read whole
 //! ```
-//! A damaged file is not kept when its copy takes its place: it may have a key, which a lock that comes later would not seal.
+//! A corrupt file is deleted when its copy replaces it: it may contain a key that a later autolock would not seal.
 
 use super::steps::{self, Step};
 use anyhow::Context as _;
 use std::io::ErrorKind;
 use std::path::Path;
 
-/// The folder. Files are in it as they are in the state folder, so what reads the one can read the other.
+/// The folder of the copies. It has the layout of the state folder, so the same code reads both.
 pub(super) const FOLDER: &str = "copies";
 /// The node's key and certificate.
 pub const NODE_KEY: &str = "tls/node.key";
 /// The key that seals a manager's store.
 pub const SEAL_KEY: &str = "seal.key";
 
-/// Makes the copy of a file the same as the file, which was just written or read.
+/// Updates the copy of a file that was just written or read.
 ///
 /// # Errors
 /// If the disk can't be used.
@@ -35,7 +35,7 @@ pub fn renew(state: &Path, file: &str) -> anyhow::Result<()> {
     steps::take(state, &[step]).with_context(|| format!("copying {file}"))
 }
 
-/// The same, but a failure is only logged. The outdated copy is removed then: a manager must not vote under an old number.
+/// The same, but a failure is only logged, and the stale copy is removed: a manager must not vote under an old Raft ID.
 pub fn try_renew(state: &Path, file: &str) {
     if let Err(error) = renew(state, file) {
         let removed = steps::take(state, &[Step::Remove(Path::new(FOLDER).join(file))]);
@@ -47,8 +47,8 @@ pub fn try_renew(state: &Path, file: &str) {
     }
 }
 
-/// Reads a file of the state folder by `read`, which is given the folder. If the file is damaged or missing, its copy takes its place, and
-/// `repairs` gets an explanation for a person.
+/// Loads a state file with `read`, which is passed the folder. A corrupt or missing file is restored from its copy, with a message for
+/// the user in `repairs`.
 ///
 /// # Errors
 /// Those of `read` if there is no copy, or that is damaged as well; or if the disk can't be written.
@@ -69,7 +69,7 @@ pub fn load<T>(
     let content = std::fs::read(copies.join(file)).with_context(|| format!("reading the copy of {file}"))?;
     let placed = steps::take(state, &[Step::Write(file.into(), content)]);
     placed.or_else(|error| match state.join(file).exists() {
-        // A card that is full takes no new file, but the copy itself can be moved.
+        // A full card can't take a new file, but the copy can still be renamed.
         true => steps::take(state, &[Step::Move(Path::new(FOLDER).join(file), file.into())]),
         false => Err(error),
     })?;

@@ -1,8 +1,8 @@
-//! Formats of what this board keeps in its state folder, noted in `formats.json` beside it.
+//! The format versions of the files in the state folder, recorded in `formats.json`.
 //!
-//! They are looked at before anything else in the folder is opened. A release that finds a newer format than it knows stops,
-//! names the release that is needed, and changes nothing: half-understood state would be lost state. Added fields are no new format, since every
-//! reader leaves out what it does not know and has a default for what is not there.
+//! They are checked before anything else in the folder is opened. A release that finds an unknown format stops, names the required
+//! release, and changes nothing: misread state would be lost. Added fields are not a new format, as every reader ignores unknown fields
+//! and has defaults for missing ones.
 //!
 //! A release that brings a new format also reads the one before it. It writes the new one only once it is confirmed, and notes that
 //! by [`note`]: a board whose new system is not healthy starts the old one again, which must still read its state.
@@ -49,11 +49,11 @@ const KNOWN: [(&str, u32); 18] = [
 struct Formats {
     /// The release that wrote this, for messages only.
     release: String,
-    /// By name of the file or folder. Those that this release does not know stay noted.
+    /// By file or folder name. Entries that this release does not know are preserved.
     formats: BTreeMap<String, u32>,
 }
 
-/// Refuses state of a newer release, and notes all formats that are not noted yet. Returns an explanation for a person if the file was damaged.
+/// Rejects the state of a newer release, and records all missing formats. Returns a message for the user if the file was damaged.
 ///
 /// # Errors
 /// If something in the folder has a newer format. Nothing has been changed then.
@@ -67,7 +67,7 @@ pub fn check(state: &Path) -> anyhow::Result<Option<String>> {
     if found.as_ref().map(|found| &found.formats) == Some(&wanted.formats) {
         return Ok(damage);
     }
-    // Only first formats are added here, and what is not noted counts as one: a full card keeps no board from its work.
+    // Only first formats are added here, and they are the default anyway: a full card must not stop the board.
     if let Err(error) = write(state, &wanted) {
         tracing::warn!(
             error = format!("{error:#}"),
@@ -88,8 +88,8 @@ fn set_aside(state: &Path, why: &anyhow::Error) -> String {
     text
 }
 
-/// True once the store may be written in its newest format, which is noted then. While the system that runs is on trial, it may only
-/// if that is noted already: the system before it reads the format, too.
+/// True once the store may be written in its newest format, which is then recorded. While the running system is on trial, that requires
+/// the format to be recorded already, as the previous system must be able to read it.
 pub fn store_is_newest(state: &Path, board_root: &Path) -> bool {
     let (name, newest) = STORE;
     let known = read(state).ok().flatten();
@@ -107,7 +107,7 @@ pub fn store_is_newest(state: &Path, board_root: &Path) -> bool {
     noted.is_ok()
 }
 
-/// Notes that something is about to be written in a newer format: releases that don't know it refuse the state from now on.
+/// Records that a newer format is about to be written: older releases reject the state from now on.
 fn note(state: &Path, (name, format): (&str, u32)) -> anyhow::Result<()> {
     let mut formats = read(state)?.unwrap_or_default();
     if formats.formats.get(name).is_some_and(|noted| *noted >= format) {
@@ -118,7 +118,7 @@ fn note(state: &Path, (name, format): (&str, u32)) -> anyhow::Result<()> {
     write(state, &formats)
 }
 
-/// Notes the formats in a copy of the cluster, which this release has just written, for whoever restores it.
+/// Records the formats in a copy of the cluster that this release has just written, for the restore.
 ///
 /// # Errors
 /// If the disk can't be written.

@@ -1,5 +1,5 @@
-//! `join-key.json`: the join key of a board that is in its cluster, once it is taken off the card. Managers go on to prove themselves with it to
-//! boards that come later. It also names the keys that were replaced, as a card or a file of settings may still have one.
+//! `join-key.json`: a member's join key, once it has been removed from the card. Managers keep using it to authenticate to boards that
+//! join later. The file also lists replaced keys, as a card or settings file may still contain one.
 
 use anyhow::Context as _;
 use model::{Hidden, JoinKeyUpdate};
@@ -7,7 +7,7 @@ use pki::join_key_id;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// In the state folder. It outlives the membership: a board that leaves and is to come again needs it.
+/// In the state folder. It outlives the membership, as a board that leaves needs it to rejoin.
 const FILE: &str = "join-key.json";
 
 /// Replaced keys that are remembered.
@@ -52,7 +52,7 @@ impl KeptJoinKey {
         self.cluster.eq_ignore_ascii_case(cluster)
     }
 
-    /// With the key of the board's settings, where a user has put it, unless that key was replaced.
+    /// Switches to the key that a user has put into the board's settings, unless that key was replaced.
     #[must_use]
     pub fn with_configured(mut self, key: Hidden<String>) -> Self {
         if !self.replaced.contains(&join_key_id(&key)) {
@@ -61,8 +61,8 @@ impl KeptJoinKey {
         self
     }
 
-    /// With a key that the cluster gives. It replaces the key in use, even one that the cluster never had: the page's first password
-    /// follows from that. A key that was replaced, as a store that lags still has it, changes nothing.
+    /// Switches to a key from the cluster. It replaces the current key, even one that the cluster never had, because the page's initial
+    /// password is derived from that. An already replaced key, from a lagging store, is ignored.
     #[must_use]
     pub fn with_update(mut self, update: &JoinKeyUpdate) -> Self {
         let id = join_key_id(&update.key);
@@ -81,7 +81,7 @@ impl KeptJoinKey {
         self
     }
 
-    /// Reads the key; none if there is none, or if it was torn and so must come from the card again.
+    /// Loads the key; `None` if there is none, or if the write was torn and the key must come from the card again.
     ///
     /// # Errors
     /// If it is there and can't be read.

@@ -1,10 +1,11 @@
-//! `node.json`: the membership that outlives a restart.
+//! `node.json`: the membership, persisted across restarts.
 //!
 //! ```text
 //!  not a member ── files of the new membership ── node.json says member ──→ member
 //!       ↑ ←── files are removed ── node.json says no member ─────────────────┘
 //! ```
-//! One write decides. What a power cut leaves beside a `node.json` that says no member belongs to nobody, and is removed.
+//! Writing this file is the commit point. Files that a power cut leaves beside a `node.json` that says "not a member" are orphans, and
+//! are removed.
 
 use super::copies;
 use super::steps::{self, Step};
@@ -29,21 +30,21 @@ pub struct SavedMembership {
     pub member: bool,
     /// True of a board that is in no cluster and has a store of its own, for its containers and networks. It is a `member` of that.
     pub standalone: bool,
-    /// True after `docker swarm leave`: the board stays out until a user has it join or init.
+    /// True after `docker swarm leave`: the board stays outside until a user runs join or init.
     pub left: bool,
     /// The cluster's name, as boards announce it.
     pub cluster: String,
-    /// Its number in Raft while it holds a store.
+    /// Its Raft ID while it holds a store.
     pub raft_id: Option<u64>,
-    /// The number whose store was damaged and set aside, until there is a new one.
+    /// The Raft ID whose store was damaged and set aside, until a new ID is assigned.
     pub lost: Option<u64>,
-    /// The generation of the quorum that this board last gave way to: a store that is filled anew knows of it only later.
+    /// The generation of the quorum that this board last switched to: a store that is still being refilled does not know it yet.
     pub generation: u64,
-    /// The last address of this board itself: who answers there as the same node has the card that this one is a copy of.
+    /// This board's last address: a machine that answers there as the same node has the original of this card.
     pub address: Option<SocketAddr>,
     /// The board's key, by which the managers know it, in case `board.json` is damaged.
     pub board: String,
-    /// The last machine of the card, if that has a serial number or what stands in for one.
+    /// The card's last machine, if that has a serial number or a substitute for one.
     pub machine: String,
     /// Starts of the machine in which the card took part as this node, this one last; see `manager::copied_card`.
     pub starts: Vec<String>,
@@ -57,12 +58,12 @@ pub struct SavedMembership {
 }
 
 impl SavedMembership {
-    /// True if it holds a store, or held one that was damaged and is to have another.
+    /// True if the node holds a store, or is waiting to replace a damaged one.
     pub fn is_manager(&self) -> bool {
         self.raft_id.is_some() || self.lost.is_some()
     }
 
-    /// True if it came into its cluster by what its card says, and not by `docker swarm init` or `join`.
+    /// True if the board joined through its card's settings, not through `docker swarm init` or `join`.
     pub fn by_card(&self) -> bool {
         !["", model::DEFAULT_CLUSTER_NAME].contains(&self.cluster.as_str())
     }
@@ -125,7 +126,7 @@ impl Membership {
         let mut saved = self.get();
         change(&mut saved);
         if saved != *self.saved.borrow() {
-            // A card may take seconds for it, and there are two threads for all that is async.
+            // A write may take seconds, and the async runtime has only two threads.
             tokio::task::block_in_place(|| {
                 steps::take(&self.state, &[saved.written(FILE)?])?;
                 if saved.member {
@@ -138,7 +139,7 @@ impl Membership {
         Ok(())
     }
 
-    /// Reads it anew, after the disk has got another one.
+    /// Reloads the membership after it was replaced on disk.
     ///
     /// # Errors
     /// If it can't be read.
@@ -158,7 +159,7 @@ impl Membership {
             .context("preparing a new membership")
     }
 
-    /// Ends the membership. `left`: the board stays outside until a person says otherwise.
+    /// Ends the membership. With `left`, the board stays outside until a user asks otherwise.
     ///
     /// # Errors
     /// If the disk can't be written: the next start finishes what was begun.
@@ -190,13 +191,13 @@ fn end(ended: &SavedMembership) -> anyhow::Result<Vec<Step>> {
     Ok(steps)
 }
 
-/// Has the copy of a damaged `node.json` take its place. A board that is no member goes on without.
+/// Restores a damaged `node.json` from its copy. A board that is not a member continues without it.
 ///
 /// # Errors
-/// If a member has no copy: it can't know its node, and a new one would not get its containers.
+/// If a member has no copy: its node identity is unknown, and a new node would lose its containers.
 pub(super) fn repair(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<()> {
     let path = state.join(FILE);
-    // One that is missing may have been moved away by a person.
+    // A missing file may have been moved away by the user.
     if !path.exists() {
         return Ok(());
     }
@@ -219,7 +220,7 @@ pub(super) fn repair(state: &Path, repairs: &mut Vec<String>) -> anyhow::Result<
     Ok(())
 }
 
-/// Removes what a power cut left of a membership that had not begun, or had ended.
+/// Removes what a power cut left of an incomplete or ended membership.
 ///
 /// # Errors
 /// If the disk can't be used.

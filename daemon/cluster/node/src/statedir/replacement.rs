@@ -1,4 +1,4 @@
-//! A membership that takes the place of another one as a whole, while the board's tasks stay.
+//! Atomic replacement of one membership by another, while the board's tasks keep running.
 //!
 //! ```text
 //!  joining.part/   is being written: counts for nothing
@@ -14,10 +14,10 @@ use std::path::Path;
 const READY: &str = "joining";
 const PART: &str = "joining.part";
 
-/// Writes a membership beside the one that is there. It counts from the next [`settle`] on.
+/// Stages a membership beside the current one. It takes effect at the next [`settle`].
 ///
 /// # Errors
-/// If the disk can't be written: then it will not count.
+/// If the disk can't be written; the new membership is then discarded.
 pub fn write(state: &Path, saved: &SavedMembership, identity: &Identity) -> anyhow::Result<()> {
     steps::take(state, &[Step::Remove(PART.into())])?;
     identity.save(&state.join(PART), None)?;
@@ -26,7 +26,7 @@ pub fn write(state: &Path, saved: &SavedMembership, identity: &Identity) -> anyh
         Step::Move(PART.into(), READY.into()),
     ];
     steps::take(state, &written).inspect_err(|_| {
-        // The caller gets an error: then the next start must not take the new membership.
+        // The caller gets an error, so the next start must not use the new membership.
         if let Err(error) = steps::take(state, &[Step::Remove(READY.into())]) {
             tracing::error!(
                 error = format!("{error:#}"),
@@ -36,10 +36,10 @@ pub fn write(state: &Path, saved: &SavedMembership, identity: &Identity) -> anyh
     })
 }
 
-/// Puts a new membership that is whole in the place of the one that is there, if there is one.
+/// Moves a completely staged membership into place, if there is one.
 ///
 /// # Errors
-/// If the disk can't be used. It may be tried again.
+/// If the disk can't be used. Safe to retry.
 pub fn settle(state: &Path) -> anyhow::Result<()> {
     steps::take(state, &replacing(state))
 }
@@ -50,7 +50,7 @@ fn replacing(state: &Path) -> Vec<Step> {
     if state.join(PART).exists() {
         steps.push(Step::Remove(PART.into()));
     }
-    // It is moved last: without it, all has its place.
+    // This file is moved last: if it is gone, the move is complete.
     if state.join(ready).join(membership::FILE).exists() {
         steps.extend(["raft", "seal.key", "lock", copies::FOLDER].map(|name| Step::Remove(name.into())));
         if state.join(ready).join("tls").exists() {

@@ -1,12 +1,12 @@
-//! Memberships that were set aside: files that made this board a node, kept because giving it up may have been a mistake.
+//! Set-aside memberships: the files that made this board a node, kept in case leaving the cluster was a mistake.
 //!
 //! ```text
 //! state/set-aside/2026-12-21-copy/    board.json node.json tls/ raft/ agent/ … as they were
 //!                                 about.json  when, why, which node of which cluster
 //! state/set-aside/restore             the name of one that is to come back: done when the daemon starts
 //! ```
-//! Files are moved one by one. A power cut in the middle leaves a folder that ends in `.part`, or the file `restoring`; the next
-//! start finishes what was begun, before anything else is read.
+//! Files are moved one by one. A power cut in between leaves a folder ending in `.part`, or the file `restoring`; the next start
+//! finishes the move before anything else is read.
 
 mod about;
 mod listed;
@@ -28,11 +28,11 @@ const BOARD: &str = "board.json";
 const FOLDER: &str = "set-aside";
 const ABOUT: &str = "about.json";
 const PART: &str = ".part";
-/// Has the name of one that is to come back.
+/// Contains the name of the membership to restore.
 const RESTORE: &str = "set-aside/restore";
-/// The same once its place is free.
+/// The same, once the current membership is out of the way.
 const RESTORING: &str = "set-aside/restoring";
-/// So many are kept: a membership is small, but a manager's has the store.
+/// The number of memberships kept: most are small, but a manager's includes the store.
 pub const MAX_KEPT: usize = 5;
 
 /// Names of what makes a board a member of a cluster; images and volumes are no part of it.
@@ -44,7 +44,7 @@ fn all_parts() -> impl Iterator<Item = &'static str> {
 /// A membership that was set aside.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetAside {
-    /// The name by which it is brought back.
+    /// The name by which it is restored.
     pub name: String,
     /// Its `about.json`.
     pub about: SetAsideInfo,
@@ -94,10 +94,10 @@ pub fn write_copied(state: &Path, to: &Path, now: Timestamp) -> anyhow::Result<(
     )
 }
 
-/// Takes a membership that came from a backup, whole in a folder on the same disk, among those that are set aside. Its name.
+/// Adds a membership restored from a backup (a complete folder on the same disk) to the set-aside ones. Returns its name.
 ///
 /// # Errors
-/// If it is none, or the disk can't be written.
+/// If the folder is not a membership, or the disk can't be written.
 pub fn put_restored(state: &Path, from: &Path) -> anyhow::Result<String> {
     let about = std::fs::read(from.join(ABOUT)).context("the backup contains no cluster")?;
     let about: SetAsideInfo = serde_json::from_slice(&about).context("reading the cluster in the backup")?;
@@ -113,7 +113,7 @@ pub fn put_restored(state: &Path, from: &Path) -> anyhow::Result<String> {
     Ok(name)
 }
 
-/// Keeps a store for which nothing tells whose it is: it may be the last of its cluster.
+/// Sets aside a store of unknown ownership: it may be its cluster's last copy.
 ///
 /// # Errors
 /// If the disk can't be written.
@@ -124,7 +124,7 @@ pub fn put_unknown_store(state: &Path, now: Timestamp) -> anyhow::Result<()> {
     }
 }
 
-/// Finishes what was begun, and brings back what is to come back. Before anything else in the state folder is read.
+/// Finishes interrupted moves and performs a requested restore. Call before anything else reads the state folder.
 ///
 /// # Errors
 /// If the disk can't be used.
@@ -141,7 +141,7 @@ pub fn settle(state: &Path, now: Timestamp) -> anyhow::Result<()> {
     }
     if let Some(name) = read_name(state, RESTORE) {
         if state.join(FOLDER).join(&name).join(ABOUT).exists() {
-            // Trimmed afterwards: what is to come back may be the oldest.
+            // Trimmed afterwards, as the membership to restore may be the oldest.
             put_without_trimming(state, &about_now(state, Reason::Replaced, now))?;
             let (wanted, under_way) = (RESTORE.into(), RESTORING.into());
             steps::take(
@@ -188,7 +188,7 @@ pub fn list(state: &Path) -> anyhow::Result<Vec<SetAside>> {
     Ok(all)
 }
 
-/// Has one brought back when the daemon starts.
+/// Requests a restore at the daemon's next start.
 ///
 /// # Errors
 /// If there is none of this name, or the disk can't be written.
@@ -197,7 +197,7 @@ pub fn request_restore(state: &Path, name: &str) -> anyhow::Result<()> {
     steps::take(state, &[Step::Write(RESTORE.into(), name.into())])
 }
 
-/// Removes one for good, or a store of this name.
+/// Permanently removes a set-aside membership or store by name.
 ///
 /// # Errors
 /// If there is none of this name, or the disk can't be written.
@@ -239,7 +239,7 @@ fn known(state: &Path, name: &str) -> anyhow::Result<()> {
     }
 }
 
-/// The steps that move the membership into a folder whose name ends in `.part`, which it then loses.
+/// The steps that move the membership into a folder ending in `.part`, and then drop that suffix.
 fn steps_to_set_aside(state: &Path, part: &str) -> anyhow::Result<Vec<Step>> {
     let folder = Path::new(FOLDER).join(part);
     let about = std::fs::read(state.join(&folder).join(ABOUT)).ok();
@@ -247,7 +247,7 @@ fn steps_to_set_aside(state: &Path, part: &str) -> anyhow::Result<Vec<Step>> {
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())
         .unwrap_or_default();
     let mut steps = Vec::new();
-    // First: with the old key and nothing else, this board would be let in as the node that it must not be.
+    // Move the key first: with only the old key left, this board would be admitted as the node that it must no longer be.
     if !state.join(&folder).join(BOARD).exists() {
         match (about.reason.takes_key(), std::fs::read(state.join(BOARD))) {
             (true, _) => steps.push(Step::Move(BOARD.into(), folder.join(BOARD))),
@@ -284,7 +284,7 @@ fn steps_to_restore(name: &str) -> Vec<Step> {
     steps
 }
 
-/// Keeps no more than [`MAX_KEPT`]: the oldest goes, one that nobody had used first, and one with a store last.
+/// Keeps at most [`MAX_KEPT`] memberships. Removes the oldest, preferring unused ones and sparing those with a store.
 fn trim(state: &Path) -> anyhow::Result<()> {
     let mut all = list(state)?;
     while all.len() > MAX_KEPT {

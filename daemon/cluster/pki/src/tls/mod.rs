@@ -1,4 +1,4 @@
-//! TLS settings: version 1.3 only, certificates matched by who a node is, never by host names.
+//! TLS settings: version 1.3 only, with certificates matched by node identity, never by host name.
 //!
 //! - A member's server ([`server_config`]) asks for a certificate but does not insist: a peer without one is a
 //!   stranger, who may use the join service and nothing else. One that is shown must be of this cluster.
@@ -6,14 +6,13 @@
 //! - A joiner's client ([`bootstrap_client_config`]) shows none, and knows the cluster by its token's digest, or
 //!   not at all: then only a proof of the join key on the very channel ([`crate::proof()`]) makes trust.
 //!
-//! Sessions are never resumed: what a certificate says is read anew each time.
+//! Sessions are never resumed, so the certificate is verified on every connection.
 //!
-//! A server lets in a node that was removed, so that the node learns of it, and answers nothing else it asks: whoever
-//! serves asks [`Trust::barred`] at each request. A client never speaks to one.
+//! A server completes the handshake with a removed node, so that the node learns of its removal, and rejects its requests: servers
+//! check [`Trust::barred`] on each request. A client never connects to a removed node.
 //!
-//! A member whose certificate expired while it was off can still prove who it is, with its key. The server
-//! lets it in, and [`PeerCertificate::expired`] is true: that is good for one thing, asking for a new certificate. For
-//! everything else it is a stranger.
+//! A member whose certificate expired while it was off can still prove its identity with its key. The server accepts it, with
+//! [`PeerCertificate::expired`] true: it may only request a new certificate, and is otherwise unauthenticated.
 
 mod verify;
 
@@ -30,10 +29,10 @@ use crate::clock::Clock;
 use crate::names::{Names, Role};
 use crate::{Digest, Error, Identity};
 
-/// Says whether the node with this id is barred: removed from the cluster, but still in hold of a certificate.
+/// Returns whether a node is barred: removed from the cluster, but still holding a certificate.
 pub type Barred = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 
-/// Judges certificates, together with the root.
+/// The checks applied to certificates in addition to the root's signature.
 #[derive(Clone)]
 pub struct Trust {
     /// Asked at each handshake by clients, and at each request by servers.
@@ -91,8 +90,7 @@ pub struct Peer {
     pub cluster_id: String,
 }
 
-/// A member's certificate as its connection showed it. Connections last for months: whether it has expired is asked anew at
-/// each request, by the clock of that moment.
+/// A member's certificate as presented on its connection. Connections last for months, so expiry is checked on every request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerCertificate {
     /// The member.
@@ -120,8 +118,7 @@ impl PeerCertificate {
         })
     }
 
-    /// True if it has expired by that clock. Its member may have it renewed then, if the cluster still knows the node, and
-    /// nothing else.
+    /// True if the certificate has expired by that clock. Its member may then only renew it, if the cluster still knows the node.
     #[must_use]
     pub fn expired(&self, clock: &Clock) -> bool {
         clock.now() > self.not_after
@@ -139,7 +136,7 @@ pub fn expired_text(node: &str, not_after: Timestamp, now: Timestamp) -> String 
     )
 }
 
-/// A name for TLS connectors that want a server's. It says nothing: see [`Expected`].
+/// A placeholder for TLS connectors that require a server name. It is ignored: see [`Expected`].
 #[must_use]
 pub fn server_name() -> ServerName<'static> {
     // A constant that is a valid DNS name.
@@ -185,8 +182,8 @@ pub fn client_config(
     Ok(Arc::new(config))
 }
 
-/// Settings for a joiner, who shows no certificate. With a pin (a token's digest) only a manager of the cluster
-/// with that root is accepted. Without, anyone is, and nothing may be trusted or sent before the proof.
+/// Settings for a joiner, which has no certificate. With a pin (a token's digest), only a manager of the cluster with that root is
+/// accepted. Without one, any server is, so nothing may be trusted or sent before the proof.
 ///
 /// # Errors
 /// [`Error::Tls`].

@@ -1,4 +1,4 @@
-//! The two verifiers: who may connect, and whether a server is the one meant.
+//! Certificate verifiers for clients and for servers.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::clock::unix;
 use crate::names::{Names, Role};
 use crate::{Digest, Identity};
 
-/// A certificate is refused though a root vouches for it.
+/// The reason for rejecting a certificate despite a valid signature.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 enum Refusal {
     #[error("the certificate does not specify a node, a role and a cluster")]
@@ -62,7 +62,7 @@ enum Known {
     Nothing,
 }
 
-/// A client's judge of servers.
+/// The verifier of server certificates.
 #[derive(Debug)]
 pub(super) struct Servers {
     known: Known,
@@ -114,7 +114,7 @@ impl Servers {
                 let names = Names::of(leaf).ok_or(Refusal::NoNode)?;
                 refuse_expired(&names, now)?;
                 signed_by(leaf, others, &roots(root)?, now, &self.algorithms)?;
-                // Only managers sign, and whoever answers gets the token: a worker must not.
+                // The server receives the token, so it must be a manager; only managers sign anyway.
                 require_manager(names)
             }
             Known::Cluster {
@@ -125,7 +125,7 @@ impl Servers {
             } => {
                 let names = member(leaf, cluster_id)?;
                 if let Err(why) = refuse_expired(&names, now) {
-                    // Only the word of a real member counts.
+                    // Only trust a certificate that the root has signed.
                     signed_by(leaf, others, roots, unix(names.not_after), &self.algorithms)?;
                     (trust.on_expired)(why.to_string());
                     return Err(why.into());
@@ -214,7 +214,7 @@ impl ServerCertVerifier for Servers {
     }
 }
 
-/// A server's judge of clients.
+/// The verifier of client certificates.
 #[derive(Debug)]
 pub(super) struct Clients {
     chain: Arc<dyn ClientCertVerifier>,
@@ -251,9 +251,9 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        // A removed node is let in so that it learns of its removal, and for nothing else: servers ask `Trust::barred`.
+        // A removed node is accepted only so that it learns of its removal: servers check `Trust::barred`.
         let names = member(end_entity, &self.cluster_id)?;
-        // An expired certificate is judged by its last moment: `PeerCertificate::expired` says what that is good for.
+        // An expired certificate is verified as of its expiry time: `PeerCertificate::expired` explains what it may be used for.
         let at = if now.as_secs() > unix(names.not_after).as_secs() {
             unix(names.not_after)
         } else {

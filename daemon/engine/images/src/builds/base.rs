@@ -1,4 +1,5 @@
-//! Base images of builds, as BuildKit reads them: a manifest, a config, and plain layers. A layer whose archive was kept goes as that is.
+//! Base images of builds, in the form that BuildKit reads: a manifest, a config and uncompressed layers. A layer whose archive was kept
+//! is served unchanged.
 
 use super::{BuildContent, lock};
 use crate::config::ImageConfig;
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 /// Most bytes of one answer: BuildKit asks for a megabyte at most, or for a whole manifest.
 const MAX_ANSWER: u64 = 16 << 20;
-/// To wait for a thread, where many archives are made.
+/// The timeout for getting a thread while many archives are being reassembled.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A part of a base image.
@@ -48,8 +49,8 @@ pub(super) struct Reading {
     data: BoxStream<'static, Result<Bytes, Error>>,
 }
 
-/// The digest by which a build names an image with this id as its base. It is no digest of content: the manifest that BuildKit gets is
-/// only made when it asks for that, as all layers are measured for it.
+/// The digest by which a build refers to a base image with this ID. It is not a content digest: the manifest is only generated when
+/// BuildKit requests it, as that requires measuring all layers.
 pub fn base_digest(id: &str) -> String {
     digest_of(format!("base {id}").as_bytes())
 }
@@ -82,7 +83,7 @@ impl BuildContent {
         Ok((digest, size))
     }
 
-    /// The size of a part of the images that were offered; none if it is none.
+    /// The size of a part of an offered image; `None` if it is unknown.
     pub fn size(&self, digest: &str) -> Option<u64> {
         lock(&self.parts).get(digest).map(Part::size)
     }

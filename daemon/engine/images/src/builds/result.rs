@@ -1,4 +1,4 @@
-//! Images that were built: written part by part, and then given their names.
+//! Built images: written part by part, then tagged.
 
 use super::{BuildContent, lock};
 use crate::commit::parse_tag;
@@ -26,7 +26,7 @@ pub(super) struct KnownLayer {
 }
 
 impl BuildContent {
-    /// Passes a write on to containerd, in whose words it is; [`Code::AlreadyExists`](tonic::Code::AlreadyExists) for a layer that is here.
+    /// Forwards a write in containerd's protocol; [`Code::AlreadyExists`](tonic::Code::AlreadyExists) for a layer that is already here.
     ///
     /// # Errors
     /// containerd's, also for single answers.
@@ -182,7 +182,7 @@ impl BuildContent {
             let mut all = HashMap::new();
             let client = &self.images.client;
             for record in records::list(client).await? {
-                // Half an image, of a pull that was cut off, has no layers yet.
+                // A partial image from an interrupted pull has no layers yet.
                 let target = record.target.unwrap_or_default().digest;
                 for layer in records::layers(client, &target).await.unwrap_or_default() {
                     for digest in [layer.archive.digest().to_string(), layer.diff.clone()] {

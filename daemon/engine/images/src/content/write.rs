@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 /// Data of one message: below gRPC's limit of 4 MiB.
 const CHUNK_SIZE: usize = 1 << 20;
 
-/// The name of a write: ours alone, for two writers of one name would wait for each other.
+/// A unique name for a write: two writers with the same name would block each other.
 pub(super) fn reference(digest: &str) -> String {
     format!("bramble-{digest}")
 }
@@ -27,15 +27,15 @@ pub(super) fn reference(digest: &str) -> String {
 pub(crate) struct NewContent<'a> {
     pub digest: &'a str,
     pub size: u64,
-    /// The byte that its data begins with: earlier ones are there.
+    /// The offset at which the data starts; earlier bytes are already written.
     pub from: u64,
     pub labels: HashMap<String, String>,
 }
 
-/// Writes content as it comes. The part that is written stays if the data breaks off.
+/// Writes content as a stream. If the stream is interrupted, the part written so far is kept.
 ///
 /// # Errors
-/// [`Error::Fatal`] if the data is other content; others if it or containerd breaks off.
+/// [`Error::Fatal`] if the digest does not match; other errors if the stream or containerd fails.
 pub(crate) async fn write(
     client: &Client,
     content: NewContent<'_>,
@@ -48,7 +48,7 @@ pub(crate) async fn write(
     }
 }
 
-/// As [`write`], but false if the data is other content: containerd checks its digest.
+/// As [`write`], but false if the digest does not match.
 pub(crate) async fn write_checked(
     client: &Client,
     content: NewContent<'_>,
@@ -68,14 +68,15 @@ pub(crate) async fn write_checked(
             Err(status_error("content")(status))
         }
         _ => match sent {
-            // There was more than there should be.
+            // The data is longer than expected.
             Err(Error::Fatal(_)) => Ok(false),
             sent => sent.map(|_| true),
         },
     }
 }
 
-/// Writes content whose digest is not known before it is there: its digest, its size, and the media type of a layer that begins so.
+/// Writes content whose digest is not known in advance. Returns its digest, its size, and the layer media type detected from its first
+/// bytes.
 ///
 /// # Errors
 /// If the data or containerd breaks off.

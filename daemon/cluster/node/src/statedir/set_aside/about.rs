@@ -7,19 +7,19 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Reason {
-    /// The card is a copy of another board's, which is on.
+    /// The card is a clone of a running board's card.
     Copy,
     /// The managers removed the node.
     Removed,
-    /// Another membership was brought back in its place.
+    /// Another membership was restored in its place.
     Replaced,
-    /// Its certificate was gone, and so it was none any more.
+    /// Its certificate was missing.
     Unusable,
-    /// Nobody had used the cluster that this board had founded alone, and the other boards have another one.
+    /// This board's single-node cluster was unused, and the other boards have another cluster.
     Merged,
-    /// It came from a backup, and nobody is that node now.
+    /// It came from a backup, and no board has that node identity now.
     Backup,
-    /// Something that only newer releases know of.
+    /// A reason that only newer releases know.
     #[default]
     #[serde(other)]
     Other,
@@ -38,7 +38,7 @@ impl Reason {
         }
     }
 
-    /// An explanation for a person.
+    /// An explanation for the user.
     pub fn text(self) -> &'static str {
         match self {
             Self::Copy => "this card was a clone of the card in another running board",
@@ -71,6 +71,6 @@ pub struct SetAsideInfo {
     pub cluster: String,
     /// The node that the board was.
     pub node: String,
-    /// True if the board stays outside of clusters afterwards, until a person says otherwise.
+    /// True if the board then stays outside any cluster until a user asks otherwise.
     pub stays_out: bool,
 }

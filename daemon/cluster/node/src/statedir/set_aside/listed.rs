@@ -3,7 +3,7 @@
 use super::{MAX_KEPT, SetAside, StoreAside};
 use std::fmt::Write as _;
 
-/// For a person.
+/// Formats the list for the user.
 pub fn listed(all: &[SetAside], stores: &[StoreAside]) -> String {
     if all.is_empty() && stores.is_empty() {
         return "Nothing is set aside on this board.\n".to_owned();
@@ -23,7 +23,7 @@ pub fn listed(all: &[SetAside], stores: &[StoreAside]) -> String {
         let store = if *store { ", with a manager's store" } else { "" };
         let size = size.div_ceil(1 << 20);
         let (node, why) = (&about.node, about.reason.text());
-        // Writing into a text can't fail.
+        // Writing to a `String` can't fail.
         let _ = writeln!(
             text,
             "{name}   {size} MB   node {node} of {cluster}{store}\n    {why}"

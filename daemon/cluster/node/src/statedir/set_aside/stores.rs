@@ -1,13 +1,13 @@
-//! Stores that a manager has set aside while it stayed in its cluster. They are kept for whoever wants to know what happened, and none comes
-//! back: the other managers have gone on since, and a store of the past would contradict them.
+//! Stores that a manager has set aside while staying in its cluster. They are kept for diagnosis and are never restored: the other
+//! managers have moved on, and an old store would contradict them.
 
 use std::path::Path;
 
-/// One that was damaged, or whose file was gone.
+/// A store that was damaged, or whose file was missing.
 pub const DAMAGED: &str = "raft.damaged";
-/// One that was older than the manager's votes.
+/// A store that was older than the manager's votes.
 pub const SET_BACK: &str = "raft.set-back";
-/// One of a quorum without which another manager went on.
+/// A store from before another manager forced a new cluster.
 pub const SUPERSEDED: &str = "raft.superseded";
 
 /// A store that was set aside.
@@ -15,7 +15,7 @@ pub const SUPERSEDED: &str = "raft.superseded";
 pub struct StoreAside {
     /// The name of its folder in the state folder.
     pub name: &'static str,
-    /// An explanation for a person.
+    /// An explanation for the user.
     pub text: &'static str,
 }
 
@@ -36,7 +36,7 @@ const ALL: [StoreAside; 3] = [
     },
 ];
 
-/// Those that are there.
+/// The set-aside stores that exist.
 pub fn stores(state: &Path) -> Vec<StoreAside> {
     let is_there = |store: &StoreAside| state.join(store.name).exists();
     ALL.into_iter().filter(is_there).collect()
