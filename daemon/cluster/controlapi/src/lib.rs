@@ -36,6 +36,7 @@ pub mod nodes;
 pub mod operations;
 mod port_ranges;
 mod public_view;
+mod releases;
 mod request;
 pub mod secrets_configs;
 mod service_names;

@@ -28,7 +28,7 @@ pub fn update(
         ));
     }
     if spec.role == NodeRole::Manager && old.spec.role != NodeRole::Manager {
-        volumes::can_read(view, old)?;
+        crate::releases::can_read(view, old)?;
     }
     let mut node = (**old).clone();
     node.membership.by_hand |= spec.role != node.spec.role;

@@ -4,7 +4,6 @@ mod accept;
 mod lost;
 mod mounted;
 mod moves;
-mod releases;
 mod room;
 
 pub use accept::accept_outdated;
@@ -12,9 +11,9 @@ pub use lost::replace_lost;
 pub use mounted::add_mounted;
 pub(crate) use mounted::name_driver;
 pub use moves::{move_obstacle, move_to};
-pub(crate) use releases::can_read;
 pub use room::missing_copy;
 
+use crate::releases;
 use model::errdefs::Error;
 use model::{
     Hidden, MAX_VOLUMES, Meta, NodeId, ReplicatedVolume, ReplicatedVolumeSpec, Service, Task, Timestamp,
