@@ -2,17 +2,25 @@
 
 use model::Node;
 use model::errdefs::Error;
-use state::{Format, View};
+use state::{Format, Transaction, View};
 
-/// Refuses a first volume while a manager could not read it.
-pub(super) fn all_read(view: &View) -> Result<(), Error> {
-    match view.manager_before(Format::ReplicatedVolumes) {
+/// Refuses the first objects of a format while a manager could not read them. `what` names the objects, in the plural.
+pub(crate) fn all_read(view: &View, format: Format, what: &str) -> Result<(), Error> {
+    match view.manager_before(format) {
         None => Ok(()),
         Some(node) => Err(Error::precondition(format!(
-            "board {} is a manager and runs an older release, or has a new one on trial: replicated volumes need this release on all \
-             managers. Update it (bramble update), or make it a worker (docker node demote)",
+            "board {} is a manager and runs an older release, or has a new one on trial: {what} need this release on all managers. \
+             Update it (bramble update), or make it a worker (docker node demote)",
             name(node)
         ))),
+    }
+}
+
+/// Refuses any transaction that a manager could not read, so that a new kind of object needs no check of its own.
+pub(crate) fn check(view: &View, transaction: &Transaction) -> Result<(), Error> {
+    match transaction.format() {
+        Format::First => Ok(()),
+        format => all_read(view, format, "changes of this kind"),
     }
 }
 
@@ -32,5 +40,25 @@ fn name(node: &Node) -> &str {
     match node.description.hostname.as_str() {
         "" => node.id.as_str(),
         name => name,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{LocalVolume, NodeRole, Protocol, Secret};
+
+    #[test]
+    fn objects_that_a_manager_cannot_read_are_refused() {
+        for (protocol, is_accepted) in [(Protocol::V1, false), (Protocol::CURRENT, true)] {
+            let mut manager = Node::default();
+            (manager.spec.role, manager.description.protocol) = (NodeRole::Manager, Some(protocol));
+            let view = View::default()
+                .apply(1, Transaction::new().create(manager))
+                .unwrap();
+            assert!(check(&view, Transaction::new().create(Secret::default())).is_ok());
+            let checked = check(&view, Transaction::new().create(LocalVolume::default()));
+            assert_eq!(checked.is_ok(), is_accepted, "{checked:?}");
+        }
     }
 }

@@ -8,7 +8,8 @@ use crate::key_rotation::Keys;
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
 use crate::{
-    access, cluster, key_rotation, local_volumes, networks, nodes, operations, services, standalone, volumes,
+    access, cluster, key_rotation, local_volumes, networks, nodes, operations, releases, services,
+    standalone, volumes,
 };
 use model::errdefs::Error;
 use model::{
@@ -127,7 +128,8 @@ impl Request {
         now: Timestamp,
         rng: &mut impl Rng,
     ) -> Result<Transaction, Error> {
-        match self {
+        let commit_mode = self.commit_mode();
+        let transaction = match self {
             Self::UpdateCluster(version, spec, rotate) => cluster::update(view, version, *spec, rotate, now),
             Self::RotateKeys(keys) => key_rotation::rotate(view, keys, now),
             Self::RevokeAccess(id) => access::revoke(view, &id, now),
@@ -168,7 +170,11 @@ impl Request {
             Self::CancelOperation(id) => operations::cancel(view, reports, &id, now),
             Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
+        }?;
+        if commit_mode != CommitMode::MayStayUnstored {
+            releases::check(view, &transaction)?;
         }
+        Ok(transaction)
     }
 
     /// How the leader commits the request. The match has no wildcard, so that each new request has to choose.

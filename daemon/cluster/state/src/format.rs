@@ -31,8 +31,15 @@ impl Format {
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
-    pub fn from_byte(byte: u8) -> Option<Self> {
-        Self::ALL.into_iter().find(|format| *format as u8 == byte)
+    pub const fn from_byte(byte: u8) -> Option<Self> {
+        let mut rest = Self::ALL.as_slice();
+        while let [format, later @ ..] = rest {
+            if *format as u8 == byte {
+                return Some(*format);
+            }
+            rest = later;
+        }
+        None
     }
 
     /// True if the node can be a manager of a store in this format, also after a rollback of its system.

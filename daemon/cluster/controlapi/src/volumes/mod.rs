@@ -21,7 +21,7 @@ use model::{
 };
 use plan::Reports;
 use rand::Rng;
-use state::{Transaction, View};
+use state::{Format, Transaction, View};
 use std::sync::Arc;
 
 /// The number of removed volumes remembered for boards that were off. Such a board keeps its copies of any other volume until a user
@@ -55,7 +55,7 @@ pub fn create(
     if view.volumes().any(|volume| volume.spec.name == spec.name) {
         return Err(Error::exists(format!("volume {} already exists", spec.name)));
     }
-    releases::all_read(view)?;
+    releases::all_read(view, Format::ReplicatedVolumes, "replicated volumes")?;
     room::for_new(view, reports, &spec)?;
     let is_free = |number: &u16| !view.volumes().any(|volume| volume.number == *number);
     // Pick a random free number, not the lowest: boards may keep a removed volume's device for another minute.
