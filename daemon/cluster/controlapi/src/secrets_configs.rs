@@ -10,13 +10,14 @@ use model::{
     Config, ConfigId, ConfigSpec, ContainerSpec, Driver, Labels, Meta, Secret, SecretId, SecretSpec, Service,
     Timestamp, Version,
 };
-use state::{Transaction, View};
+use state::{Kind, Transaction, View};
+use std::borrow::Borrow;
 
 /// Swarm's limit of a name.
 const NAME_LENGTH: usize = 64;
 
 /// A secret or a config.
-pub trait SecretOrConfig: Clone + Into<state::Object> + 'static {
+pub trait SecretOrConfig: Kind<Id: Borrow<str>> + 'static {
     /// `secret` or `config`.
     const KIND: &'static str;
     /// Largest payload, in bytes (swarmkit's).
@@ -26,12 +27,6 @@ pub trait SecretOrConfig: Clone + Into<state::Object> + 'static {
 
     /// A new one.
     fn make(id: String, meta: Meta, spec: Self::Spec) -> Self;
-    /// All that there are.
-    fn all(view: &View) -> impl Iterator<Item = &Self>;
-    /// Its identifier.
-    fn id(&self) -> &str;
-    /// Its version and times.
-    fn meta(&mut self) -> &mut Meta;
     /// The spec that the user sent.
     fn spec(&self) -> &Self::Spec;
     /// Its labels, to be changed.
@@ -59,15 +54,6 @@ impl SecretOrConfig for Secret {
     fn make(id: String, meta: Meta, spec: SecretSpec) -> Self {
         let id = SecretId::from(id);
         Self { id, meta, spec }
-    }
-    fn all(view: &View) -> impl Iterator<Item = &Self> {
-        view.secrets().map(AsRef::as_ref)
-    }
-    fn id(&self) -> &str {
-        self.id.as_str()
-    }
-    fn meta(&mut self) -> &mut Meta {
-        &mut self.meta
     }
     fn spec(&self) -> &SecretSpec {
         &self.spec
@@ -101,15 +87,6 @@ impl SecretOrConfig for Config {
     fn make(id: String, meta: Meta, spec: ConfigSpec) -> Self {
         let id = ConfigId::from(id);
         Self { id, meta, spec }
-    }
-    fn all(view: &View) -> impl Iterator<Item = &Self> {
-        view.configs().map(AsRef::as_ref)
-    }
-    fn id(&self) -> &str {
-        self.id.as_str()
-    }
-    fn meta(&mut self) -> &mut Meta {
-        &mut self.meta
     }
     fn spec(&self) -> &ConfigSpec {
         &self.spec
@@ -162,9 +139,8 @@ impl<Spec> Edit<Spec> {
 }
 
 fn find<'a, D: SecretOrConfig>(view: &'a View, id: &str) -> Result<&'a D, Error> {
-    D::all(view)
-        .find(|found| found.id() == id)
-        .ok_or_else(|| Error::not_found(format!("{} {id}", D::KIND)))
+    let found = D::table(view).get(id).map(AsRef::as_ref);
+    found.ok_or_else(|| Error::not_found(format!("{} {id}", D::KIND)))
 }
 
 /// Creates a secret or config with this ID. A no-op if it exists: an earlier leader created it but could not reply.
@@ -182,7 +158,10 @@ pub fn create<D: SecretOrConfig>(
     }
     let fields = D::fields(&spec);
     validate::<D>(&fields)?;
-    if D::all(view).any(|other| D::fields(other.spec()).name == fields.name) {
+    if D::table(view)
+        .values()
+        .any(|other| D::fields(other.spec()).name == fields.name)
+    {
         return Err(Error::exists(format!(
             "{} {} already exists",
             D::KIND,
@@ -249,7 +228,7 @@ pub fn update<D: SecretOrConfig>(
     now: Timestamp,
 ) -> Result<Transaction, Error> {
     let mut changed = find::<D>(view, id)?.clone();
-    if changed.meta().version != version {
+    if changed.meta_mut().version != version {
         return Err(Error::out_of_sequence());
     }
     let (old, new) = (D::fields(changed.spec()), D::fields(spec));
@@ -262,7 +241,7 @@ pub fn update<D: SecretOrConfig>(
     }
     let labels = new.labels.clone();
     *changed.labels() = labels;
-    changed.meta().updated_at = now;
+    changed.meta_mut().updated_at = now;
     let mut transaction = Transaction::new();
     transaction.update(changed);
     Ok(transaction)
