@@ -25,6 +25,7 @@ pub mod cluster;
 mod cluster_view;
 pub mod conditions;
 pub mod container_spec;
+pub mod events;
 pub mod founding;
 pub mod key_rotation;
 pub mod local_volumes;

@@ -94,7 +94,7 @@ impl Sizes {
         }
         self.index = view.index();
         let before = std::mem::take(&mut self.objects);
-        view.for_each_named(|key, version, measure| {
+        view.for_each_named(|key, _, version, measure| {
             let known = before.get(&key).filter(|(at, _)| *at == version.index);
             let size = known.map_or_else(measure, |(_, size)| *size);
             self.objects.insert(key, (version.index, size));

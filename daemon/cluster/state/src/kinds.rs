@@ -84,6 +84,8 @@ macro_rules! kinds {
                 }
             }
 
+            const _: () = assert!(Format::from_byte(Format::$format as u8).is_some(), "add the format to Format::ALL");
+
             impl From<$object> for Object {
                 fn from(object: $object) -> Self {
                     Self::$variant(Box::new(object))
@@ -130,6 +132,22 @@ macro_rules! kinds {
                 match self {
                     Self::Cluster => Format::First,
                     $(Self::$variant(_) => Format::$format,)*
+                }
+            }
+
+            /// The kind's name in messages and events.
+            pub fn noun(&self) -> &'static str {
+                match self {
+                    Self::Cluster => "cluster",
+                    $(Self::$variant(_) => $noun,)*
+                }
+            }
+
+            /// The object's id; empty for the cluster.
+            pub fn id(&self) -> &str {
+                match self {
+                    Self::Cluster => "",
+                    $(Self::$variant(id) => id.as_str(),)*
                 }
             }
 
@@ -183,12 +201,11 @@ macro_rules! kinds {
                 used.into_iter().flatten().max().unwrap_or_default()
             }
 
-            /// Visits the objects that users create by name, each with its version and a function that measures its size in bytes.
-            pub fn for_each_named(&self, mut visit: impl FnMut(Key, Version, &dyn Fn() -> usize)) {
+            /// Visits the objects that users create by name, each with its name, its version and a function that measures its size in bytes.
+            pub fn for_each_named(&self, mut visit: impl FnMut(Key, &str, Version, &dyn Fn() -> usize)) {
                 $($(
-                    let _ = stringify!($($name).+);
                     for (id, object) in &self.tables.$all {
-                        visit(Key::$variant(id.clone()), object.meta.version, &|| crate::size(object));
+                        visit(Key::$variant(id.clone()), &object.$($name).+, object.meta.version, &|| crate::size(object));
                     }
                 )?)*
             }

@@ -29,7 +29,7 @@ impl Removed {
 
     /// Notes what one view has and a later one lacks.
     pub fn note_difference(&self, before: &View, after: &View) {
-        before.for_each_named(|key, _, _| {
+        before.for_each_named(|key, _, _, _| {
             if after.version(&key).is_none() {
                 self.note(key);
             }

@@ -4,10 +4,10 @@
 //! has an answer, also from a new leader.
 
 use crate::Backend;
+use controlapi::events::{differences, snapshot};
 use exec::events::EventLog;
 use manager::Manager;
 use pki::Clock;
-use server::events::differences::{self, Objects};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,48 +40,17 @@ pub async fn follow(backend: Arc<Backend>) {
 /// Looks whenever something changed; ends with the store.
 async fn note_changes(log: &EventLog, manager: &Manager, clock: &Clock) {
     let (mut views, mut reports) = (manager.store().watch(), manager.reported());
-    let mut known = look(manager);
+    let mut known = snapshot(&manager.seen());
     loop {
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = reports.changed() => if changed.is_err() { return },
         }
-        let seen = look(manager);
-        for event in differences::differences(&known, &seen, clock.now()) {
+        let seen = snapshot(&manager.seen());
+        for event in differences(&known, &seen, clock.now()) {
             log.publish(event);
         }
         known = seen;
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
-}
-
-/// The cluster as this manager knows it now.
-fn look(manager: &Manager) -> Objects {
-    let seen = manager.seen();
-    let view = &seen.view;
-    let mut objects = Objects::new();
-    objects.extend(
-        view.services()
-            // Events of standalone containers come from their boards.
-            .filter(|one| one.standalone.is_none())
-            .map(|one| (("service", one.id.to_string()), differences::service(one))),
-    );
-    objects.extend(
-        view.nodes()
-            .map(|one| (("node", one.id.to_string()), differences::node(&seen.node(one)))),
-    );
-    let mut add = |kind, id: &dyn ToString, name: &str, version| {
-        objects.insert((kind, id.to_string()), differences::named(name, version));
-    };
-    for one in view.secrets() {
-        add("secret", &one.id, &one.spec.name, one.meta.version.index);
-    }
-    for one in view.configs() {
-        add("config", &one.id, &one.spec.name, one.meta.version.index);
-    }
-    for one in view.networks() {
-        // Without its version: addresses that boards and tasks get in it are no events.
-        add("network", &one.id, &one.spec.name, 0);
-    }
-    objects
 }

@@ -4,7 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod compressed;
 pub(crate) mod container;
 pub(crate) mod container_sizes;
-pub mod events;
+mod events;
 pub(crate) mod fallback;
 pub(crate) mod hardware;
 pub(crate) mod images;

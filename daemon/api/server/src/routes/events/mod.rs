@@ -1,7 +1,6 @@
 //! `/events`: those of the cluster, of this board's containers and images, and of the standalone containers of other boards, a line of
 //! JSON each.
 
-pub mod differences;
 mod others;
 
 use crate::http::json_lines::lines;

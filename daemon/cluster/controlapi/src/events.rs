@@ -1,7 +1,9 @@
-//! Events of the cluster, as differences between two looks at it. Pure.
+//! Events of the cluster, derived from the difference between two snapshots.
 
+use crate::ClusterView;
 use model::{Event, Node, Service, Timestamp};
 use serde::Serialize;
+use state::Key;
 use std::collections::BTreeMap;
 
 /// An object as events tell of it.
@@ -16,8 +18,32 @@ pub struct ObjectFacts {
 /// All objects that events tell of, by kind and id.
 pub type Objects = BTreeMap<(&'static str, String), ObjectFacts>;
 
+/// Takes a snapshot. Every kind whose objects users create by name has events, unless it is excluded here.
+pub fn snapshot(cluster: &ClusterView) -> Objects {
+    let mut objects = Objects::new();
+    cluster.view.for_each_named(|key, name, version, _| {
+        let facts = match &key {
+            // The events of standalone containers and of volumes come from their boards.
+            Key::Service(id) => cluster
+                .view
+                .service(id)
+                .filter(|one| one.standalone.is_none())
+                .map(|one| service(one)),
+            Key::Volume(_) => None,
+            // A network's version changes with every address that is allocated in it.
+            Key::Network(_) => Some(named(name, 0)),
+            _ => Some(named(name, version.index)),
+        };
+        objects.extend(facts.map(|facts| ((key.noun(), key.id().to_owned()), facts)));
+    });
+    for one in cluster.view.nodes() {
+        objects.insert(("node", one.id.to_string()), node(&cluster.node(one)));
+    }
+    objects
+}
+
 /// An object of which only its name is shown.
-pub fn named(name: &str, version: u64) -> ObjectFacts {
+fn named(name: &str, version: u64) -> ObjectFacts {
     ObjectFacts {
         version,
         name: name.to_owned(),
@@ -26,7 +52,7 @@ pub fn named(name: &str, version: u64) -> ObjectFacts {
 }
 
 /// A service.
-pub fn service(service: &Service) -> ObjectFacts {
+fn service(service: &Service) -> ObjectFacts {
     let mut seen = named(&service.spec.name, service.meta.version.index);
     let container = service.spec.task_template.container_spec.as_ref();
     let facts = [
@@ -51,7 +77,7 @@ pub fn service(service: &Service) -> ObjectFacts {
 }
 
 /// A node, as the leader sees it.
-pub fn node(node: &Node) -> ObjectFacts {
+fn node(node: &Node) -> ObjectFacts {
     let mut seen = named(&node.description.hostname, node.meta.version.index);
     let manager = node.manager_status.as_ref();
     let facts = [
@@ -140,6 +166,26 @@ mod tests {
                 format!("{} {} ({})", event.kind, event.action, attributes.join(", "))
             })
             .collect()
+    }
+
+    #[test]
+    fn named_objects_have_events_except_containers_and_volumes() {
+        let mut objects = state::Transaction::new();
+        objects
+            .create(model::Secret::default())
+            .create(model::Config::default());
+        objects
+            .create(model::Network::default())
+            .create(model::ReplicatedVolume::default());
+        objects.create(Service {
+            standalone: Some(Default::default()),
+            ..Service::default()
+        });
+        let mut cluster = ClusterView::default();
+        let before = snapshot(&cluster);
+        cluster.view = cluster.view.apply(1, &objects).unwrap();
+        let expected = ["config", "network", "secret"].map(|kind| format!("{kind} create (name=)"));
+        assert_eq!(events(&before, &snapshot(&cluster)), expected);
     }
 
     #[test]
