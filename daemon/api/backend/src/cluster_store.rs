@@ -7,7 +7,7 @@ use containers::{Cluster, ClusterContainer, matches};
 use controlapi::services::ServiceRequest;
 use controlapi::{PublicView, Request};
 use manager::ClusterView;
-use model::{Node, NodeId, ServiceId, ServiceSpec, Standalone, Task, VolumeDriver, container_id};
+use model::{Node, NodeId, ServiceId, Task, VolumeDriver, container_id};
 use server::Error;
 use server::peers::{Target, calls};
 use std::collections::HashMap;
@@ -43,25 +43,6 @@ fn containers_in(seen: &ClusterView, me: &str, wanted: Option<&str>) -> Vec<Clus
     seen.view.services().filter_map(|service| one(service)).collect()
 }
 
-impl Backend {
-    async fn known_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>> {
-        if self.is_worker() {
-            let call = calls::standalone_containers(wanted);
-            let mut known = self.peers().call(Target::Leader, call).await.ok()?;
-            for one in &mut known {
-                one.here = one.node.id.as_str() == self.node.identity.borrow().node_id();
-            }
-            return Some(known);
-        }
-        let seen = self.manager().ok()?.seen();
-        Some(containers_in(
-            &seen,
-            self.node.identity.borrow().node_id(),
-            wanted,
-        ))
-    }
-}
-
 #[async_trait]
 impl Cluster for Backend {
     async fn view(&self) -> Result<PublicView, Error> {
@@ -80,12 +61,21 @@ impl Cluster for Backend {
         self.manager()?.submit(request).await
     }
 
-    async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
-        self.known_containers(None).await
-    }
-
-    async fn matching_containers(&self, wanted: &str) -> Option<Vec<ClusterContainer>> {
-        self.known_containers(Some(wanted)).await
+    async fn standalone_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>> {
+        if self.is_worker() {
+            let call = calls::standalone_containers(wanted);
+            let mut known = self.peers().call(Target::Leader, call).await.ok()?;
+            for one in &mut known {
+                one.here = one.node.id.as_str() == self.node.identity.borrow().node_id();
+            }
+            return Some(known);
+        }
+        let seen = self.manager().ok()?.seen();
+        Some(containers_in(
+            &seen,
+            self.node.identity.borrow().node_id(),
+            wanted,
+        ))
     }
 
     fn asks_leader(&self) -> bool {
@@ -108,20 +98,8 @@ impl Cluster for Backend {
         let _ = tokio::time::timeout(MAX_LAG, known).await;
     }
 
-    async fn create_container(
-        &self,
-        service: Option<ServiceId>,
-        spec: ServiceSpec,
-        standalone: Standalone,
-        node: Option<&str>,
-    ) -> Result<Task, Error> {
-        let asked = ServiceRequest {
-            standalone: Some(standalone),
-            node: node.map(Into::into),
-            id: service,
-            ..spec.into()
-        };
-        self.manager()?.create_container(asked).await
+    async fn create_container(&self, container: ServiceRequest) -> Result<Task, Error> {
+        self.manager()?.create_container(container).await
     }
 
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error> {
@@ -149,6 +127,8 @@ impl Cluster for Backend {
     }
 
     async fn usual_volume_driver(&self) -> VolumeDriver {
-        self.driver_of_new_volumes()
+        let seen = self.manager().ok().map(|manager| manager.seen());
+        let cluster = seen.as_ref().and_then(|seen| seen.view.cluster());
+        cluster.map_or(VolumeDriver::Local, |cluster| VolumeDriver::usual(&cluster.spec))
     }
 }

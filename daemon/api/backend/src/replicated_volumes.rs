@@ -4,7 +4,7 @@ use super::Backend;
 use super::leader::NoManager;
 use containers::volumes::ReplicatedVolumeState;
 use manager::ClusterView;
-use model::{ReplicatedVolume, VolumeDriver};
+use model::ReplicatedVolume;
 use server::peers::{Target, calls};
 use std::collections::BTreeSet;
 
@@ -90,12 +90,5 @@ impl Backend {
                 None
             }
         }
-    }
-
-    /// The driver of volumes for which none is named.
-    pub(super) fn driver_of_new_volumes(&self) -> VolumeDriver {
-        let seen = self.manager().ok().map(|manager| manager.seen());
-        let cluster = seen.as_ref().and_then(|seen| seen.view.cluster());
-        cluster.map_or(VolumeDriver::Local, |cluster| VolumeDriver::usual(&cluster.spec))
     }
 }

@@ -233,7 +233,7 @@ impl Inner {
 
     /// The progress of BuildKit's start, which begins with pulling its image. None while it has no container.
     async fn start_progress(&self) -> Option<String> {
-        let Some(known) = self.backend.standalone_containers().await else {
+        let Some(known) = self.backend.standalone_containers(None).await else {
             // Workers don't know.
             return Some(STARTING.to_owned());
         };

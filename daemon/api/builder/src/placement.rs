@@ -29,7 +29,10 @@ impl Excluded {
             for name in container::names() {
                 let unknown =
                     || Error::Unavailable("can't locate BuildKit: the leader does not answer".to_owned());
-                let found = backend.matching_containers(&name).await.ok_or_else(unknown)?;
+                let found = backend
+                    .standalone_containers(Some(&name))
+                    .await
+                    .ok_or_else(unknown)?;
                 containers.extend(found.iter().map(|one| (one.task.name(), one.node.id.clone())));
             }
         }

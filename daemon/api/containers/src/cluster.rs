@@ -3,8 +3,9 @@
 use crate::volumes::ReplicatedVolumeState;
 use crate::{BoardContainer, Containers, Error};
 use async_trait::async_trait;
+use controlapi::services::ServiceRequest;
 use controlapi::{PublicView, Request};
-use model::{Node, ServiceId, ServiceSpec, Standalone, Task, VolumeDriver};
+use model::{Node, ServiceId, Standalone, Task, VolumeDriver};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -33,40 +34,28 @@ pub trait Cluster: Send + Sync + 'static {
     /// Changes the cluster. Only the leader accepts requests.
     async fn submit(&self, request: Request) -> Result<(), Error>;
 
-    /// All standalone containers that have a board, as this manager's own store has them, or as the leader tells a worker. None on a
-    /// board that does not answer for the cluster.
-    async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>>;
-    /// Those of them that `wanted` may stand for (see [`matches`]): most questions are about one container of perhaps a thousand.
-    async fn matching_containers(&self, wanted: &str) -> Option<Vec<ClusterContainer>> {
-        let mut all = self.standalone_containers().await?;
-        all.retain(|one| matches(wanted, &one.id, &one.task.name()));
-        Some(all)
-    }
-    /// True of a worker: it has no store, so that each question about containers goes to the leader.
-    fn asks_leader(&self) -> bool;
-    /// Waits a moment until this manager's own store has a container that the leader has created.
-    async fn wait_for_container(&self, id: &str);
-    /// All nodes, as this manager's own store has them, or as the leader tells a worker.
-    async fn members(&self) -> Result<Vec<Node>, Error>;
-    /// True if a node is this very board.
-    fn is_me(&self, node: &Node) -> bool;
-    /// All replicated volumes, as the leader knows them, or this manager while there is no leader.
-    async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState>;
-    /// Which boards have which local volumes and folders, as far as that is known here.
-    async fn local_volumes(&self) -> Vec<model::LocalVolume>;
-    /// The driver of volumes for which none is named.
-    async fn usual_volume_driver(&self) -> VolumeDriver;
-    /// Creates a container and waits until its board has it ready to start. Its service gets the id `service`, if there is one. With
-    /// `node`, only that board will do, for it has what is mounted.
-    async fn create_container(
-        &self,
-        service: Option<ServiceId>,
-        spec: ServiceSpec,
-        standalone: Standalone,
-        node: Option<&str>,
-    ) -> Result<Task, Error>;
-    /// Removes what there is of containers that other leaders had begun to create, with their anonymous volumes.
+    /// Creates a container, and waits until its board is ready to start it. Only the leader does.
+    async fn create_container(&self, container: ServiceRequest) -> Result<Task, Error>;
+    /// Removes containers that earlier leaders began to create, with their anonymous volumes. Only the leader does.
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error>;
+
+    /// True on a worker. A manager answers the methods below from its own store, which may lag behind; a worker asks the leader.
+    fn asks_leader(&self) -> bool;
+    /// The standalone containers that have a board; none if this board can't answer for the cluster. With `wanted`, the list may omit
+    /// containers for which [`matches`] is false: most requests are about one container among many.
+    async fn standalone_containers(&self, wanted: Option<&str>) -> Option<Vec<ClusterContainer>>;
+    /// Waits briefly until this manager's own store has a container that the leader created.
+    async fn wait_for_container(&self, id: &str);
+    /// All nodes.
+    async fn members(&self) -> Result<Vec<Node>, Error>;
+    /// True if the node is this board.
+    fn is_me(&self, node: &Node) -> bool;
+    /// All replicated volumes, with their reports if a leader answers.
+    async fn replicated_volumes(&self) -> Vec<ReplicatedVolumeState>;
+    /// The locations of all local volumes and folders.
+    async fn local_volumes(&self) -> Vec<model::LocalVolume>;
+    /// The default driver of volumes.
+    async fn usual_volume_driver(&self) -> VolumeDriver;
 }
 
 impl Containers {
@@ -76,7 +65,7 @@ impl Containers {
     /// # Errors
     /// 400 if there are several.
     pub async fn find(&self, wanted: &str) -> Result<Option<ClusterContainer>, Error> {
-        let known = self.cluster.matching_containers(wanted).await;
+        let known = self.cluster.standalone_containers(Some(wanted)).await;
         find(known.unwrap_or_default(), wanted)
     }
 
@@ -86,7 +75,7 @@ impl Containers {
             return None;
         }
         let name = name.strip_prefix('/').unwrap_or(name);
-        let mut known = self.cluster.matching_containers(name).await?.into_iter();
+        let mut known = self.cluster.standalone_containers(Some(name)).await?.into_iter();
         known
             .find(|container| container.task.name() == name)
             .map(|container| container.id)
@@ -108,7 +97,7 @@ impl Containers {
 
     /// All standalone containers; none on a board that does not answer for the cluster.
     pub async fn list(&self) -> Option<Vec<ClusterContainer>> {
-        self.cluster.standalone_containers().await
+        self.cluster.standalone_containers(None).await
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::volumes::{NewVolume, ReplicatedVolumeState};
 use crate::{Board, BoardContainer, BoardImage, Boards, Cluster, ClusterContainer, Containers, Error};
 use async_trait::async_trait;
+use controlapi::services::ServiceRequest;
 use controlapi::{ClusterView, ContainerChange, PublicView, Request};
 use model::{
     Hidden, LocalState, Node, NodeState, Platform, ServiceId, ServiceSpec, Standalone, Task, Volume,
@@ -114,7 +115,7 @@ impl Cluster for Fake {
         }
         Ok(())
     }
-    async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
+    async fn standalone_containers(&self, _: Option<&str>) -> Option<Vec<ClusterContainer>> {
         let standalone = Standalone {
             edition: *self.changes.0.lock().unwrap(),
             ..Standalone::default()
@@ -155,20 +156,14 @@ impl Cluster for Fake {
     async fn usual_volume_driver(&self) -> VolumeDriver {
         VolumeDriver::Local
     }
-    async fn create_container(
-        &self,
-        service: Option<ServiceId>,
-        spec: ServiceSpec,
-        _: Standalone,
-        node: Option<&str>,
-    ) -> Result<Task, Error> {
-        if let Some(service) = service {
+    async fn create_container(&self, container: ServiceRequest) -> Result<Task, Error> {
+        if let Some(service) = container.id {
             self.note(&format!("create {service}"));
         }
         if std::mem::take(&mut *self.refuses_name.lock().unwrap()) {
             return Err(Error::Conflict("the name is taken".to_owned()));
         }
-        *self.created.lock().unwrap() = Some((spec, node.map(str::to_owned)));
+        *self.created.lock().unwrap() = Some((container.spec, container.node.map(|node| node.to_string())));
         Ok(Task::default())
     }
     async fn discard_containers(&self, services: &[ServiceId]) -> Result<(), Error> {

@@ -27,6 +27,7 @@ pub use warnings::log as log_warnings;
 pub(crate) use warnings::usage as usage_warnings;
 
 use crate::{BoardImage, Containers, Error};
+use controlapi::services::ServiceRequest;
 use model::{CreateRequest, Hidden, Platform, ServiceId};
 use new_container::NewContainer;
 use serde::{Deserialize, Serialize};
@@ -122,9 +123,12 @@ impl Containers {
         self.choose_image(&mut new, &image, create.asked.as_ref(), auth)
             .await?;
         let begin = || {
-            let (spec, standalone) = (new.spec.clone(), new.standalone.clone());
-            self.cluster
-                .create_container(service.clone(), spec, standalone, node)
+            self.cluster.create_container(ServiceRequest {
+                id: service.clone(),
+                standalone: Some(new.standalone.clone()),
+                node: node.map(Into::into),
+                ..new.spec.clone().into()
+            })
         };
         let mut created = begin().await;
         let failed = created.as_ref().err().map(Error::kind);

@@ -36,14 +36,16 @@ impl LocalContainers {
             return Ok(container);
         }
         let container = self.find(wanted).await?;
-        Err(match self.cluster.cluster.matching_containers(wanted).await {
-            _ if !container.task.is_standalone() => of_task(&container, done),
-            // It is about to go.
-            Some(_) => Error::NotFound(format!("No such container: {wanted}")),
-            None => Error::Unavailable(format!(
-                "container {wanted} can't be {done} by this board, which is not a manager: send the command to a manager"
-            )),
-        })
+        Err(
+            match self.cluster.cluster.standalone_containers(Some(wanted)).await {
+                _ if !container.task.is_standalone() => of_task(&container, done),
+                // It is about to go.
+                Some(_) => Error::NotFound(format!("No such container: {wanted}")),
+                None => Error::Unavailable(format!(
+                    "container {wanted} can't be {done} by this board, which is not a manager: send the command to a manager"
+                )),
+            },
+        )
     }
 }
 

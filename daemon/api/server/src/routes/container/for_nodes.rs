@@ -12,10 +12,7 @@ use std::sync::Arc;
 
 /// Answers [`crate::peers::calls::standalone_containers`].
 pub(super) async fn list(State(state): State<ApiState>, query: Query) -> JsonList<ClusterContainer> {
-    let known = match query.text("container") {
-        Some(wanted) => state.backend.matching_containers(wanted).await,
-        None => state.backend.standalone_containers().await,
-    };
+    let known = state.backend.standalone_containers(query.text("container")).await;
     let (mut all, mut nodes) = (known.unwrap_or_default(), HashMap::new());
     for container in &mut all {
         // Large, and of no use for finding a container: its board comes with each, and may have a thousand volumes.

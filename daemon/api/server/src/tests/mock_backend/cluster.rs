@@ -6,6 +6,7 @@ use crate::{Error, Place};
 use async_trait::async_trait;
 use containers::ClusterContainer;
 use containers::volumes::ReplicatedVolumeState;
+use controlapi::services::ServiceRequest;
 use controlapi::{PublicView, Request};
 use model::*;
 
@@ -55,7 +56,7 @@ impl containers::Cluster for MockBackend {
         }
         self.store.submit(&request)
     }
-    async fn standalone_containers(&self) -> Option<Vec<ClusterContainer>> {
+    async fn standalone_containers(&self, _: Option<&str>) -> Option<Vec<ClusterContainer>> {
         if self.worker && matches!(*self.place.lock().unwrap(), Some(Place::Nobody(_))) {
             return None;
         }
@@ -77,17 +78,11 @@ impl containers::Cluster for MockBackend {
         self.worker
     }
     async fn wait_for_container(&self, _: &str) {}
-    async fn create_container(
-        &self,
-        _: Option<ServiceId>,
-        spec: ServiceSpec,
-        standalone: Standalone,
-        _: Option<&str>,
-    ) -> Result<Task, Error> {
-        *self.runtime.made.lock().unwrap() = Some((spec.clone(), standalone));
+    async fn create_container(&self, container: ServiceRequest) -> Result<Task, Error> {
+        *self.runtime.made.lock().unwrap() = Some((container.spec.clone(), container.standalone.unwrap()));
         let mut task = one_task();
         task.status.container_status = Some(ContainerStatus {
-            container_id: Some(format!("made {}", spec.name)),
+            container_id: Some(format!("made {}", container.spec.name)),
             ..ContainerStatus::default()
         });
         Ok(task)
