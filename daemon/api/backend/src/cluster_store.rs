@@ -1,4 +1,4 @@
-//! The managers' store, as the cluster's containers need it.
+//! The Engine API's access to the managers' store.
 
 use super::Backend;
 use async_trait::async_trait;
@@ -14,10 +14,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The time that a manager may be behind the leader for those who ask it.
+/// How long a request waits for this manager to catch up with the leader.
 const MAX_LAG: Duration = Duration::from_secs(2);
 
-/// Standalone containers that have a board; only those that `wanted` may stand for, if it is there.
+/// The standalone containers that have a board and, if given, match `wanted`.
 fn containers_in(seen: &ClusterView, me: &str, wanted: Option<&str>) -> Vec<ClusterContainer> {
     let mut nodes: HashMap<NodeId, Arc<Node>> = HashMap::new();
     let mut one = |service: &model::Service| {
@@ -94,7 +94,7 @@ impl Cluster for Backend {
                 .filter(|task| task.is_standalone() && task.meta.version.index > before);
             tasks.any(|task| container_id(&task.id) == id)
         });
-        // After that a client gets 404 for it, and may ask again.
+        // After the timeout the client may get a 404, and can retry.
         let _ = tokio::time::timeout(MAX_LAG, known).await;
     }
 

@@ -46,39 +46,39 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use worker::CachedClusterInfo;
 
-/// Events of the cluster that are kept.
+/// The number of cluster events that are retained.
 const MAX_EVENTS: usize = 1_000;
 
 /// Answers the API.
 pub struct Backend {
-    /// Itself, for work that goes on after its answer has begun.
+    /// For tasks that outlive the start of a response.
     this: std::sync::Weak<Self>,
     /// The board.
     pub node: Arc<Node>,
-    /// Its containers.
+    /// The board's containers and images.
     pub runtime: Runtime,
-    /// Its agent's engine, which describes the board to managers too.
+    /// The agent's engine, which describes the board.
     engine: exec::Engine,
     /// The last events of the cluster.
     cluster_events: Arc<EventLog>,
     /// The leader's last answer about the cluster, on a worker.
     cluster_info: CachedClusterInfo,
-    /// What is kept between two looks at the conditions.
+    /// Cached conditions.
     condition_cache: conditions::Cache,
     /// The Engine API's socket, by which jobs of backups reach other boards.
     api_socket: std::path::PathBuf,
-    /// The part of the data partition, in percent, from which on unused images go by themselves; 0: they don't.
+    /// The usage of the data partition, in percent, above which unused images are removed; 0 disables that.
     image_cleanup: u8,
     /// Steps of operations that this board performs.
     steps: operations::Steps,
     /// Images that users removed lately.
     removed_images: server::RemovedImages,
-    /// The time until which the LED blinks for somebody who looks for this board.
+    /// When the LED stops blinking to identify this board.
     blinking: watch::Sender<Option<Instant>>,
 }
 
 impl Backend {
-    /// Joins the parts of a board, and undoes what a backup has left that ended with the daemon before this one.
+    /// Connects the parts of a board, and cleans up after a backup that a restart of the daemon interrupted.
     pub async fn open(
         config: &node::settings::Config,
         node: Arc<Node>,
@@ -106,12 +106,12 @@ impl Backend {
         backend
     }
 
-    /// The time until which the LED blinks for somebody who looks for this board.
+    /// When the LED stops blinking to identify this board.
     pub fn blinking(&self) -> watch::Receiver<Option<Instant>> {
         self.blinking.subscribe()
     }
 
-    /// This, for work that goes on after its answer has begun.
+    /// A handle for tasks that outlive the start of a response.
     fn shared(&self) -> Result<Arc<Self>, Error> {
         let closing = || Error::Unavailable("this board's daemon is stopping".to_owned());
         self.this.upgrade().ok_or_else(closing)

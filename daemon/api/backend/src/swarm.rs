@@ -1,4 +1,4 @@
-//! `docker swarm init`, `join` and `unlock`: commands to this node's life.
+//! `docker swarm init`, `join`, `leave` and `unlock`: commands to the node's state machine.
 
 use super::Backend;
 use super::leader::NOT_IN_SWARM;
@@ -20,7 +20,7 @@ impl Swarm for Backend {
     async fn init(&self, request: InitRequest) -> Result<String, Error> {
         let port = self.node.config.listen.port();
         let advertise = asked_addresses::read("advertise", &request.advertise_addr, port)?;
-        // Wherever else it listens, it announces the port that stays.
+        // Advertise the permanent port, even if the node also listens on another.
         let advertise = advertise.map(|asked| SocketAddr::new(asked.ip(), port));
         let here = NodeAddresses {
             listen: self.node.config.listen,
@@ -32,7 +32,7 @@ impl Swarm for Backend {
             &request.data_path_addr,
         )?;
         asked_addresses::check_data_path_port(request.data_path_port)?;
-        // Without a cluster to go on with it is a new one, as with Docker.
+        // Outside of a cluster the flag has no effect, as in Docker.
         if request.force_new_cluster && *self.node.state.borrow() == LocalNodeState::Active {
             return self
                 .command(|done| Command::ForceNewCluster { advertise, done })
@@ -97,7 +97,7 @@ impl Swarm for Backend {
         }
         let stopping = || Error::Unavailable("the daemon stops".to_owned());
         let (done, answer) = oneshot::channel();
-        // Several may ask at once, as docker compose does: one after the other.
+        // Wait for room in the queue: docker compose sends concurrent requests.
         let sent = self.node.commands.send(Command::StartStandalone(done)).await;
         sent.map_err(|_| stopping())?;
         answer.await.map_err(|_| stopping())?
@@ -116,18 +116,18 @@ impl Swarm for Backend {
 }
 
 impl Backend {
-    /// The address that managers at `remotes` will know this board by; none if they can't be called.
+    /// The source address of connections to the managers at `remotes`; none without a route.
     async fn known_by(&self, remotes: &[String]) -> Option<IpAddr> {
         let listen = self.node.listen().ip();
         if !listen.is_unspecified() {
             return Some(listen);
         }
-        // A name that can't be resolved is an error when the board joins.
+        // The join itself reports a name that does not resolve.
         let remote = node::names::resolve(remotes.first()?).await.ok()?;
         node::addresses::calls_from(*remote.first()?)
     }
 
-    /// Begins to listen at one more address, unless the board is a member and so will refuse what is asked.
+    /// Binds an additional address, unless the board is a member and will refuse the request anyway.
     async fn listen_also(&self, at: Option<SocketAddr>) -> Result<Option<Arc<TcpListener>>, Error> {
         let in_swarm = {
             let kept = self.node.membership.borrow();
@@ -139,7 +139,7 @@ impl Backend {
         }
     }
 
-    /// Gives this node a command, and waits for its outcome.
+    /// Sends the node a command, and waits for the result.
     pub(super) async fn command<T>(&self, command: impl FnOnce(Answer<T>) -> Command) -> Result<T, Error> {
         let stopping = || Error::Unavailable("the daemon is busy with another command, or stops".to_owned());
         let (done, answer) = oneshot::channel();

@@ -1,4 +1,4 @@
-//! The managers' store, as the cluster's containers need it.
+//! The managers' store, and the lookup of standalone containers in it.
 
 use crate::volumes::ReplicatedVolumeState;
 use crate::{BoardContainer, Containers, Error};
@@ -17,12 +17,12 @@ pub struct ClusterContainer {
     pub id: String,
     /// Its task, as this manager's own store has it.
     pub task: Task,
-    /// Its newest settings, which its task and its board take in a moment.
+    /// Its newest settings. Its task and its board may lag behind.
     #[serde(rename = "Plain")]
     pub standalone: Standalone,
     /// Its board, shared by all containers there.
     pub node: Arc<Node>,
-    /// True if that is this very board.
+    /// True if that is this board.
     pub here: bool,
 }
 
@@ -133,7 +133,7 @@ pub(crate) fn find_by<T>(
     }
 }
 
-/// True if a user may mean this container by `wanted`: its id, its name, or the beginning of its id.
+/// True if `wanted` is the container's id, its name, or a prefix of its id.
 pub fn matches(wanted: &str, id: &str, name: &str) -> bool {
     !wanted.is_empty() && id.starts_with(wanted) || name == wanted.strip_prefix('/').unwrap_or(wanted)
 }
@@ -164,7 +164,7 @@ mod tests {
         assert_eq!(found("abd").unwrap().as_deref(), Some("abd2"));
         assert!(found("ab").is_err());
         assert!(found("x").unwrap().is_none() && found("").unwrap().is_none());
-        // A container that is left out for one question would not have been its answer.
+        // Filtering by `matches` first does not change the result.
         for wanted in ["abc1", "/web", "web", "abc", "abd", "ab", "x", ""] {
             let mut few = all();
             few.retain(|container| matches(wanted, &container.id, &container.task.name()));

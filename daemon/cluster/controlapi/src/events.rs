@@ -6,7 +6,7 @@ use serde::Serialize;
 use state::Key;
 use std::collections::BTreeMap;
 
-/// An object as events tell of it.
+/// The facts about an object that events report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ObjectFacts {
     version: u64,
@@ -15,7 +15,7 @@ pub struct ObjectFacts {
     facts: BTreeMap<&'static str, String>,
 }
 
-/// All objects that events tell of, by kind and id.
+/// All objects that have events, by kind and id.
 pub type Objects = BTreeMap<(&'static str, String), ObjectFacts>;
 
 /// Takes a snapshot. Every kind whose objects users create by name has events, unless it is excluded here.
@@ -92,7 +92,7 @@ fn node(node: &Node) -> ObjectFacts {
     seen
 }
 
-/// A word of the API.
+/// An enum's name in the API.
 fn word(value: &impl Serialize) -> String {
     match serde_json::to_value(value) {
         Ok(serde_json::Value::String(word)) => word,
@@ -100,7 +100,7 @@ fn word(value: &impl Serialize) -> String {
     }
 }
 
-/// The events between two looks.
+/// The events between two snapshots.
 pub fn differences(before: &Objects, after: &Objects, at: Timestamp) -> Vec<Event> {
     let event = |(kind, id): &(&'static str, String), action: &str, attributes| Event {
         kind,
@@ -126,7 +126,7 @@ pub fn differences(before: &Objects, after: &Objects, at: Timestamp) -> Vec<Even
         .collect()
 }
 
-/// Facts that are others now. An update's state is shown as soon as there is one, all others once they change.
+/// The facts that changed. Only an update's state is also reported when it first appears.
 fn changes(old: &ObjectFacts, new: &ObjectFacts) -> Vec<(String, String)> {
     let mut all = Vec::new();
     for (name, fact) in &new.facts {

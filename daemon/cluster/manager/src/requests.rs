@@ -20,7 +20,7 @@ impl Manager {
         self.inner.clock.now()
     }
 
-    /// The newest view of the store, which only the leader can vouch for.
+    /// A linearizable read of the store.
     ///
     /// # Errors
     /// [`Error::Unavailable`] without a quorum, or on a follower.
@@ -138,7 +138,7 @@ impl Manager {
         .await
     }
 
-    /// Makes a swarm of this board's own store; all that is in it stays.
+    /// Turns this board's own store into a swarm, keeping its objects.
     ///
     /// # Errors
     /// [`Error`] if the store can't be written.
@@ -163,7 +163,7 @@ impl Manager {
             .await
     }
 
-    /// Gives out a client certificate for the Engine API.
+    /// Issues a client certificate for the Engine API.
     ///
     /// # Errors
     /// [`Error`]

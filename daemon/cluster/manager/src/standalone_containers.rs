@@ -1,4 +1,4 @@
-//! Creation, changes and removal of standalone containers.
+//! Creates standalone containers, and discards those that no client received.
 
 use crate::Manager;
 use controlapi::{Request, services, standalone};
@@ -51,7 +51,7 @@ impl Manager {
             Some(Err(refusal)) => Some((reply, refusal)),
             None => None,
         };
-        // Before the answer, so that its name is free again by then.
+        // Discard before replying, so that the name is free for a retry.
         let failed = self.discard(&id).await.err();
         if let Some(error) = &failed {
             tracing::warn!(name, %error, "removing a container that never became ready failed");
@@ -78,7 +78,7 @@ impl Manager {
     /// [`Error`]
     pub async fn discard_containers(&self, ids: &[ServiceId]) -> Result<(), Error> {
         for id in ids {
-            // The request for it may still be under way here.
+            // Its creation may still be in progress on this manager.
             self.store().note_removed(Key::Service(id.clone()));
             self.discard(id).await?;
         }
@@ -93,7 +93,7 @@ impl Manager {
         let replaced = self.replaced();
         tokio::pin!(replaced);
         loop {
-            // Before the view, which has what was planned.
+            // Read before the view, so that the view includes that plan.
             let planned_from = *planned.borrow_and_update();
             views.borrow_and_update();
             reports.borrow_and_update();
@@ -116,7 +116,7 @@ impl Manager {
                     |node: &std::sync::Arc<Node>| seen.node(node).status.state == NodeState::Unknown;
                 if let Some(why) = why.filter(|_| state < TaskState::Assigned)
                     && !seen.view.nodes().any(unheard)
-                    // Nor has it been planned with those that have one since a moment ago.
+                    // The plan must also have seen the nodes that just connected.
                     && planned_from >= *all_heard.get_or_insert_with(|| *reports.borrow())
                 {
                     return Err(Error::Unavailable(why).because(reason));

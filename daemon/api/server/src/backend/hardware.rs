@@ -6,8 +6,8 @@ use async_trait::async_trait;
 /// This board as a piece of hardware.
 #[async_trait]
 pub trait Hardware: Send + Sync {
-    /// Lets its LED blink for half a minute, so that somebody finds it among others.
+    /// Blinks the LED for 30 seconds, to identify the board.
     fn blink(&self);
-    /// Restarts it.
+    /// Reboots the board.
     async fn restart(&self) -> Result<(), Error>;
 }

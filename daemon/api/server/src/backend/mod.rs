@@ -50,13 +50,13 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     fn runtime(&self) -> Arc<dyn LocalRuntime>;
     /// This board and its part in the cluster.
     async fn facts(&self) -> Facts;
-    /// The report of this board for whoever stands before it.
+    /// The report that this board's console shows.
     async fn board(&self) -> BoardReport;
     /// The conditions of this board and, as far as a leader answers, of the whole cluster; the most serious first.
     async fn conditions(&self) -> Vec<Condition>;
-    /// Numbers of this board, its daemon and what that knows of the cluster, as OpenMetrics text.
+    /// Metrics of this board, its daemon and the cluster, in OpenMetrics format.
     async fn metrics(&self) -> Result<String, Error>;
-    /// True if the client certificate with this id has not been revoked; none while this board does not know that yet.
+    /// True unless the client certificate with this id is revoked; none until the store is open.
     fn accepts_certificate(&self, certificate: &str) -> Option<bool>;
     /// An image as a registry has it; `auth` is shown to the registry.
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error>;
@@ -74,6 +74,6 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     async fn create_context(&self, request: ContextRequest) -> Result<NewContext, Error>;
     /// Reads the logs of tasks. Only the leader does.
     async fn logs(&self, selector: LogSelector, options: LogOptions) -> Result<Stream<LogLine>, Error>;
-    /// Events of the cluster from `since` on, as far as they are known, and new ones.
+    /// The cluster's retained events since a time, and a stream of new events. Only managers have them.
     async fn events(&self, since: Option<Timestamp>) -> Result<(Vec<Event>, Stream<Event>), Error>;
 }

@@ -9,8 +9,8 @@ use model::{StepEvent, StepRequest};
 /// This board's part in operations.
 #[async_trait]
 pub trait Operations: Send + Sync {
-    /// Performs a step on this board, or follows it if it has begun. The step goes on when the stream is dropped.
+    /// Starts a step, or attaches to it if it is running. Dropping the stream does not cancel the step.
     async fn perform(&self, request: StepRequest) -> Result<Stream<StepEvent>, Error>;
-    /// Sends what has changed in a volume of this board since another board got what it `has`.
+    /// The differences between a volume of this board and the copy that another board `has`.
     async fn volume_changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error>;
 }

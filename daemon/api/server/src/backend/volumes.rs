@@ -11,14 +11,14 @@ pub type VolumeFilter = Box<dyn Fn(&Volume) -> bool + Send>;
 /// This board's volumes.
 #[async_trait]
 pub trait Volumes: Send + Sync {
-    /// All of them.
+    /// All volumes.
     async fn list(&self) -> Result<Vec<Volume>, Error>;
-    /// All of them with what they take and how many containers use them (`docker system df`): takes as long as there are files.
+    /// All volumes with their sizes and reference counts (`docker system df`). Walks every file.
     async fn usage(&self) -> Result<Vec<Volume>, Error>;
-    /// Makes one, or finds it.
+    /// Creates a volume, or returns the existing one.
     async fn create(&self, new: NewVolume) -> Result<Volume, Error>;
-    /// Removes one that nobody uses; `force`: one that is not there is gone already.
+    /// Removes an unused volume. With `force`, a missing volume is no error.
     async fn remove(&self, name: &str, force: bool) -> Result<(), Error>;
-    /// Removes volumes that fit and that nobody uses: their names, and the bytes that they took.
+    /// Removes the unused volumes that match, and returns their names and the bytes freed.
     async fn prune(&self, filter: VolumeFilter) -> Result<(Vec<String>, i64), Error>;
 }

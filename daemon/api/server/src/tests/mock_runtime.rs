@@ -31,11 +31,11 @@ fn container() -> LocalContainer {
 pub(crate) struct MockRuntime {
     /// True of a board whose containerd does not answer.
     pub containerd_hangs: AtomicBool,
-    /// Counts the restarts of the container: each of its processes has another number.
+    /// Counts the restarts of the container. Each restart changes its PID.
     pub restarts: AtomicU32,
-    /// Restarts that containerd has noticed. Each time it is asked, it first answers with these, and then notices the others.
+    /// The restarts that containerd has seen. It lags one call behind.
     pub noticed_restarts: AtomicU32,
-    /// Counts the questions for all containers.
+    /// Counts the calls that list all containers.
     pub listed: AtomicUsize,
     /// The last standalone container that was made.
     pub made: Mutex<Option<(ServiceSpec, Standalone)>>,
@@ -337,5 +337,5 @@ impl Drop for Endless {
 /// Notified when an endless transfer is given up.
 pub(super) static TRANSFER_DROPPED: tokio::sync::Notify = tokio::sync::Notify::const_new();
 
-/// The command `patient` begins when this was rung.
+/// The command `patient` starts once this is notified.
 pub(super) static HEAD_READ: tokio::sync::Notify = tokio::sync::Notify::const_new();

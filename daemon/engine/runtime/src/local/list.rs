@@ -26,7 +26,7 @@ use std::error::Error as _;
 use std::path::Path;
 use tonic::Code;
 
-/// Containers whose files are read in one go: other work gets to the card in between.
+/// Containers whose files are read in one batch. Other work gets the card between batches.
 const BATCH: usize = 64;
 /// Containers whose processes are asked for at the same time.
 const AT_ONCE: usize = 16;
@@ -61,7 +61,7 @@ impl ContainerList for Local {
         if found.as_ref().is_none_or(|container| has(container) >= edition) {
             return Ok(found);
         }
-        // Counts whatever is asked of the container: it may have to be looked at more than once.
+        // Every request to the container wakes this loop, not only the awaited change.
         let mut changes = self.engine.locks.get(id).requests();
         loop {
             changes.borrow_and_update();
@@ -116,8 +116,7 @@ impl Local {
         Ok(all)
     }
 
-    /// Those of containerd's containers that are ours, with all that is kept of them. `images`: what those say of containers that
-    /// were looked at already.
+    /// Describes the records that belong to Bramble. `images` caches the configs of images.
     async fn describe_all(
         &self,
         mut records: Vec<Record>,
@@ -181,8 +180,8 @@ impl Local {
         };
         match self.engine.client.tasks().get(request).await {
             Ok(answer) => Ok(answer.into_inner().process),
-            // There is none, or containerd does not reach its shim: no reason to show no other containers. A status with a source is not
-            // containerd's answer: containerd itself was not reached.
+            // A missing process or an unreachable shim must not fail the whole list. A status with a source is a transport error:
+            // containerd itself is unreachable.
             Err(status)
                 if matches!(status.code(), Code::NotFound | Code::Unavailable)
                     && status.source().is_none() =>
@@ -204,7 +203,7 @@ impl Local {
             .into()
     }
 
-    /// A container as its record, its files and its process tell of it.
+    /// Describes a container from its record, its files and its process.
     fn describe(&self, record: &Record, task: Task, process: Option<Process>) -> LocalContainer {
         let (folder, run) = (self.engine.folder(&record.id), self.engine.run_folder(&record.id));
         let ended = ExitStatus::load(&folder);
@@ -212,7 +211,7 @@ impl Local {
         let status = process.as_ref().map(Process::status);
         let pid = process.as_ref().map_or(0, |process| process.pid);
         let noted = ended.as_ref().map(|ended| ended.exit_code);
-        // Between the end of a process and the note of it there is a moment.
+        // The exit status is saved shortly after the process exits.
         let last = process.filter(|_| status == Some(Status::Stopped));
         let code = noted.or_else(|| last.as_ref().map(|process| process.exit_status.into()));
         let exited = last.map(|process| container_files::timestamp(process.exited_at));
