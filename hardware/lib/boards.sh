@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# The boards on the LAN, from their records (daemon/network/discovery, announcement.rs tells the texts), and what each is at.
+# The boards on the LAN and their states, from their mDNS records (see daemon/network/discovery/src/announcement.rs).
 
-# one_text KEY TEXTS: a value of a record's texts, which are quoted: "v=1" "role=new". Quotes within one have a backslash (not with an avahi
-# before 0.8), and avahi writes the bytes of letters beyond ASCII as numbers: \194\176 is a degree sign.
+# one_text KEY TEXTS: a value from a record's quoted TXT strings: "v=1" "role=new". avahi escapes quotes with a backslash (since 0.8), and
+# writes non-ASCII bytes as decimal numbers: \194\176 is a degree sign.
 one_text() {
     local rest=${2#*"\"$1="} text='' one escape='^([^\]*)\\([12][0-9][0-9]|.)(.*)$'
     [ "$rest" != "$2" ] || return 0
@@ -16,17 +16,17 @@ one_text() {
     printf '%s' "$text$rest" | harmless
 }
 
-# boards SECONDS: a line for each board: name, address, cluster, state, trouble, board's key; one even if heard by two interfaces.
+# boards SECONDS: one line per board, even if it is seen on two interfaces: name, address, cluster, state, trouble, board's key.
 boards() {
     local host address texts name
     browse "$1" | while IFS="$(printf '\t')" read -r _ host address texts; do
         [ "$(one_text v "$texts")" = 1 ] || continue
         name=$(one_text name "$texts")
-        # Fields that are empty would move those behind them: '-' stands for nothing.
+        # An empty field would shift the following fields, so '-' is the placeholder.
         printf '%s\t%s\t%s\t%s\t%s\t%s\n' "${name:-${host%.local}}" "${address:--}" "$(one_text cluster "$texts" | sed 's/^$/-/')" \
             "$(one_text role "$texts")" "$(one_text trouble "$texts")" "$(one_text board "$texts")"
     done | awk -F '\t' '
-        # A board is told by its own key. An IPv4 address is the one to be shown.
+        # A board is identified by its key. Prefer its IPv4 address.
         $6 == "" { next }
         !($6 in line) { order[++n] = $6 }
         !($6 in line) || ($2 ~ /\./ && !($6 in four)) { line[$6] = $1 "\t" $2 "\t" ($3 == "" ? "-" : $3) "\t" $4 "\t" ($5 == "" ? "-" : $5) }
@@ -42,10 +42,10 @@ list_boards() {
     } | table
 }
 
-# members LINES CLUSTER: the names of those that are in.
+# members LINES CLUSTER: the names of the cluster's members.
 members() { printf '%s\n' "$1" | awk -F '\t' -v wanted="$2" '$3 == wanted && ($4 == "worker" || $4 == "manager") { print $1 }'; }
 
-# missing LINES: cards that were written for $set_cluster whose boards are not in yet. Boards that name themselves can only be counted.
+# missing LINES: the cards written for $set_cluster whose boards have not joined yet. Boards named by serial number can only be counted.
 missing() {
     local in name number unnamed=0 others known=''
     in=$(members "$1" "$set_cluster")
@@ -65,5 +65,5 @@ CARDS
     others=$(printf '%s\n' "$in" | while IFS= read -r name; do
         [ -z "$name" ] || grep -qxF -- "$name" <<<"$known" || printf 'x\n'
     done | wc -l)
-    ((unnamed <= others)) || printf '%d of the boards that name themselves\n' $((unnamed - others))
+    ((unnamed <= others)) || printf '%d of the boards named by serial number\n' $((unnamed - others))
 }

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
 # Puts bramble.toml onto the card's first FAT partition, and reads it back.
 
-# card_tools: before anything is written, that it can be done.
+# card_tools: checks for the required tools before anything is written.
 card_tools() {
     fat_mounts || command -v mcopy >/dev/null || die "$(fat_tools_words)"
-    command -v iconv >/dev/null || die "iconv is needed to check what goes onto the card"
+    command -v iconv >/dev/null || die "iconv is needed to validate the card's settings"
 }
 
 put_settings() {
@@ -14,7 +14,7 @@ put_settings() {
     say "  settings  bramble.toml"
 }
 
-# By a link, since mtools would read '@@' in a path as its own.
+# Uses a link, because mtools interprets '@@' in a path.
 put_by_mtools() {
     local place="$scratch/card@@$image_fat_at"
     ln -sf "$target" "$scratch/card"
@@ -24,7 +24,7 @@ put_by_mtools() {
     fi
     target_settle "$target" || true
     if ! MTOOLS_SKIP_CHECK=1 mtype -i "$place" ::/bramble.toml 2>/dev/null | cmp -s - "$1"; then
-        trouble="bramble.toml reads back wrong: the card is worn or not what it claims to be; do not use it"
+        trouble="bramble.toml failed verification: the card is worn out or counterfeit; do not use it"
         return 1
     fi
 }
@@ -32,7 +32,7 @@ put_by_mtools() {
 put_by_mount() {
     local place
     if ! fat_mount "$target_disk" "$image_fat_number"; then
-        trouble="its first partition could not be mounted to put bramble.toml there"
+        trouble="cannot mount the first partition to write bramble.toml"
         return 1
     fi
     place=$fat_place

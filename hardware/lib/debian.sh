@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What is Linux's own: disks by lsblk, dd, avahi. macos.sh says the same in macOS's words.
+# The Linux implementation: lsblk, dd and avahi. macos.sh has the same functions for macOS.
 
 # pair KEY LINE: a value of lsblk's --pairs.
 pair() {
@@ -8,7 +8,7 @@ pair() {
     printf '%b' "${rest%%\"*}" | sed 's/^ *//; s/ *$//'
 }
 
-# Every disk of this machine with something in it, a path on each line.
+# The paths of all non-empty disks, one per line.
 disk_names() {
     local line name
     lsblk --bytes --nodeps --pairs --paths --output NAME,TYPE,SIZE 2>/dev/null | while IFS= read -r line; do
@@ -20,7 +20,7 @@ disk_names() {
     done
 }
 
-# disk_look PATH: tells in disk_* what it is. False if it is no disk.
+# disk_look PATH: sets the disk_* variables. False if PATH is not a disk.
 disk_look() {
     local line
     line=$(lsblk --bytes --nodeps --pairs --paths --output NAME,TYPE,SIZE,RM,HOTPLUG,RO,TRAN,VENDOR,MODEL -- "$1" 2>/dev/null) || return 1
@@ -41,14 +41,14 @@ disk_look() {
     case $1 in
     /dev/mmcblk*)
         disk_bus=sd
-        # Memory that is soldered to a board looks like a card to lsblk.
+        # lsblk reports soldered eMMC as a card.
         if [ "$(cat "/sys/block/${1##*/}/device/type" 2>/dev/null)" = MMC ]; then disk_bus=emmc disk_removable=0; fi
         ;;
     esac
     disk_use "$1"
 }
 
-# What is on it, where it is mounted, and whether this machine lives on it.
+# The disk's contents, its mount points, and whether it holds this machine's system.
 disk_use() {
     local line place label what
     disk_mounts='' disk_holds='' disk_system=0
@@ -70,7 +70,7 @@ $(lsblk --pairs --paths --output NAME,TYPE,FSTYPE,LABEL,MOUNTPOINT -- "$1" 2>/de
 LINES
 }
 
-# How a person unmounts it.
+# The command with which the user can unmount the disk.
 disk_unmount_words() { printf 'umount %s?*' "$1"; }
 
 # Unmounts all of it.
@@ -84,17 +84,16 @@ disk_unmount() {
 
 # disk_writable PATH: whether this user may write there.
 disk_writable() { [ -w "$1" ]; }
-disk_refused_words() { printf "it needs root's rights; run it again with sudo"; }
+disk_refused_words() { printf "root privileges are required; run the command again with sudo"; }
 
-# target_lock PATH: no one else writes there until we end, and udev leaves it alone as long (it honours this lock), so that no
-# desktop mounts a half-written card.
+# target_lock PATH: locks the target until this script exits. udev honours the lock, so no desktop mounts a half-written card.
 target_lock() {
     exec 9<>"$1" || return 1
     flock --exclusive --nonblock 9 || return 2
 }
 target_unlock() { exec 9>&-; }
 
-# disk_busy PATH: the kernel's own word, which knows of users that lsblk does not show (other namespaces, ZFS, btrfs on many disks).
+# disk_busy PATH: asks the kernel, which knows of users that lsblk does not show (other namespaces, ZFS, multi-disk btrfs).
 disk_busy() {
     local words
     words=$(blockdev --rereadpt "$1" 2>&1) || true
@@ -104,7 +103,7 @@ disk_busy() {
     return 1
 }
 
-# What was written goes to the card itself, and what is read next comes from it.
+# Flushes writes to the card and drops the cache, so that the next read comes from the card.
 target_settle() {
     sync
     if [ "$target_kind" = disk ]; then blockdev --flushbufs "$1"; fi
@@ -113,9 +112,8 @@ target_settle() {
 disk_finish() { :; }
 disk_finish_words() { printf 'take it out'; }
 
-# past_cache oflag|iflag WORD...: GNU's dd with these words, past the page cache where the target is a disk. Ubuntu's dd is another since
-# 25.10, which fails at that (github.com/uutils/coreutils/issues/9003 and 12085); GNU's is called gnudd there. Where neither is GNU's, the
-# cache is emptied before reading.
+# past_cache oflag|iflag WORD...: runs GNU dd, with direct I/O if the target is a disk. Ubuntu's dd since 25.10 fails with direct I/O
+# (github.com/uutils/coreutils/issues/9003 and 12085); GNU's is called gnudd there. Without GNU dd, the cache is flushed before reading.
 past_cache() {
     local flag=$1 program
     shift
@@ -135,11 +133,11 @@ past_cache() {
     dd "$@"
 }
 
-# dd_write TARGET BLOCK: standard input to the target. Past the cache, so that the progress is the card's and not the memory's.
-# nocreat: a disk pulled out must not become a file in /dev.
+# dd_write TARGET BLOCK: writes standard input to the target, with direct I/O so that the progress is the card's. nocreat: an unplugged disk
+# must not become a file in /dev.
 dd_write() { past_cache oflag ibs=65536 obs="$2" conv=nocreat,notrunc,fsync status=progress of="$1"; }
 
-# dd_read TARGET BLOCK COUNT: past the cache too, else it would be the memory that is compared.
+# dd_read TARGET BLOCK COUNT: also with direct I/O, so that the card is verified and not the cache.
 dd_read() { past_cache iflag bs="$2" count="$3" status=progress if="$1"; }
 
 # dd_put TARGET PLACE FILE, dd_get TARGET PLACE: one block of 4096 bytes.
@@ -149,11 +147,11 @@ dd_get() { past_cache iflag bs=4096 count=1 skip="$2" status=none if="$1"; }
 # dd_spoil TARGET: clears the first sector.
 dd_spoil() { dd if=/dev/zero of="$1" bs=512 count=1 conv=nocreat,notrunc,fsync status=none 2>/dev/null; }
 
-# GNU's dd tells by itself (status=progress).
+# GNU dd reports its progress unasked (status=progress).
 dd_poke() { :; }
 
 file_size() { stat --format=%s -- "$1"; }
-# file_in_use FILE: which loop devices are made of it.
+# file_in_use FILE: the loop devices backed by the file.
 file_in_use() { losetup --noheadings --output NAME --associated "$1" 2>/dev/null || true; }
 sum256() { sha256sum | cut -d ' ' -f 1; }
 home_of() { getent passwd "$1" | cut -d : -f 6; }
@@ -168,12 +166,12 @@ install_words() {
 }
 
 fat_tools_words() { printf 'mtools is needed to put bramble.toml onto the card: %s' "$(install_words mtools mtools)"; }
-# fat_mount_way: whether FAT is reached by mounting; here only mtools, which needs no rights and no mount.
+# fat_mounts: whether FAT is accessed by mounting. Linux uses mtools, which needs no privileges.
 fat_mounts() { return 1; }
 
 # browse SECONDS: every board's record as `name TAB host TAB address TAB texts`, texts as in DNS: "key=value" "key=value".
 browse() {
-    command -v avahi-browse >/dev/null || die "avahi-browse is needed to hear boards: $(install_words 'avahi-utils avahi-daemon' 'avahi-tools avahi')"
+    command -v avahi-browse >/dev/null || die "avahi-browse is needed to discover boards: $(install_words 'avahi-utils avahi-daemon' 'avahi-tools avahi')"
     local words
     words=$(avahi-browse --resolve --parsable --terminate --no-db-lookup _bramble._tcp 2>&1) ||
         die "avahi-browse: $(printf '%s' "$words" | head -n 1) (is avahi-daemon running?)"

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# The boot EEPROM of a Pi 4, 400, CM4, 5 or 500, over ssh. Never done on a board so far: hardware/test has a stand-in for ssh.
+# The boot EEPROM of a Pi 4, 400, CM4, 5 or 500, over SSH. Not tested on a real board: hardware/test uses a fake ssh.
 
-# order_of WORDS: a boot order as the EEPROM has it: it reads the digits from the right, f starts again.
+# order_of WORDS: a boot order in the EEPROM's format: digits are read from the right, and f restarts the sequence.
 order_of() {
     local word order='' digit
     for word in $(printf '%s' "$1" | tr ',' ' '); do
@@ -21,7 +21,7 @@ order_of() {
     printf '0xf%s\n' "$order"
 }
 
-# words_of ORDER: and back, as far as we have words.
+# words_of ORDER: the reverse, for the digits that have names.
 words_of() {
     local order=${1#0x} digit words=''
     while [ -n "$order" ]; do
@@ -42,8 +42,8 @@ words_of() {
     printf '%s\n' "$words"
 }
 
-# What runs on the board to read: a line KEY VALUE for each thing. The firmware leaves it all in the device tree, the config in memory
-# that the kernel shows as a file: Raspberry Pi's own for all models, Debian's not for a 5.
+# Runs on the board, and prints KEY VALUE lines. The firmware puts everything in the device tree, except the config, which the kernel
+# exposes as an nvmem file: Raspberry Pi's kernel on all models, Debian's not on a Pi 5.
 # shellcheck disable=SC2016 # The board's shell reads these names.
 eeprom_reader='
 tree=/proc/device-tree
@@ -63,8 +63,8 @@ for config in "$memory"/*; do
 done
 if command -v rpi-eeprom-config >/dev/null; then say tool yes; fi'
 
-# And to write ORDER, as root: the config as it is, with the one line changed. Configs of 2019 and 2020 end in [none], below which nothing
-# counts. Without a single quote, as it goes between two.
+# Runs on the board as root, and writes ORDER into the existing config. Configs from 2019 and 2020 end in [none], which disables the lines
+# below it. Must contain no single quote, because it is passed in single quotes.
 # shellcheck disable=SC2016
 eeprom_writer='
 new=$(mktemp) && config=$(rpi-eeprom-config) || exit 1
@@ -77,8 +77,8 @@ section=$(printf "%s\n" "$config" | grep "^\[" | tail -n 1)
 } >"$new"
 words=$(rpi-eeprom-config --apply "$new" 2>&1) || { printf "%s\n" "$words" | tail -n 1; exit 1; }'
 
-# on_board HOST COMMAND: ssh and sudo may ask for passwords, at this terminal, unless nothing shall be asked. A terminal of its own (-t)
-# the command only has if its input is ours.
+# on_board HOST COMMAND: ssh and sudo may prompt for passwords, except with --yes. The command only gets a terminal (-t) if it reads this
+# script's standard input.
 on_board() {
     local asks=-t
     [ -z "$opt_yes" ] || asks=-oBatchMode=yes
@@ -88,7 +88,7 @@ on_board() {
 # fact KEY FACTS
 fact() { printf '%s\n' "$2" | sed -n "s/^$1 //p" | head -n 1 | harmless; }
 
-# order_of_config MODEL FACTS: the boot order of the lines that count on this model.
+# order_of_config MODEL FACTS: the boot order from the config lines that apply to this model.
 order_of_config() {
     local names=''
     case $1 in
@@ -106,15 +106,15 @@ order_of_config() {
         END { print order }' | harmless
 }
 
-# eeprom_board HOST ORDER: reads, and with an order sets it. False if that was not possible; why is said.
+# eeprom_board HOST ORDER: reads the EEPROM, and sets the order if given. On failure, prints the reason and returns false.
 eeprom_board() {
     local facts model order tool built wanted=$2
     case $1 in
-    -* | *[!A-Za-z0-9._:%-]*) die "$1 is no board's name or address" ;;
+    -* | *[!A-Za-z0-9._:%-]*) die "$1 is not a valid host name or address" ;;
     esac
     say "$1"
     if ! facts=$(on_board "$1" sh -s <<<"$eeprom_reader" 2>"$scratch/words"); then
-        say "  not reached: $(head -n 1 "$scratch/words" | harmless) (Bramble's card needs an --ssh-key of yours, Raspberry Pi OS an --ssh-user)"
+        say "  cannot connect: $(head -n 1 "$scratch/words" | harmless) (Bramble's card needs to be written with your --ssh-key; Raspberry Pi OS needs --ssh-user)"
         return 1
     fi
     model=$(fact model "$facts") order=$(order_of_config "$model" "$facts") tool=$(fact tool "$facts")
@@ -122,30 +122,30 @@ eeprom_board() {
     case $model in
     *'Pi 4 '* | *'Pi 400'* | *'Pi 5'* | *'Compute Module 4'* | *'Compute Module 5'*) ;;
     *)
-        say "  it has no boot EEPROM: its boot order is fixed"
+        say "  this model has no boot EEPROM: its boot order is fixed"
         [ -z "$wanted" ]
         return
         ;;
     esac
     built=$(fact built "$facts")
     say "  EEPROM    $(built "$built")${facts:+, version $(fact version "$facts" | cut -c 1-8)}"
-    # 2022-10-18: the first that knows [tryboot] in autoboot.txt.
+    # 2022-10-18: the first build that supports [tryboot] in autoboot.txt.
     if is_number "$built" && ((built < 1666051200)); then
-        say "  TROUBLE   too old for updates of Bramble, which would all end at the old system: write a new one with Raspberry Pi Imager"
+        say "  TROUBLE   too old for Bramble's updates, which would all roll back: update the EEPROM with Raspberry Pi Imager"
         say "            (Misc utility images, Bootloader)"
     fi
     if [ -n "$order" ]; then
         say "  order     $order ($(words_of "$order"))"
     elif grep -q '^config ' <<<"$facts"; then
-        say "  order     the EEPROM's own"
+        say "  order     the EEPROM's default"
     else
-        say "  order     unknown (Debian's kernel knows it of a Pi 4, 400 and CM4 only)"
+        say "  order     unknown (Debian's kernel only reports it on a Pi 4, 400 and CM4)"
     fi
     [ -n "$wanted" ] || return 0
     case $model in
     *'Compute Module 4'*)
-        # rpi-eeprom-update prints a note there, does nothing and calls that a success.
-        say "  cannot be set from here: Raspberry Pi's tools leave a Compute Module 4's EEPROM alone while it runs. It is written by USB, with"
+        # On a CM4, rpi-eeprom-update prints a note, does nothing, and reports success.
+        say "  cannot be set from here: Raspberry Pi's tools do not write the EEPROM of a running Compute Module 4. Write it over USB with"
         say "  rpiboot (Raspberry Pi's documentation, \"Flash Compute Module bootloader EEPROM\")"
         return 1
         ;;
@@ -153,7 +153,7 @@ eeprom_board() {
     eeprom_set "$1" "$order" "$wanted" "$tool"
 }
 
-built() { if is_number "$1"; then printf 'of %s' "$(date -u -d "@$1" +%Y-%m-%d 2>/dev/null || date -u -r "$1" +%Y-%m-%d)"; else printf 'of an unknown day'; fi; }
+built() { if is_number "$1"; then printf 'built %s' "$(date -u -d "@$1" +%Y-%m-%d 2>/dev/null || date -u -r "$1" +%Y-%m-%d)"; else printf 'build date unknown'; fi; }
 
 # eeprom_set HOST ORDER WANTED TOOL
 eeprom_set() {
@@ -163,15 +163,15 @@ eeprom_set() {
         return 0
     fi
     if [ -z "$4" ]; then
-        say "  cannot be set: that takes rpi-eeprom-config, which only Raspberry Pi OS has"
-        say "  Start the board once from a card with Raspberry Pi OS, and say this again with --ssh-user and your name there"
+        say "  cannot be set: this needs rpi-eeprom-config, which only Raspberry Pi OS has"
+        say "  Boot the board once from a card with Raspberry Pi OS, and run this command again with --ssh-user NAME"
         return 1
     fi
     if [ -z "$opt_yes" ]; then
-        ask "  Set it to $3 ($(words_of "$3"))? A power cut while it restarts can leave it without a bootloader. Type yes:"
-        [ "$answer" = yes ] || { say "  left as it is" && return 1; }
+        ask "  Set it to $3 ($(words_of "$3"))? A power cut during the next reboot can leave the board without a bootloader. Type yes:"
+        [ "$answer" = yes ] || { say "  unchanged" && return 1; }
     fi
     [ "$ssh_user" = root ] || sudo=sudo
     on_board "$1" $sudo sh -c "'$eeprom_writer'" sh "$3" || { say "  not set" && return 1; }
-    say "  $3 waits on this card: it is written into the EEPROM when the board restarts from it"
+    say "  $3 is staged on this card: it is written to the EEPROM when the board restarts from it"
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The image: how it is unpacked, how large it is, and that it is one of ours.
+# The image: unpacking it, finding its size, and checking that it is a Bramble image.
 
 # Types of FAT partitions in an MBR.
 fat_types=' 1 4 6 11 12 14 '
@@ -13,24 +13,24 @@ unpack() {
     esac
 }
 
-# image_open FILE: looks at it and sets image_size, image_fat_at (byte), image_fat_number.
+# image_open FILE: validates the image, and sets image_size, image_fat_at (in bytes) and image_fat_number.
 image_open() {
     image=$1
-    [ -e "$image" ] || die "there is no $image"
-    [ -f "$image" ] && [ -r "$image" ] || die "$image is no file that can be read"
+    [ -e "$image" ] || die "$image: no such file"
+    [ -f "$image" ] && [ -r "$image" ] || die "$image is not a readable file"
     case $image in
     *.img) ;;
     *.img.xz) command -v xz >/dev/null || die "xz is needed to unpack $image (package xz-utils; on macOS: brew install xz)" ;;
     *.img.zst) command -v zstd >/dev/null || die "zstd is needed to unpack $image (package zstd; on macOS: brew install zstd)" ;;
-    *) die "$image: an image's name ends in .img, .img.xz or .img.zst" ;;
+    *) die "$image: the file name must end in .img, .img.xz or .img.zst" ;;
     esac
     image_sums
     image_size=$(unpacked_size "$image") || die "$image cannot be unpacked: it is damaged or incomplete"
-    ((image_size > 0 && image_size % 512 == 0)) || die "$image holds $image_size bytes, which are no whole sectors: this is no card's image"
+    ((image_size > 0 && image_size % 512 == 0)) || die "$image is not a card image: its $image_size bytes are not a whole number of sectors"
     image_layout
 }
 
-# Sums that lie beside it count.
+# Verifies the image against a SHA256SUMS file next to it, if there is one.
 image_sums() {
     local sums wanted found
     sums=$(dirname "$image")/SHA256SUMS
@@ -38,10 +38,10 @@ image_sums() {
     wanted=$(awk -v name="$(basename "$image")" '{ file = $2; sub(/^\*/, "", file) } file == name { print $1; exit }' "$sums")
     [ -n "$wanted" ] || return 0
     found=$(sum256 <"$image")
-    [ "$wanted" = "$found" ] || die "$image does not have the sum in $sums: download it again"
+    [ "$wanted" = "$found" ] || die "$image does not match its checksum in $sums: download it again"
 }
 
-# unpacked_size FILE: as its head tells, else counted.
+# unpacked_size FILE: from the file's header, or else by unpacking it.
 unpacked_size() {
     local size=
     case $1 in
@@ -58,7 +58,7 @@ unpacked_size() {
     printf '%s\n' "$size"
 }
 
-# image_bytes AT COUNT: bytes of the image as numbers. What is beyond them is not unpacked, so the unpacker ends by a broken pipe.
+# image_bytes AT COUNT: bytes of the image as numbers. The rest is not unpacked, so the unpacker exits with a broken pipe.
 image_bytes() {
     { unpack "$image" 2>/dev/null || true; } | head -c $(($1 + $2)) | tail -c "$2" | od -An -v -tu1 | tr -s ' \n' ' '
 }
@@ -68,7 +68,7 @@ image_layout() {
     local table entry at number=0 label
     # shellcheck disable=SC2207 # Numbers.
     table=($(image_bytes 0 512))
-    ((${#table[@]} == 512 && table[510] == 85 && table[511] == 170)) || die "$image has no partition table: this is no card's image"
+    ((${#table[@]} == 512 && table[510] == 85 && table[511] == 170)) || die "$image has no partition table: it is not a card image"
     image_fat_number=0
     for entry in 446 462 478 494; do
         number=$((number + 1))
@@ -80,10 +80,10 @@ image_layout() {
             ;;
         esac
     done
-    ((image_fat_number)) || die "$image has no FAT partition: this is no image of Bramble"
-    ((image_fat_at + 512 <= image_size)) || die "$image is not whole: its first partition begins beyond its end"
+    ((image_fat_number)) || die "$image has no FAT partition: it is not a Bramble image"
+    ((image_fat_at + 512 <= image_size)) || die "$image is truncated: its first partition starts past the end of the file"
     label=$(fat_label)
-    [ "$label" = BRAMBLE ] || die "$image is no image of Bramble: its first FAT partition is called \"$label\", not BRAMBLE"
+    [ "$label" = BRAMBLE ] || die "$image is not a Bramble image: its first FAT partition is labelled \"$label\", not BRAMBLE"
 }
 
 # The label in a FAT's first sector: FAT32 has it at 71, the smaller ones at 43.

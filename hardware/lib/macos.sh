@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What is macOS's own: disks by diskutil, BSD's dd, dns-sd. debian.sh says the same in Linux's words.
-# Never run on a Mac so far: hardware/test runs it with stand-ins for diskutil, mount and dns-sd.
+# The macOS implementation: diskutil, BSD dd and dns-sd. debian.sh has the same functions for Linux. Not tested on a Mac: hardware/test runs
+# it with fakes of diskutil, mount and dns-sd.
 
 # about KEY TEXT: a line of `diskutil info`.
 about() { printf '%s\n' "$2" | sed -n "s|^ *$1: *||p" | head -n 1; }
@@ -60,20 +60,20 @@ disk_use() {
 disk_unmount_words() { printf 'diskutil unmountDisk %s' "$1"; }
 disk_unmount() { diskutil unmountDisk "$1" >/dev/null; }
 
-# Whoever may not write to a raw disk may not read it either.
+# Read and write permissions on a raw disk go together, so a read tests both.
 disk_writable() { if [ "$target_kind" = disk ]; then dd if="$1" of=/dev/null bs=512 count=1 2>/dev/null; else [ -w "$1" ]; fi; }
 
-# Root too may not, as long as the program that the terminal is has no leave (github.com/raspberrypi/rpi-imager/issues/99).
+# Even root is denied until the terminal app has disk access (github.com/raspberrypi/rpi-imager/issues/99).
 disk_refused_words() {
     if [ "$(id -u)" = 0 ]; then
-        printf '%s' "macOS keeps this terminal away from disks. In System Settings, Privacy & Security, Full Disk Access (or Files and" \
-            " Folders, Removable Volumes), switch it on for the terminal's program, and open that anew"
+        printf '%s' "macOS denies this terminal access to disks. In System Settings, Privacy & Security, Full Disk Access (or Files and" \
+            " Folders, Removable Volumes), enable your terminal app, and then restart it"
     else
-        printf "it needs root's rights; run it again with sudo"
+        printf "root privileges are required; run the command again with sudo"
     fi
 }
 
-# There is no flock here: a folder with the owner's process id, beside the user's other temporary files.
+# macOS has no flock, so the lock is a temporary folder with the owner's process ID.
 target_lock() {
     disk_writable "$1" || return 1
     lock_folder=${TMPDIR:-/tmp}/bramble-flash.$(printf '%s' "$1" | tr -c 'A-Za-z0-9' '_')
@@ -85,9 +85,9 @@ target_unlock() {
     folder_unlock "$lock_folder"
 }
 
-# disk_hold PATH: a dd that writes nothing keeps the disk open. As soon as nobody has it open for writing, macOS mounts what it finds
-# there and writes to it, and a good card would read back wrong (seen with another program: github.com/balena-io/etcher/issues/4422).
-# It waits for words that never come, and ends with us.
+# disk_hold PATH: an idle dd keeps the disk open. Once no process has it open for writing, macOS mounts it and writes to it, and a good card
+# would fail verification (seen with another program: github.com/balena-io/etcher/issues/4422). The dd waits on an empty pipe, and exits
+# with this script.
 disk_holder=
 disk_hold() {
     rm -f "$scratch/hold"
@@ -104,7 +104,7 @@ disk_let_go() {
     disk_holder=
 }
 
-# The raw disk refuses what is mounted by itself.
+# Opening the raw disk fails anyway while it is mounted.
 disk_busy() { return 1; }
 target_settle() { sync; }
 disk_finish() { diskutil eject "$1" >/dev/null 2>&1 || true; }
@@ -115,7 +115,7 @@ dd_read() { dd bs="$2" count="$3" if="$1"; }
 dd_put() { dd bs=4096 count=1 seek="$2" conv=notrunc if="$3" of="$1"; }
 dd_get() { dd bs=4096 count=1 skip="$2" if="$1"; }
 dd_spoil() { dd if=/dev/zero of="$1" bs=512 count=1 conv=notrunc 2>/dev/null; }
-# dd_poke GROUP: BSD's dd tells how far it is when it is asked.
+# dd_poke GROUP: BSD dd reports its progress on SIGINFO.
 dd_poke() { kill -INFO -- "-$1" 2>/dev/null || true; }
 
 file_size() { stat -f %z "$1"; }
@@ -127,7 +127,7 @@ fat_tools_words() { printf 'mtools is needed to put bramble.toml into a file: br
 # A disk's FAT is mounted, which macOS does by itself; mtools is for files.
 fat_mounts() { [ "$target_kind" = disk ]; }
 
-# fat_mount DISK NUMBER: fat_place is where. The partitions are known a moment after the disk was let go.
+# fat_mount DISK NUMBER: mounts the partition, and sets fat_place. Partitions appear shortly after the disk is released.
 fat_mount() {
     local part=$1s$2 tries=20
     disk_let_go
@@ -141,7 +141,7 @@ fat_mount() {
 }
 fat_unmount() { diskutil unmountDisk "$1" >/dev/null; }
 
-# dns-sd never ends by itself: it listens as long as it is told.
+# dns-sd never exits on its own, so it is stopped after the given time.
 browse() {
     local listener words address
     words=$(mktemp "${TMPDIR:-/tmp}/bramble-browse.XXXXXX") || return 1

@@ -6,42 +6,42 @@ usage() {
 Writes Bramble's image, and the settings of a board, to SD cards.
 
 usage: hardware/flash IMAGE DISK|FILE [options]
-       hardware/flash IMAGE [DISK|FILE] --series N [options]    one card after another; a FILE has %n for the number
+       hardware/flash IMAGE [DISK|FILE] --series N [options]    several cards; %n in FILE is the card's number
        hardware/flash --list                                    lists the disks of this computer
 
-IMAGE is an .img, .img.xz or .img.zst file, which image/build makes. A FILE is written like a card.
+IMAGE is an .img, .img.xz or .img.zst file, as built by image/build. A FILE is written like a card.
 
 The cluster
-  --cluster NAME        cluster to found or join; without one the board waits for `docker swarm init` or `join`
-  --boards N            number of boards that found it together (default: that of its first card, or --series)
-  --join-key-file FILE  join key of a cluster whose first card was not written here (default: the first card makes one)
-  --number N            number of a card that is written anew (default: the next one)
+  --cluster NAME        cluster to create or join; without one, the board waits for docker swarm init or join
+  --boards N            number of boards that create it together (default: as on its first card, or --series)
+  --join-key-file FILE  join key of a cluster whose first card was written elsewhere (default: generated)
+  --number N            number of a card to rewrite (default: the next number)
 
 The board
   --hostname PATTERN    host name; %n is the card's number, {serial} the end of the board's serial number
                         (default: bramble-{serial})
-  --label KEY=VALUE     label for constraints; can be given several times
+  --label KEY=VALUE     label for constraints; can be repeated
   --timezone ZONE       time zone (default: this computer's)
-  --ssh-key FILE        public key that may log in as root; can be given several times (default: asks)
-  --no-ssh              nobody can log in
+  --ssh-key FILE        public key that may log in as root; can be repeated (default: asks)
+  --no-ssh              disable SSH
 
 The network
   --ssid NAME           Wi-Fi; needs --country, and a passphrase or --open
-  --passphrase-file FILE  file with the Wi-Fi's passphrase (default: asks)
+  --passphrase-file FILE  file with the Wi-Fi passphrase (default: asks)
   --passphrase TEXT     the same on the command line, where other users of this computer can see it
-  --open                the Wi-Fi has no passphrase
-  --country CC          country, such as DE: it decides which channels are allowed
-  --hidden              the Wi-Fi does not announce its name
-  --address A/PREFIX    fixed address, with %n as above (default: DHCP)
-  --gateway A           router, with a fixed address
-  --dns A               name server; can be given several times
-  --interface NAME      interface of the address (default: the wired one)
+  --open                the Wi-Fi network has no passphrase
+  --country CC          country code, such as DE, which determines which channels are allowed
+  --hidden              the Wi-Fi network does not announce its name
+  --address A/PREFIX    static address, with %n as above (default: DHCP)
+  --gateway A           router, for a static address
+  --dns A               name server; can be repeated
+  --interface NAME      interface for the address (default: the wired interface)
 
 Writing
   --series N            number of cards, one after another
-  --unmount             unmounts a removable disk first, which a desktop may have mounted
-  --fixed-disk          takes a disk that is not removable
-  --yes                 asks nothing: for scripts, with files and removable disks only
+  --unmount             unmount a removable disk first, in case a desktop has mounted it
+  --fixed-disk          allow a disk that is not removable
+  --yes                 never prompt; for scripts, with files and removable disks only
 
 Examples:
   hardware/flash --list
@@ -53,7 +53,7 @@ END
 
 # first_line FILE OPTION: a secret from a file.
 first_line() {
-    [ -f "$1" ] && [ -r "$1" ] || die "$2 $1: no file that can be read"
+    [ -f "$1" ] && [ -r "$1" ] || die "$2 $1: not a readable file"
     head -n 1 -- "$1" | tr -d '\r'
 }
 
@@ -94,7 +94,7 @@ options() {
             elif [ -z "$opt_target" ]; then
                 opt_target=$1
             else
-                die "one image and one disk or file: what is \"$1\"?"
+                die "unexpected argument \"$1\": expected one image and one disk or file"
             fi
             ;;
         esac
@@ -128,26 +128,26 @@ option() {
 
 # whole_number OPTION VALUE: without leading zeros.
 whole_number() {
-    is_number "$2" && ((10#$2 >= 1 && 10#$2 <= 1000)) || die "$1 $2: a whole number from 1 to 1000"
+    is_number "$2" && ((10#$2 >= 1 && 10#$2 <= 1000)) || die "$1 $2: must be a whole number from 1 to 1000"
     printf '%d\n' $((10#$2))
 }
 
-# What can be asked for, and what follows from other options.
+# Prompts for missing options, and derives defaults from the others.
 complete_options() {
     local key keys=()
     [ -n "$set_timezone" ] || set_timezone=$(own_timezone)
     [ -z "$opt_series" ] || opt_series=$(whole_number --series "$opt_series")
     [ -z "$set_number" ] || set_number=$(whole_number --number "$set_number")
     [ -z "$set_boards" ] || set_boards=$(whole_number --boards "$set_boards")
-    [ -z "$set_number" ] || ((${opt_series:-1} == 1)) || die "--number is for one card, --series for many"
-    # Whatever is plugged in next may be somebody's backup.
-    [ -z "$opt_yes" ] || [ -z "$opt_series" ] || [ -n "$opt_target" ] || die "--yes with --series needs the disk's name: it would take whatever is plugged in"
+    [ -z "$set_number" ] || ((${opt_series:-1} == 1)) || die "--number cannot be used with a --series of several cards"
+    # The next disk that is plugged in might be a backup disk.
+    [ -z "$opt_yes" ] || [ -z "$opt_series" ] || [ -n "$opt_target" ] || die "--yes with --series needs the disk's name: otherwise it would overwrite any disk that is plugged in"
     if [ -n "$set_ssid" ] && [ -z "$set_passphrase$set_open" ]; then
-        [ -z "$opt_yes" ] && can_ask || die "--ssid needs --passphrase-file, or --open for a Wi-Fi without a passphrase"
+        [ -z "$opt_yes" ] && can_ask || die "--ssid needs --passphrase-file, or --open for a network without a passphrase"
         ask_secret "the passphrase of $set_ssid"
         set_passphrase=$answer
     fi
-    [ -z "$opt_no_ssh" ] || ((${#set_ssh_keys[@]} == 0)) || die "--no-ssh and --ssh-key: one of them"
+    [ -z "$opt_no_ssh" ] || ((${#set_ssh_keys[@]} == 0)) || die "--no-ssh and --ssh-key cannot be used together"
     if [ -z "$opt_no_ssh$opt_yes" ] && ((${#set_ssh_keys[@]} == 0)) && can_ask; then
         for key in "$(person_home)"/.ssh/*.pub; do
             [ ! -f "$key" ] || keys[${#keys[@]}]=$key
@@ -158,13 +158,13 @@ complete_options() {
 
 choose_ssh_key() {
     local number=0 key
-    say "Who may log in to the board?"
+    say "Which SSH key may log in to the board?"
     for key in "$@"; do
         number=$((number + 1))
         printf '  %d  %s\n' $number "$key"
     done
     while :; do
-        ask "A number, or 0 for nobody:"
+        ask "Enter a number, or 0 for nobody:"
         if is_number "$answer" && ((10#$answer <= number)); then break; fi
     done
     number=$((10#$answer))

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# What the person at the terminal sees: errors in words, questions, sizes, tables. $me is who speaks.
+# Terminal input and output: errors, prompts, sizes and tables. $me is the script's name.
 
-# die TEXT...: says what is wrong and ends.
+# die TEXT...: prints an error and exits.
 die() {
     printf '%s: %s\n' "$me" "$*" >&2
     exit 1
@@ -9,25 +9,25 @@ die() {
 
 say() { printf '%s\n' "$*"; }
 
-# note TEXT...: something worth knowing that stops nothing.
+# note TEXT...: prints a warning.
 note() { printf '  note: %s\n' "$*"; }
 
-# Whether somebody can be asked.
+# Whether the user can be prompted.
 can_ask() { [ -t 0 ]; }
 
-# ask QUESTION: what was answered is in $answer. Ends where nobody can be asked.
+# ask QUESTION: reads the answer into $answer. Exits if there is no terminal.
 ask() {
-    can_ask || die "this needs an answer, and there is no terminal to ask at: $1"
+    can_ask || die "there is no terminal to ask this question: $1"
     printf '%s ' "$1"
     answer=
     read -r answer || die "no answer"
 }
 
-# ask_secret WHAT: the same, unseen, and twice because a mistake would not be seen. The echo is off before the question is put: what
-# is typed early must not be shown either.
+# ask_secret WHAT: reads a secret into $answer, without echo and twice to catch typos. Echo is disabled before the prompt, so that early
+# input is hidden too.
 ask_secret() {
     local first
-    can_ask || die "$1 has to be typed, and there is no terminal"
+    can_ask || die "$1 must be typed, but there is no terminal"
     terminal_was=$(stty -g)
     stty -echo
     while :; do
@@ -37,19 +37,19 @@ ask_secret() {
         IFS= read -r answer || die "no answer"
         printf '\n'
         [ "$answer" != "$first" ] || break
-        say "these differ"
+        say "the two entries do not match"
     done
     show_again
 }
 
-# show_again: what is typed is seen again; also for whoever is interrupted.
+# show_again: restores echo, also after an interruption.
 terminal_was=
 show_again() {
     [ -z "$terminal_was" ] || stty "$terminal_was"
     terminal_was=
 }
 
-# human BYTES: as it stands on a card's box, in powers of ten.
+# human BYTES: a size in powers of ten, as on a card's packaging.
 human() {
     local bytes=$1 unit=1 name=B
     if ((bytes >= 1000000000000)); then
@@ -78,7 +78,7 @@ clock() {
     fi
 }
 
-# Lines of fields with tabs between, as an aligned table. The last column is as long as it likes.
+# Formats tab-separated lines as an aligned table. The last column is not padded.
 table() {
     awk -F '\t' '
         { for (i = 1; i <= NF; i++) { cell[NR, i] = $i; if (length($i) > width[i]) width[i] = length($i) }; fields[NR] = NF }
@@ -93,8 +93,8 @@ table() {
         }'
 }
 
-# Control characters that a stranger's text may hold do nothing here: those of ASCII, and those that are two bytes in UTF-8. A text that is no
-# UTF-8 keeps its ASCII only, as its other bytes may be commands to a terminal.
+# Replaces ASCII and C1 control characters in untrusted text. Invalid UTF-8 keeps only its ASCII, because a terminal may interpret the other
+# bytes as commands.
 harmless() {
     local text
     text=$(tr '\000-\010\013-\037\177' '?' | sed $'s/\302[\200-\237]/?/g')
@@ -102,7 +102,7 @@ harmless() {
     printf '%s' "$text"
 }
 
-# has_control TEXT: true if it holds what no line of a file may.
+# has_control TEXT: true if the text contains a control character.
 has_control() {
     case $1 in
     *[[:cntrl:]]*) return 0 ;;
@@ -110,7 +110,7 @@ has_control() {
     return 1
 }
 
-# absolute PATH: without links in its last part, so that a disk's other names are known for what they are.
+# absolute PATH: resolves links in the last component, so that aliases of a disk are recognized.
 absolute() {
     local path=$1 target hops=0
     while [ -L "$path" ]; do
@@ -125,7 +125,7 @@ absolute() {
     printf '%s/%s\n' "$(cd "$(dirname "$path")" 2>/dev/null && pwd -P)" "$(basename "$path")"
 }
 
-# pause SECONDS: Ctrl-C ends it at once. bash would forget one that comes just as a command in the foreground ends by itself.
+# pause SECONDS: an interruptible sleep. bash would lose a Ctrl-C that arrives just as a foreground command exits.
 pause() {
     sleep "$1" >/dev/null 2>&1 &
     wait $! || true

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
-# Writes the image, reads it back, finds cards that claim more than they have, and clears what came to nothing.
+# Writes the image, verifies it, detects cards with a fake capacity, and invalidates unfinished cards.
 
-# start_job COMMAND...: in the background, in a process group of its own, so that all of a pipeline can be ended at once.
+# start_job COMMAND...: runs in the background, in its own process group, so that a whole pipeline can be stopped at once.
 start_job() {
     rm -f "$scratch/state" "$scratch/dd"
     : >"$scratch/dd"
@@ -19,13 +19,13 @@ end_job() {
     job=
 }
 
-# How many bytes dd has said to be through.
+# The byte count that dd last reported.
 dd_bytes() { tr '\r' '\n' <"$scratch/dd" | awk '/^[0-9]+ bytes/ { bytes = $1 } END { print bytes + 0 }'; }
 
-# What dd complained of, without its counts.
+# dd's last error message.
 dd_complaint() { tr '\r' '\n' <"$scratch/dd" | grep '^dd: ' | tail -n 1 | sed 's/^dd: //' | harmless; }
 
-# follow_job WORD: shows how far the job is until it ends; false if it failed.
+# follow_job WORD: shows the job's progress until it exits; false if it failed.
 follow_job() {
     local began now bytes passed rate left state=0
     began=$(date +%s)
@@ -60,7 +60,7 @@ block_size() {
     done
 }
 
-# The image to the target; its sum to a file on the way; the states of all three to another.
+# Writes the image to the target. Also saves its checksum, and the exit statuses of the pipeline.
 write_pipeline() {
     unpack "$image" 2>"$scratch/unpack" | tee "$scratch/pipe" | dd_write "$target" "$block" 2>"$scratch/dd"
     printf '%s\n' "${PIPESTATUS[*]}" >"$scratch/state"
@@ -79,7 +79,7 @@ write_image() {
         wait "$summer" 2>/dev/null || true
         states=$(cat "$scratch/state" 2>/dev/null || echo '? ? ?')
         unpacker=${states%% *}
-        # An unpacker whose reader is gone says so too: it is to blame only where dd is not.
+        # The unpacker also fails when dd exits early, so blame it only if dd succeeded.
         if [ "${states##* }" = 0 ] && [ "$unpacker" != 0 ]; then
             trouble="the image cannot be unpacked: $(tail -n 1 "$scratch/unpack" | harmless)"
         else
@@ -88,16 +88,16 @@ write_image() {
         fi
         return 1
     fi
-    wait "$summer" || { trouble="the sum of what was written could not be made" && return 1; }
+    wait "$summer" || { trouble="cannot compute the checksum of the written data" && return 1; }
     written_sum=$(cat "$scratch/sum")
-    target_settle "$target" || { trouble="$target did not take what was written" && return 1; }
+    target_settle "$target" || { trouble="cannot flush the written data to $target" && return 1; }
 }
 
 read_pipeline() {
     dd_read "$target" "$block" $((image_size / block)) 2>"$scratch/dd" | sum256 >"$scratch/sum"
 }
 
-# Reads all back and compares the sums; where they differ, a second reading finds the byte.
+# Reads everything back and compares the checksums. If they differ, a second read finds the first wrong byte.
 read_back() {
     local found
     start_job read_pipeline
@@ -107,15 +107,15 @@ read_back() {
     fi
     found=$(cat "$scratch/sum")
     [ "$found" != "$written_sum" ] || return 0
-    say "  it does not read back as it was written; looking for the place"
+    say "  verification failed; looking for the first difference"
     start_job find_difference
     follow_job comparing >/dev/null || true
     # GNU and BSD: "differ: byte N, line M" or "differ: char N, line M", counted from 1.
     found=$(sed -n 's/.* differ: [a-z]* \([0-9]*\),.*/\1/p' "$scratch/out" | head -n 1)
     if [ -n "$found" ]; then
-        trouble="it reads back wrong, first at byte $((found - 1)) of $image_size: the card is worn or not what it claims to be; do not use it"
+        trouble="verification failed at byte $((found - 1)) of $image_size: the card is worn out or counterfeit; do not use it"
     else
-        trouble="it reads differently each time: the card, its reader or the cable is not to be trusted"
+        trouble="each read returns different data: the card, its reader or the cable is faulty"
     fi
     return 1
 }
@@ -124,8 +124,8 @@ find_difference() {
     dd_read "$target" "$block" $((image_size / block)) 2>"$scratch/dd" | cmp - <(unpack "$image")
 }
 
-# marked_places FROM: the blocks, of 4096 bytes, that tell a disk's true size. Cards that claim more than they have lose what is beyond,
-# or begin anew at a power of two (f3probe's documentation). Only those from byte FROM on.
+# marked_places FROM: the 4096-byte blocks, from byte FROM on, that reveal a disk's real capacity. Counterfeit cards drop writes beyond
+# their real capacity, or wrap around at a power of two (f3probe's documentation).
 marked_places() {
     local at=33554432
     (($1)) || echo 0
@@ -136,10 +136,10 @@ marked_places() {
     echo $((disk_size / 4096 - 1))
 }
 
-# mark PLACE: a block that no other place and no other card has.
+# mark PLACE: a block that is unique to this place and this card.
 mark() { printf '%-4095s\n' "hardware/flash $$ $(sed -n 1p "$scratch/marked"): block $1"; }
 
-# put_marks: before the image, which then covers those at its own places.
+# put_marks: runs before the image is written, which overwrites the marks within its size.
 put_marks() {
     local place
     [ "$target_kind" = disk ] || return 0
@@ -154,24 +154,24 @@ put_marks() {
     marks_last 0
 }
 
-# marks_last FROM: whether what was written from there on is still as it was.
+# marks_last FROM: whether the marks from byte FROM on are intact.
 marks_last() {
     local place
     [ "$target_kind" = disk ] || return 0
     for place in $(marked_places "$1"); do
         mark "$place" >"$scratch/mark"
         if ! dd_get "$target" "$place" 2>/dev/null | cmp -s - "$scratch/mark"; then
-            trouble="it claims $(human "$disk_size") and has less: what was written at byte $((place * 4096)) is gone; do not use it"
+            trouble="the card reports $(human "$disk_size") but holds less: the data written at byte $((place * 4096)) is gone; do not use it"
             return 1
         fi
     done
 }
 
-# spoil: what is not finished must not look as if it were: without its first sector a card does not start.
+# spoil: clears the first sector of an unfinished card, so that it cannot boot or pass for finished.
 spoil() {
     if dd_spoil "$target"; then
-        say "  its first sector is cleared, so that it cannot be taken for a finished card"
+        say "  cleared the first sector, so that it cannot be mistaken for a finished card"
     else
-        say "  its first sector could not be cleared: it may look like a finished card, but is not"
+        say "  cannot clear the first sector: the card may look finished, but is not"
     fi
 }
