@@ -1,13 +1,12 @@
 # shellcheck shell=bash disable=SC2034 # What sources it uses these names.
-# What cross/build and cross/test share: which cargo makes aarch64 programs on this machine.
+# Shared by cross/build and cross/test: chooses how to build aarch64 programs on this machine.
 
 target=aarch64-unknown-linux-gnu
 repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/..")
-# A rustc of its own means build scripts of its own: never in the folder of the host's builds.
+# A different rustc builds its own build scripts, so it must not share the host's target directory.
 export CARGO_TARGET_DIR=$repository/target/cross/build
 
-# The daemon for trying out is built with the feature of tokio that the crates' tests need: else tokio and
-# all that depends on it would be built twice.
+# The debug daemon is built with the tokio feature that the crates' tests need. Otherwise tokio and all its dependents would be built twice.
 quick_daemon=(--package bramble --features tokio/test-util)
 # Cargo.toml has these optimized for large stores, backups and simulations, which takes minutes.
 if [[ -z ${CARGO_PROFILE_DEV_OPT_LEVEL:-} ]]; then
@@ -30,7 +29,7 @@ choose_cargo() {
         fi
     fi
     [[ $way == cross ]] || command -v cargo >/dev/null || {
-        echo "no cargo here: install Rust, as https://rustup.rs says" >&2
+        echo "cargo not found: install Rust (see https://rustup.rs)" >&2
         exit 1
     }
     case $way in
@@ -46,17 +45,17 @@ choose_cargo() {
         cargo=(cargo)
         ;;
     *)
-        echo "CROSS_WAY is plain, cross or setup, not $way" >&2
+        echo "CROSS_WAY must be plain, cross or setup, not $way" >&2
         exit 2
         ;;
     esac
     cd "$repository" || exit
 }
 
-# A board's C library may be of another version than ours: the program must not ask for one.
+# A board's C library may be a different version, so the program must be static.
 check_static() {
     local program=$1 segments
-    command -v readelf >/dev/null || { echo "no readelf here: not checked whether $program is static" >&2 && return; }
+    command -v readelf >/dev/null || { echo "readelf not found: cannot check that $program is static" >&2 && return; }
     segments=$(readelf --program-headers --wide "$program")
     if grep -Eq '^ *(INTERP|DYNAMIC) ' <<<"$segments"; then
         echo "$program is linked dynamically" >&2
@@ -65,14 +64,14 @@ check_static() {
     grep -q 'AArch64' <<<"$(readelf --file-header "$program")"
 }
 
-# Runs one of our aarch64 programs, by the emulator where this machine is another. `cross` has its emulator in its container, and the
-# machine may have none: then the program is left for a board to run.
+# Runs an aarch64 program, with the emulator on other architectures. With `cross`, the emulator may exist only in its container: the program
+# is then not run.
 on_board() {
     if [[ $(uname -m) == aarch64 && $(uname -s) == Linux ]]; then
         "$@"
     elif command -v qemu-aarch64-static >/dev/null; then
         qemu-aarch64-static "$@"
     else
-        echo "no qemu-aarch64-static here: $1 was not run" >&2
+        echo "qemu-aarch64-static not found: $1 was not run" >&2
     fi
 }

@@ -11,7 +11,7 @@ debian_tree() {
     fetch linux-image-arm64 raspi-firmware "${wanted[@]}"
     unpack "$tree"
     users_of_debian
-    # The new layout of Debian's kernels: all of one kernel is in one folder. What starts the board moves out of the root.
+    # Debian's new kernel layout keeps all files of a kernel in one folder. The boot files move out of the root.
     local kernel
     kernel=$(kernel_version)
     fetch_headers "$kernel"
@@ -20,16 +20,16 @@ debian_tree() {
     cp "$tree/usr/lib/modules/$kernel"/dtb/broadcom/bcm2*-rpi-*.dtb "$work/boot/"
     rm -rf "$tree/usr/lib/modules/$kernel/dtb" "$tree/usr/lib/linux-image-$kernel"
     cp -R "$tree"/usr/lib/raspi-firmware/. "$work/boot/"
-    # Variants for cameras and for debugging the firmware; a board of ours has neither.
+    # Firmware variants for cameras and for debugging are not needed.
     rm -f "$work"/boot/{start,fixup}*{_x,_db,4x,4db}.*
     rm -rf "$tree/usr/lib/raspi-firmware" "$tree"/etc/{initramfs,kernel,default/raspi-firmware*}
     rm -rf "$work/boot/overlays"
     mkdir "$work/boot/overlays"
     dtc -q -I dts -O dtb -o "$work/boot/overlays/bcm2712d0.dtbo" "$image/boot/bcm2712d0.dts"
-    # The packed form is half the size; the Pi's firmware knows it by its first bytes.
+    # Compression halves the size; the Pi's firmware detects it by the first bytes.
     gzip --no-name --best <"$work/kernel" >"$work/boot/kernel8.img"
-    # The header's UART takes its beat from the core's clock, which this kernel lets change on a Pi 4: rubbish on the console, unless
-    # that clock is fixed (Debian's raspi-firmware says so in its /etc/default/raspi-firmware).
+    # The header's UART is clocked by the core clock, which this kernel scales on a Pi 4. That garbles the console unless the clock is fixed
+    # (see /etc/default/raspi-firmware in Debian's raspi-firmware).
     printf 'upstream_kernel=1\nkernel=kernel8.img\n[pi4]\ncore_freq=360\n[all]\n' >"$work/config.kernel"
 }
 
@@ -57,6 +57,6 @@ users_of_debian() {
 # The one kernel of the tree.
 kernel_version() {
     local found=("$tree"/usr/lib/modules/*)
-    ((${#found[@]} == 1)) || die "not one kernel in the tree but: ${found[*]##*/}"
+    ((${#found[@]} == 1)) || die "expected exactly one kernel in the tree, found: ${found[*]##*/}"
     echo "${found[0]##*/}"
 }

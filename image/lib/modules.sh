@@ -8,7 +8,7 @@ slim_modules() {
     local modules=$tree/usr/lib/modules/$kernel
     depmod -b "$tree" "$kernel"
     sed 's/ *#.*//; /^$/d' "$image/modules.drop" >"$work/modules.drop"
-    # For image/test: what the kernel has for which device, before anything goes.
+    # For image/test: the kernel's device aliases, before any module is removed.
     cp "$modules/modules.alias" "$work/modules.alias"
     (cd "$modules" && find kernel -name '*.ko*' | sort) >"$work/modules.all"
     reads_our_root "$modules"
@@ -26,17 +26,17 @@ usb_drivers() {
          { name = $0; gsub(/.*\/|\.ko.*/, "", name); gsub(/-/, "_", name); if (name in usb) print }' "$1/modules.alias" "$work/modules.all"
 }
 
-# reads_our_root FOLDER: the root is erofs with dm-verity; a kernel without them would start and find nothing.
+# reads_our_root FOLDER: checks for erofs and dm-verity, without which the kernel cannot mount the root.
 reads_our_root() {
     local name
     for name in erofs dm-verity; do
         grep -q "/$name\.ko" "$work/modules.all" "$1/modules.builtin" ||
-            die "the kernel ${1##*/} has no $name, which our root needs (Raspberry Pi's have erofs since April 2025): take a newer one"
+            die "the kernel ${1##*/} has no $name, which the root file system needs: use a newer kernel (Raspberry Pi's have had erofs since April 2025)"
     done
 }
 
-# with_dependencies FOLDER: paths of modules, one a line, and all they depend on, be it that they only ask for it by name
-# (softdep: vc4 waits for HDMI's sound before it shows a picture); sorted. FOLDER has depmod's lists.
+# with_dependencies FOLDER: reads module paths, and prints them with all their dependencies, sorted. Includes soft dependencies: vc4 waits
+# for HDMI audio before it shows a picture. FOLDER has depmod's lists.
 with_dependencies() {
     awk 'function name_of(path) { gsub(/.*\/|\.ko.*/, "", path); gsub(/-/, "_", path); return path }
          function need(path) { if (path != "" && !(path in seen)) { seen[path]; queue[++last] = path } }

@@ -3,25 +3,25 @@
 
 usage() {
     cat <<'END'
-Builds the image of a card, as an ordinary user and without loop devices.
+Builds an SD card image, as an ordinary user and without loop devices.
 
 usage: image/build --base debian|raspios=FILE [options]
 
   --base debian         Debian 13's packages and kernel, for arm64
-  --base raspios=FILE   kernel and firmware of an official Raspberry Pi OS Lite 64-bit image (.img or .img.xz) of October 2025
-                        or later
-  --daemon PATH         daemon to put in (default: that of cross/build)
+  --base raspios=FILE   kernel and firmware of an official Raspberry Pi OS Lite 64-bit image
+                        (.img or .img.xz) from October 2025 or later
+  --daemon PATH         daemon binary to include (default: the output of cross/build)
   --output FOLDER       folder for the image (default: target/image)
   --version NAME        version of the image (default: from Cargo.toml and the commit)
-  --bundle              also makes a signed bundle for `bramble update`
-  --key FILE --cert FILE   pair that signs the bundle; boards with this image accept no other
-                        (default: one for trying out, which is made in target/keys)
+  --bundle              also build a signed bundle for `bramble update`
+  --key FILE --cert FILE   key pair that signs the bundle; boards with this image accept no other key
+                        (default: a development pair, created in target/keys)
   --mirror URL          mirror of Debian's packages (default: this computer's);
-                        one of a past day makes that day's image again
-  --compress xz|zstd|none  format of the finished image (default: xz, which every program that writes cards reads)
-  --publish URL         also makes the list with which Raspberry Pi Imager offers the image, bramble.rpi-imager-manifest, to be put
-                        at URL beside the image. file:///FOLDER is for this computer alone
-  --install-tools       installs the Debian packages that building needs (by sudo if you are not root)
+                        a snapshot mirror of a past day reproduces that day's image
+  --compress xz|zstd|none  format of the finished image (default: xz, which every card writer can read)
+  --publish URL         also write bramble.rpi-imager-manifest, with which Raspberry Pi Imager offers the
+                        image. Upload both to URL; file:///FOLDER works on this computer only
+  --install-tools       install the Debian packages that the build needs (with sudo if you are not root)
 
 Examples:
   cross/build && image/build --base debian
@@ -31,7 +31,7 @@ Examples:
 END
 }
 
-# The mirror that this machine's own packages come from, whatever its suite; Debian's own if they are not Debian's.
+# This machine's Debian mirror, whatever its suite; Debian's default mirror on other distributions.
 own_mirror() {
     # shellcheck disable=SC2016 # apt's own variable.
     apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' |
@@ -94,9 +94,9 @@ read_options() {
     done
     [[ -z $publish || $publish =~ ^(https?|file)://[^[:space:]\"\\]+$ ]] ||
         die "--publish $publish: must be an address such as https://example.org/bramble or file:///home/me/bramble"
-    [[ -z $publish || $compress == xz ]] || die "--publish goes with --compress xz: Imager reads that on every system"
+    [[ -z $publish || $compress == xz ]] || die "--publish needs --compress xz, which Imager can read on every system"
     [[ $compress =~ ^(xz|zstd|none)$ ]] || die "--compress $compress: must be xz, zstd or none"
-    [[ -n $key && -n $cert || -z $key && -z $cert ]] || die "--key and --cert go together"
+    [[ -n $key && -n $cert || -z $key && -z $cert ]] || die "--key and --cert must be given together"
     log=/dev/null
 }
 
@@ -110,24 +110,24 @@ read_base() {
         [[ -f $raspios ]] || die "--base raspios=$raspios: no such file"
         raspios=$(realpath "$raspios")
         ;;
-    '') [[ -n $install_tools ]] || die "--base debian or --base raspios=FILE? (image/build --help)" ;;
+    '') [[ -n $install_tools ]] || die "choose --base debian or --base raspios=FILE (see image/build --help)" ;;
     *) die "--base $base: must be debian or raspios=FILE" ;;
     esac
 }
 
-# Where things are, what the image is called and which time it bears.
+# Sets the paths, the image's name and its timestamp.
 settle_options() {
     local program=$repository/target/cross/build/aarch64-unknown-linux-gnu/release/bramble commit
     daemon=${daemon:-$program}
-    [[ -f $daemon ]] || die "no daemon at $daemon: run cross/build, or name one by --daemon"
-    grep -q AArch64 <(readelf --file-header "$daemon") || die "$daemon is no program for arm64"
+    [[ -f $daemon ]] || die "no daemon at $daemon: run cross/build, or use --daemon PATH"
+    grep -q AArch64 <(readelf --file-header "$daemon") || die "$daemon is not an arm64 program"
     commit=$(git -C "$repository" log -1 --format='%cd %h' --date=format:%Y%m%d 2>/dev/null) || commit=
     export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || echo 1700000000)}
     if [[ -z $version ]]; then
         version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$repository/Cargo.toml" | head -n 1)
         version=${version:-0}${commit:+-${commit/ /-}}
     fi
-    [[ $version =~ ^[A-Za-z0-9._+-]{1,64}$ ]] || die "--version $version: letters, digits and ._+-"
+    [[ $version =~ ^[A-Za-z0-9._+-]{1,64}$ ]] || die "--version $version: may only contain letters, digits and ._+-"
     mirror=${mirror:-$(own_mirror)}
     mkdir -p "$output"
     output=$(realpath "$output")
@@ -137,10 +137,10 @@ settle_options() {
     umask 022
 }
 
-# Two builds in one folder would mix. The lock goes with the process.
+# Two builds in one folder would interfere. The lock is released when the process exits.
 lock_output() {
     exec 8>"$output/.lock"
-    flock --nonblock 8 || die "another build works in $output"
+    flock --nonblock 8 || die "another build is running in $output"
     rm -rf "$work"
     mkdir -p "$work" "$cache"
     : >"$log"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# --base raspios=FILE: the root tree, kernel and firmware of an official Raspberry Pi OS image. Packages that nothing of
-# image/packages needs go, and what is missing comes from Debian, of the release that the image is made of.
+# --base raspios=FILE: the root tree, kernel and firmware of an official Raspberry Pi OS image. Packages that image/packages does not need
+# are removed, and missing packages come from the Debian release that the image is based on.
 
 raspios_tree() {
     local card=$raspios
@@ -10,7 +10,7 @@ raspios_tree() {
     fi
     raspios_partitions "$card"
     [[ -e $tree/var/lib/dpkg/status && -e $work/boot/kernel8.img ]] ||
-        die "$raspios is no Raspberry Pi OS for 64 bits: it lacks dpkg's list or kernel8.img"
+        die "$raspios is not a 64-bit Raspberry Pi OS image: it lacks dpkg's status file or kernel8.img"
     rm -f "$work/raspios.img"
     raspios_release
     raspios_boot
@@ -21,7 +21,7 @@ raspios_tree() {
     raspios_radios
 }
 
-# A FAT first, a Linux second: that is how all their images are.
+# All official images have a FAT partition followed by a Linux partition.
 raspios_partitions() {
     local card=$1 fat root
     fat=$(sfdisk --dump "$card" | sed -n 's/.*start= *\([0-9]*\),.*type=\(c\|b\|e\)\b.*/\1/p' | head -n 1)
@@ -34,7 +34,7 @@ raspios_partitions() {
     chmod 755 "$tree"
 }
 
-# One kernel for all boards: the one with pages of 4 KiB, which runs on a Pi 5 as well. Its image tells which modules are its.
+# One kernel for all boards: the build with 4 KiB pages, which also runs on a Pi 5. Its version string selects the modules.
 raspios_boot() {
     local modules=$tree/usr/lib/modules kernel release
     { gzip --decompress --stdout "$work/boot/kernel8.img" 2>/dev/null || cat "$work/boot/kernel8.img"; } >"$work/kernel"
@@ -56,11 +56,11 @@ raspios_boot() {
 raspios_release() {
     local release
     release=$(sed -n 's/^VERSION_CODENAME=//p' "$tree/etc/os-release")
-    [[ $release == trixie ]] || die "$raspios is made of Debian's ${release:-unnamed release}: take an image with trixie in its name," \
+    [[ $release == trixie ]] || die "$raspios is based on Debian ${release:-unnamed release}: take an image with trixie in its name," \
         "from October 2025 or later"
 }
 
-# Fetches what is missing, from Debian: what apt finds fit for what is there.
+# Fetches the missing packages from Debian, in versions that fit the installed packages.
 raspios_additions() {
     local wanted
     cp "$tree/var/lib/dpkg/status" "$work/status.theirs"
@@ -71,7 +71,7 @@ raspios_additions() {
     fetch --allow-downgrades "${wanted[@]}"
 }
 
-# Packages that are installed, but that nothing we want needs: their files go, and their entries in dpkg's list.
+# Removes the files and dpkg entries of installed packages that are not needed.
 raspios_unneeded() {
     local status=$tree/var/lib/dpkg/status info=$tree/var/lib/dpkg/info package deb
     local release
@@ -105,7 +105,7 @@ raspios_unneeded() {
         "$work/needed" "$status" >"$work/status"
 }
 
-# needed_packages ROOTS NOT-FOLLOWED <STATUS: what of the installed packages the roots need, and theirs; essential ones too.
+# needed_packages ROOTS NOT-FOLLOWED <STATUS: the installed packages that are essential, or that the roots need directly or indirectly.
 needed_packages() {
     awk -v roots="$1" -v leaves="$2" '
         function need(name) { if (name in installed && !(name in seen)) { seen[name]; queue[++last] = name } }
@@ -149,10 +149,10 @@ needed_packages() {
         }'
 }
 
-# Their radios are off until a person has picked a country: by a state that systemd brings back, and by the module's settings.
+# Raspberry Pi OS blocks the radios until a country is set, through systemd's saved rfkill state and the module's options.
 raspios_radios() { rm -rf "$tree/var/lib/systemd/rfkill" "$tree"/etc/modprobe.d/rfkill*; }
 
-# Nobody logs in on a board: the image's person goes, and so does what asks for one.
+# Boards have no user logins: remove the image's default user, and the services that prompt for one.
 raspios_users() {
     local file
     for file in passwd shadow group gshadow; do

@@ -6,7 +6,7 @@ make_root() {
     local root=$work/root.img size
     mkfs.erofs --quiet -zlz4hc -C65536 -T"$SOURCE_DATE_EPOCH" -U"$root_uuid" -x-1 "$root" "$tree"
     size=$(stat --format=%s "$root")
-    ((size % 4096 == 0)) || die "root.img is no whole number of blocks: $size bytes"
+    ((size % 4096 == 0)) || die "root.img is not a whole number of blocks: $size bytes"
     veritysetup format --salt=- --uuid="$verity_uuid" --hash-offset="$size" "$root" "$root" >"$work/verity"
     sed -n 's/^Root hash:[[:space:]]*//p' "$work/verity" >"$work/root.hash"
     echo "$size" >"$work/root.hash-offset"

@@ -9,7 +9,7 @@ tools=(
     device-tree-compiler:dtc debian-archive-keyring:/usr/share/keyrings/debian-archive-trixie-stable.gpg
 )
 
-# Says which packages are lacking; with --install-tools installs them.
+# Reports missing packages, or installs them with --install-tools.
 need_tools() {
     local entry lacking=() PATH=$PATH:/usr/sbin:/sbin
     # For our kernel module (tryboot.sh).
@@ -26,7 +26,7 @@ need_tools() {
         "${root[@]}" apt-get install --yes --no-install-recommends "${lacking[@]}"
     fi
     if [[ -n $install_tools && -z $base ]]; then
-        echo "all tools are there" >&2
+        echo "all tools are installed" >&2
         exit 0
     fi
 }

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# The one kernel module of ours: with it Debian's kernel can have the Pi's firmware try a slot (kernel/bramble_tryboot.c).
+# Bramble's only kernel module, which lets Debian's kernel request a trial boot from the Pi's firmware (kernel/bramble_tryboot.c).
 #
-# It is compiled without the kernel's own build, whose programs run on Debian 13 only. What that build would add is in
-# kernel/module.c. image/test compares the result with a module of the kernel's own.
+# It is compiled without Kbuild, whose tools only run on Debian 13. kernel/module.c has what Kbuild would add. image/test compares the
+# result with one of the kernel's own modules.
 
-# fetch_headers KERNEL: of the very version that was fetched. apt's settings must be in place.
+# fetch_headers KERNEL: the headers of exactly the fetched version. apt must already be configured.
 fetch_headers() {
     local kernel=$1 version package deb
     version=$(awk -v package="linux-image-$kernel" '$1 == package { print $2 }' "$work/chosen")
@@ -22,7 +22,7 @@ fetch_headers() {
 make_tryboot_module() {
     local kernel=$1 name=bramble_tryboot part own common flags
     own=$work/headers/usr/src/linux-headers-$kernel common=$work/headers/usr/src/linux-headers-${kernel%-arm64}-common
-    ! grep -q '^CONFIG_MODVERSIONS=y' "$own/.config" || die "$kernel wants sums of symbols, which $name has not"
+    ! grep -q '^CONFIG_MODVERSIONS=y' "$own/.config" || die "$kernel requires symbol versions (CONFIG_MODVERSIONS), which $name lacks"
     flags=(
         -std=gnu11 -fms-extensions -ffreestanding -nostdinc
         -I"$common/arch/arm64/include" -I"$own/arch/arm64/include/generated" -I"$common/include" -I"$own/include"
@@ -31,7 +31,7 @@ make_tryboot_module() {
         -include "$common/include/linux/kconfig.h" -include "$common/include/linux/compiler_types.h"
         -D__KERNEL__ -DMODULE -DKBUILD_MODNAME="\"$name\"" -DKBUILD_BASENAME="\"$name\"" -DKBUILD_MODFILE="\"$name\""
         -D__KBUILD_MODNAME="kmod_$name" -DARM64_ASM_ARCH='"armv8.5-a"'
-        # As the kernel's own build has it: no floating point, nothing that is relocated by a loader of programs.
+        # As in Kbuild: no floating point, and no position-independent code.
         -O2 -mlittle-endian -mabi=lp64 -mgeneral-regs-only -mbranch-protection=pac-ret+bti -fno-pic -fno-PIE -fno-common
         -fno-strict-aliasing -fno-delete-null-pointer-checks -fshort-wchar -fno-stack-protector
         -fno-asynchronous-unwind-tables -fno-unwind-tables

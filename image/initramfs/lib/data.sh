@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# What lasts: /data, and what is bound from it.
+# Persistent data: /data, and the bind mounts from it.
 
-# Checks and mounts DATA. Never in the way of a start: a board that can show what is wrong is better than a dark one.
+# Checks and mounts DATA. Never blocks the boot, so that the board can report the problem.
 mount_data() {
     data=$(part "$disk" 7)
     fed e2fsck -p "$data" >/run/bramble/fsck 2>&1
@@ -10,13 +10,13 @@ mount_data() {
         fed e2fsck -f -y "$data" >/run/bramble/fsck 2>&1
     fi
     if ! try_data && ! has_superblock; then
-        # Not even a trace of a file system: a card that was never written to its end. Nothing can be lost.
-        say "the data partition is empty: making it anew"
+        # No trace of a file system: the card was not written completely, so nothing can be lost.
+        say "the data partition is empty: creating its file system"
         mke2fs -q -F -t ext4 -L DATA -E lazy_itable_init=1 "$data" >/run/bramble/fsck 2>&1
         try_data
     fi
     if ! grep -q " /new/data " /proc/mounts; then
-        say "the data partition cannot be repaired: the board runs from memory, and leaves it as it is"
+        say "the data partition cannot be repaired: leaving it untouched and running from memory"
         echo "$data: its file system cannot be repaired; this board runs from memory" >/run/bramble/data-trouble
         mount -t tmpfs -o mode=755,size=40% data /new/data
     fi
@@ -38,7 +38,7 @@ last_things() {
     mkdir -p /new/data/bramble /new/data/containerd /new/data/rauc /new/data/timesync /new/data/setup /new/data/update /new/data/root
     chmod 700 /new/data/bramble /new/data/setup /new/data/root
     identity
-    # What is not bound below is gone with the next start. The tmpfs stays hidden behind the overlay.
+    # Anything that is not bind-mounted below is lost at the next boot. The overlay hides the tmpfs.
     mkdir -p /memory
     mount -t tmpfs -o mode=755,size=25% var /memory
     mkdir -p /memory/upper /memory/work
@@ -53,11 +53,11 @@ last_things() {
     mount -o bind /new/data/machine-id /new/etc/machine-id
     # It holds secrets until they are used: for root only.
     mount -t vfat -o ro,nodev,nosuid,noexec,umask=0077 "$(part "$disk" 1)" /new/boot/firmware ||
-        say "the partition BRAMBLE of the card cannot be read"
+        say "cannot read the card's BRAMBLE partition"
     name_partitions
 }
 
-# A board's own, made once. A file that a power cut left short is made anew.
+# Generates the machine ID once, and again if a power cut truncated it.
 identity() {
     file=/new/data/machine-id
     if ! grep -qE '^[0-9a-f]{32}$' $file 2>/dev/null; then
@@ -68,7 +68,7 @@ identity() {
     fi
 }
 
-# /dev/disk/bramble/*: of this very disk, should another with the same id be plugged in.
+# Binds /dev/disk/bramble/* to this disk, in case another disk with the same ID is plugged in.
 name_partitions() {
     for entry in 1:config 2:boot-a 3:boot-b 5:root-a 6:root-b 7:data; do
         device=$(part "$disk" "${entry%%:*}")

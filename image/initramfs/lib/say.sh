@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Words for the console, and the end of the road.
+# Console messages, giving up, and the boot parameters.
 
 # say TEXT: on all consoles, even with `quiet`.
 say() { echo "<3>bramble: $*" >/dev/kmsg; }
@@ -7,7 +7,8 @@ say() { echo "<3>bramble: $*" >/dev/kmsg; }
 # note TEXT: in the kernel's log only.
 note() { echo "<6>bramble: $*" >/dev/kmsg; }
 
-# after SECONDS: so that a person can read, then starts the board again. Never a shell: who holds the board would be root.
+# restart_after SECONDS: waits so that the message can be read, then reboots. Never opens a shell: that would give root to anyone with
+# physical access.
 restart_after() {
     sync
     sleep "$1"
@@ -15,18 +16,18 @@ restart_after() {
     sleep 1000
 }
 
-# give_up TEXT: a slot that is tried goes back to the old one at once; else the next start may find what was missing.
+# give_up TEXT: a trial boot rolls back at once. Otherwise the board retries later, when the missing part may have appeared.
 give_up() {
     say "$*"
     if [ "$try" = 1 ]; then
-        say "the update failed: going back to the old system"
+        say "the update failed: rolling back to the old system"
         restart_after 3
     fi
     say "restarting in 60 s"
     restart_after 60
 }
 
-# cell FILE: a number of the device tree, four bytes, big end first; nothing if there is no such file.
+# cell FILE: a big-endian 32-bit number from the device tree; empty if the file does not exist.
 cell() {
     [ -e "$1" ] || return 0
     # shellcheck disable=SC2046 # Four words.
@@ -34,7 +35,7 @@ cell() {
     echo $(($1 * 16777216 + $2 * 65536 + $3 * 256 + $4))
 }
 
-# What the command line and the firmware say. bramble.hash, bramble.hash-offset: README; bramble.disk: the MBR's id.
+# Reads the kernel command line and the firmware's values. bramble.hash, bramble.hash-offset: see the README. bramble.disk: the MBR's ID.
 read_orders() {
     root_hash='' hash_offset='' disk_id=''
     # shellcheck disable=SC2013 # Words, not lines.
@@ -48,7 +49,7 @@ read_orders() {
     chosen=/proc/device-tree/chosen/bootloader
     try=$(cell $chosen/tryboot)
     try=${try:-0}
-    # A Pi 5's boot EEPROM from before May 2024 says 0 whatever it took: then nothing is told.
+    # A Pi 5's boot EEPROM from before May 2024 always reports partition 0, which counts as unknown.
     told_partition=$(cell $chosen/partition)
     case $told_partition in
     2 | 3) ;;

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# The watchdog ticks from here on: whatever hangs later, the board starts again.
+# Starts the watchdog, so that any later hang reboots the board.
 
-# 300 s until the daemon must have taken over. Busybox's program sets that time; killed hard, it leaves the watchdog ticking
-# (only a clean close writes the letter that stops it).
+# The daemon must take over within 300 s. Busybox's watchdog sets that timeout. Killed with SIGKILL, it leaves the watchdog running, because
+# only a clean exit writes the magic character that stops it.
 start_watchdog() {
     [ -e /dev/watchdog ] || {
         note "no watchdog"
@@ -17,10 +17,10 @@ start_watchdog() {
     done
     kill -9 $keeper
     wait $keeper 2>/dev/null
-    note "the watchdog ticks: $(cat /sys/class/watchdog/watchdog0/timeout) s"
+    note "watchdog started, timeout $(cat /sys/class/watchdog/watchdog0/timeout) s"
 }
 
-# fed PROGRAM…: what may take longer than the watchdog waits, an hour at most.
+# fed PROGRAM…: feeds the watchdog while a long program runs, for at most an hour.
 fed() {
     keeper=
     if [ -e /dev/watchdog ]; then
