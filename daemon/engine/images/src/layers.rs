@@ -1,4 +1,4 @@
-//! Unpacked layers: snapshots of containerd's, each named by what it and all below it are.
+//! Unpacked layers: containerd snapshots, named by their chain IDs.
 
 use crate::archives;
 use containerd::{CARD_IS_FULL, Client, SNAPSHOTTER, ignore_exists, snapshot, status_error};
@@ -98,16 +98,16 @@ async fn unpack_into(
     let committed =
         ignore_exists(client.snapshots().commit(commit).await).map_err(status_error("unpacking"))?;
     if committed.is_none() {
-        // Another was faster, under a lease of its own.
+        // A concurrent unpack won, under its own lease.
         snapshot::hold(client, &name).await?;
     }
     Ok(diff)
 }
 
-/// Writes a layer's files to the card. containerd's record of it is there at once: after a power cut it would stand for files that
-/// are empty, and nobody would unpack them again. (containerd 2 does it when asked to by `sync_fs`, 1.7 ignores that.)
+/// Syncs a layer's files to the card. containerd's record is durable immediately, so after a power cut it would refer to empty files
+/// that are never unpacked again. (containerd 2 syncs when asked by `sync_fs`; 1.7 ignores that.)
 async fn sync(mounts: &[Mount]) -> Result<(), Error> {
-    /// Held while one layer is written: all go the same way, and the more at once, the longer each takes.
+    /// Sync one layer at a time: they share the card, so concurrency only slows each one down.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
     let Some(folder) = written_folder(mounts).map(PathBuf::from) else {
         return Ok(());

@@ -77,7 +77,7 @@ use std::sync::{Arc, OnceLock};
 use transfers::Transfers;
 use turns::Turns;
 
-/// An archive that a user sends or takes, as it comes.
+/// An archive streamed from or to a user.
 pub type ByteStream = BoxStream<'static, Result<Bytes, String>>;
 
 /// An image that is unpacked.
@@ -104,14 +104,14 @@ pub struct Images {
     /// The cluster's other boards, once the daemon knows how to reach them.
     neighbours: Arc<OnceLock<Arc<dyn Neighbours>>>,
     turns: Arc<Turns>,
-    /// For layers that other boards take.
+    /// For layers served to other boards.
     layers_given: ThreadPool,
-    /// For those that still come to this board.
+    /// For layers relayed while this board is still downloading them.
     layers_passed_on: ThreadPool,
     takers: Takers,
     pace: Arc<RateLimiter>,
     layer_sizes: Arc<LayerSizes>,
-    /// For archives, which users send and take as slowly as they like.
+    /// For archives, which users may stream arbitrarily slowly.
     threads: ThreadPool,
     events: Arc<EventLog>,
 }
@@ -149,7 +149,7 @@ impl Images {
 
     /// Says how other boards are reached, which are sources of images from then on.
     pub fn set_neighbours(&self, neighbours: Arc<dyn Neighbours>) {
-        // The first ones stay: a daemon has one way to them.
+        // Only the first call takes effect.
         let _ = self.neighbours.set(neighbours);
     }
 

@@ -19,7 +19,7 @@ use serde::Deserialize;
 use std::time::Duration;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-/// The time to wait for a thread, where many archives are sent and taken.
+/// The timeout for getting a thread while many archives are in transfer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An image of `manifest.json`.

@@ -108,8 +108,7 @@ pub(crate) fn platforms(index: &ImageIndex) -> Vec<Platform> {
     all.unwrap_or_default()
 }
 
-/// The media type of a layer in the OCI's words, which every containerd and every registry knows: containerd 1.7 and older know no zstd
-/// of Docker's.
+/// The OCI media type of a layer, which every containerd and registry knows: containerd 1.7 and older don't know Docker's zstd type.
 pub(crate) fn layer_type(media_type: &MediaType) -> String {
     let docker = media_type
         .as_ref()
@@ -122,7 +121,7 @@ pub(crate) fn layer_type(media_type: &MediaType) -> String {
     }
 }
 
-/// The manifest of an image that is made here. Its text decides on its digest: the same image is to have the same in all releases.
+/// The manifest of an image created here. Its text determines its digest, so it must be the same in all releases.
 pub(crate) fn compose(config: &str, config_size: usize, layers: &[types::Descriptor]) -> String {
     let layers = layers
         .iter()

@@ -179,7 +179,7 @@ impl Push<'_> {
         })
     }
 
-    /// Does a part of the push, and tries again if that fails for now.
+    /// Runs a part of the push, and retries on temporary errors.
     async fn with_retries<T, F>(&self, part: impl Fn() -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,

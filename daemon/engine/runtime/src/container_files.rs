@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use volumes::TASK_FILE;
 
-/// Reads what a container can do without: a damaged file is as none.
+/// Reads an optional file; a corrupt file counts as missing.
 ///
 /// # Errors
 /// If the card can't be read.
@@ -47,7 +47,7 @@ pub(crate) fn load_task(folder: &Path) -> Option<Task> {
     serde_json::from_slice(&std::fs::read(folder.join(TASK_FILE)).ok()?).ok()
 }
 
-/// By less than this a clock is corrected in everyday life.
+/// Smaller adjustments are routine corrections, not jumps.
 const JUMP: SignedDuration = SignedDuration::from_secs(5);
 
 /// Saves the time at which a container's process started.
@@ -61,7 +61,7 @@ pub(crate) fn save_start(run: &Path) {
     }
 }
 
-/// Reads the time of its start by the clock of today: a board without a clock battery may have started it in 1970.
+/// Reads the start time, corrected to the current clock: a board without a clock battery may have started the container in 1970.
 pub(crate) fn load_start(run: &Path) -> Option<Timestamp> {
     let read = |name| std::fs::read_to_string(run.join(name)).ok();
     let noted = read("started")?.trim().parse().ok()?;
@@ -72,7 +72,7 @@ pub(crate) fn load_start(run: &Path) -> Option<Timestamp> {
     })
 }
 
-/// The beginning of something that was noted at a time and has lasted for so long: the noted time, unless the clock was set since.
+/// The start time of something that has lasted this long: the recorded time, unless the clock has jumped since.
 fn at(noted: Timestamp, lasted: Duration, now: Timestamp) -> Timestamp {
     let lasted = SignedDuration::try_from(lasted).unwrap_or_default();
     let began = now.checked_sub(lasted).unwrap_or(noted);

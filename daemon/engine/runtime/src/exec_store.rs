@@ -1,4 +1,4 @@
-//! Commands that people run in containers (`docker exec`): kept from their creation until a while after their end.
+//! Commands that users run in containers (`docker exec`), kept from their creation until some time after their exit.
 
 use model::errdefs;
 use model::{LocalContainer, LocalExec};
@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Commands known at the same time: a bound, not advice.
+/// The maximum number of commands kept.
 const MAX_EXECS: usize = 512;
-/// The time for which an ended one, or one that is never started, is kept.
+/// How long a finished or never started command is kept.
 const RETENTION: Duration = Duration::from_secs(300);
 
 /// Commands in this board's containers, by their ids.
@@ -68,7 +68,7 @@ impl ExecStore {
         found.ok_or_else(|| errdefs::Error::NotFound(format!("No such exec instance: {id}")))
     }
 
-    /// Adds one. The oldest that does not run gives way if there are too many.
+    /// Adds a command. At the limit, evicts the oldest one that is not running.
     ///
     /// # Errors
     /// [`errdefs::Error::Conflict`] if all of them run.

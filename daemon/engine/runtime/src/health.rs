@@ -30,7 +30,7 @@ pub(crate) struct Check {
 const NAME: &str = "health.json";
 
 impl Check {
-    /// The service's check, with what it leaves open taken from the image; none if there is nothing to ask.
+    /// The service's check, with unset fields taken from the image; `None` if there is no check.
     ///
     /// # Errors
     /// Explains what is wrong with the check.
@@ -94,7 +94,7 @@ impl Check {
         container_files::read(&folder.join(NAME)).ok().flatten()
     }
 
-    /// The same, and why it can't be known: a container whose card fails once is none without a check.
+    /// The same, but reports read errors: a transient card failure must not disable a container's check.
     ///
     /// # Errors
     /// [`Error::Temporary`]
@@ -119,14 +119,14 @@ impl Check {
 /// The health of a container, as its checks show it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Health {
-    /// True once a check was good.
+    /// True once a check has passed.
     pub well: bool,
-    /// Bad checks since the last good one, the start period's left out.
+    /// Consecutive failed checks, not counting the start period.
     streak: u32,
 }
 
 impl Health {
-    /// Of a container that was well when it was last asked.
+    /// The state of a container that was healthy at its last check.
     pub fn well() -> Self {
         Self {
             well: true,
@@ -134,7 +134,7 @@ impl Health {
         }
     }
 
-    /// Bad checks since the last good one, the start period's left out.
+    /// Consecutive failed checks, not counting the start period.
     pub fn streak(&self) -> u32 {
         self.streak
     }
@@ -148,7 +148,7 @@ impl Health {
         }
     }
 
-    /// Takes in the answer of a check that began `age` after the start; the reason if the container is unhealthy from now on.
+    /// Records the result of a check that began `age` after the start; returns the reason if the container is now unhealthy.
     pub fn take(&mut self, check: &Check, answer: &Answer, age: Duration) -> Result<(), String> {
         if answer.code == Some(0) {
             *self = Self::well();

@@ -1,4 +1,4 @@
-//! A short command inside a running container, with what it says: health checks, and commands before a backup.
+//! Runs a short command inside a container and captures its output: for health checks, and commands before a backup.
 
 use containerd::{Client, ignore_not_found, status_error};
 use containerd_client::services::v1::{
@@ -15,9 +15,9 @@ use tokio::net::unix::pipe::{OpenOptions, Receiver};
 
 /// The beginning of all errors, of health checks and of commands before a backup.
 const RUNNING: &str = "running a command in the container";
-/// As much of what it says as is kept (Docker's).
+/// The limit on captured output (Docker's).
 const MAX_OUTPUT: usize = 4096;
-/// For a killed process to be gone.
+/// The timeout for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Before further tries to end a process that can't be deleted yet.
 const PAUSES: [Duration; 4] = [
@@ -32,7 +32,7 @@ const PAUSES: [Duration; 4] = [
 pub(crate) struct Answer {
     /// Its exit code; none if it took too long and was killed.
     pub code: Option<u32>,
-    /// The beginning of what it said.
+    /// The beginning of its output.
     pub output: String,
 }
 
@@ -66,7 +66,7 @@ pub(crate) async fn run(
     limit: Duration,
 ) -> Result<Answer, Error> {
     static NUMBER: AtomicU64 = AtomicU64::new(0);
-    // Another one than those of a daemon before this one, which may still be there.
+    // The ID must differ from those of a previous daemon, which may still exist.
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let probe = Probe {
         client: client.clone(),
@@ -165,7 +165,7 @@ impl Probe {
         ignore_not_found(self.client.tasks().delete_process(request).await).is_ok()
     }
 
-    /// Ends a process that started only after its time was over, as on a busy board. Otherwise each health check would leave one.
+    /// Kills a process that only started after its timeout, as on a busy board. Otherwise each health check would leak one.
     async fn delete_later(&self) {
         for pause in PAUSES {
             tokio::time::sleep(pause).await;

@@ -34,7 +34,7 @@ impl SecretCache {
             .send_modify(|files| files.retain(|key, _| keys.contains(key)));
     }
 
-    /// Returns a file, and waits for it: after a power cut a board has its tasks, but their secrets come with a manager.
+    /// Waits for a file: after a power cut a board has its tasks, but their secrets only arrive from a manager.
     ///
     /// # Errors
     /// [`Error::Fatal`] if managers say that there is none.

@@ -19,7 +19,7 @@ pub struct Config {
     pub state_file: PathBuf,
     /// The file of the board's private key for encrypted networks.
     pub wireguard_key: PathBuf,
-    /// The board's own `resolv.conf`, read anew for every question that is passed on.
+    /// The board's `resolv.conf`, re-read for every forwarded query.
     pub resolv_conf: PathBuf,
     /// The port of a server of the daemon that answers at port 80 while no task and no program of the board does.
     pub port_80: Option<u16>,

@@ -1,4 +1,4 @@
-//! Errors of a board's network. They can be copied: a failed batch is reported to all who waited for it.
+//! Errors of a board's network. They are `Clone`, as a failed batch is reported to all its callers.
 
 use std::fmt::Display;
 

@@ -1,5 +1,5 @@
-//! The board's pair of keys for encrypted networks. The private one never leaves the board: it is in a file of the board's own
-//! and in the kernel. Who removes the file (a board that leaves its cluster does) gets a new pair with the next look.
+//! The board's key pair for encrypted networks. The private key never leaves the board: it is only in a local file and in the kernel.
+//! If the file is removed, as when a board leaves its cluster, the next read generates a new pair.
 
 use std::{
     io::{Error as IoError, ErrorKind},
@@ -37,7 +37,7 @@ impl Pair {
 #[derive(Clone)]
 pub struct Keys {
     path: PathBuf,
-    /// Seen last; held while a new one is made, so that two who look at once see the same.
+    /// The last pair read. Locked while a new pair is generated, so that concurrent readers get the same one.
     seen: Arc<Mutex<Option<Pair>>>,
 }
 

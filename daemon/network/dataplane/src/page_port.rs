@@ -1,4 +1,4 @@
-//! The web page's usual port. Whoever publishes it gets it, as before there was a page: the page is off for as long.
+//! The web page's default port. A service or container that publishes it takes precedence, and the page is off meanwhile.
 
 use async_trait::async_trait;
 use exec::{Error, NetworkFailure, Networking, Sandbox, SandboxOptions};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// For the page to close its port.
+/// The timeout for the page to close its port.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The port, and who has it.
@@ -46,8 +46,8 @@ impl PagePort {
         }
     }
 
-    /// Serves the page whenever nobody publishes the port, until `shutdown`. `serve` ends soon after its token is cancelled, and leaves
-    /// the port then.
+    /// Serves the page whenever the port is not published, until `shutdown`. `serve` must release the port soon after its token is
+    /// cancelled.
     pub async fn serve_while_free<Serving: Future<Output = ()>>(
         &self,
         shutdown: &CancellationToken,
@@ -59,7 +59,7 @@ impl PagePort {
                 () = self.published(false) => {}
             }
             self.page.send_replace(true);
-            // Somebody may have come who saw no page yet.
+            // A publisher may have arrived before the page was marked as open.
             let published = self.publishers.borrow().any();
             if published {
                 self.page.send_replace(false);
@@ -84,7 +84,7 @@ impl PagePort {
         }
     }
 
-    /// Waits until somebody publishes the port, or until nobody does.
+    /// Waits until the port's published state is `wanted`.
     async fn published(&self, wanted: bool) {
         let mut publishers = self.publishers.subscribe();
         // Fails only without a sender, which is here.

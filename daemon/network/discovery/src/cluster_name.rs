@@ -1,8 +1,8 @@
 //! The cluster's own name on the LAN, such as `home.local`, which leads to the web page of one of its managers.
 //!
-//! All managers that show the page would answer to it. Each asks again and again who does: whoever has the name keeps it, and when nobody
-//! answers any more, the next one does. That question takes the place of mdns-sd's own (RFC 6762, section 8.1), which would announce another
-//! name instead: `home-2.local`, which is a board's.
+//! Every manager that serves the page may answer for the name. Each polls for the current holder, which keeps the name; when no board
+//! answers, the next one takes over. This polling replaces the probing of mdns-sd (RFC 6762, section 8.1), which would rename to
+//! `home-2.local`, a board's name.
 
 use crate::addresses;
 use crate::host::{Host, label};
@@ -72,13 +72,13 @@ enum Decision {
     Answer,
     /// Another manager of the cluster does.
     LeaveToMember,
-    /// A machine does that is none of the cluster's.
+    /// A machine outside the cluster has the name.
     LeaveToStranger(IpAddr),
 }
 
-/// `found`: the answers, each an address and the index of the link that it came by; `answers`: this board answers already. If two boards began
-/// at the same moment, the one with the lower address goes on. Addresses on links that no other board answers by don't count: the other one
-/// does not see them, and would go on as well.
+/// `found`: the answers, each an address and the index of its link; `answers`: this board already answers. If two boards started at the
+/// same moment, the lower address wins. Addresses on links on which no other board answers don't count: the other board can't see them,
+/// and would continue too.
 fn decide(
     found: &BTreeSet<(u32, IpAddr)>,
     own: &BTreeSet<IpAddr>,
@@ -101,7 +101,7 @@ fn decide(
     }
 }
 
-/// Answers to the cluster's name whenever that is wanted and nobody else does, at the addresses of this board's page.
+/// Answers for the cluster's name, with the addresses of this board's page, whenever that is wanted and no other machine does.
 pub(crate) async fn keep(
     daemon: ServiceDaemon,
     interfaces: IfPredicate,

@@ -1,4 +1,4 @@
-//! The choice of the board that founds a cluster: made alike on every board, from what it sees, and made safe by promises.
+//! Election of the board that founds a cluster: every board makes the same decision from what it sees, and promises make it safe.
 //!
 //! - A cluster in sight is joined, whatever else is there.
 //! - Else the board with the lowest key is the candidate; all others wait for it. Boards whose cards have another join key don't count:
@@ -13,9 +13,9 @@ use crate::{Announcement, Role};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// For a candidate to wait after the last board was first seen, unless all that are expected are there.
+/// How long a candidate waits after the last new board appeared, unless all expected boards are present.
 pub const SETTLE_TIME: Duration = Duration::from_secs(3);
-/// The same for a candidate that sees nobody and knows of no number.
+/// The same for a candidate that sees no other board, and has no expected number.
 pub const ALONE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The life of a promise. A founder takes a second or two.
 pub const PROMISE_LIFETIME: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ pub struct Situation<'a> {
 /// The next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Ask these members to be let in: managers first.
+    /// Ask these members to join, managers first.
     Join(Vec<String>),
     /// Listen on, at most for so long.
     Wait(Duration, WaitReason),
@@ -72,7 +72,7 @@ pub enum WaitReason {
         /// Its host name.
         name: String,
     },
-    /// Nobody else is in sight but boards with another join key, such as the one of this host name.
+    /// The only other visible boards have a different join key; this is the host name of one.
     OtherKey(String),
     /// This board has promised itself to another.
     Promised(String),
@@ -168,8 +168,8 @@ pub fn decide(situation: &Situation<'_>) -> Step {
     }
 }
 
-/// The form of a cluster's name that boards take whose cards have it in different letter case, such as `Home` and `home`: their own if a
-/// cluster in sight has it, else that cluster's, else the first of all boards'.
+/// The spelling that boards agree on when their cards differ in letter case, such as `Home` and `home`: their own if a visible cluster
+/// uses it, otherwise that cluster's, otherwise the first among all boards.
 pub fn spelling<'a>(mine: &'a str, others: &'a [Announcement]) -> &'a str {
     let same = others
         .iter()

@@ -1,8 +1,8 @@
 //! The board's host name on the LAN, so that `ssh root@kitchen.local` reaches it.
 //!
-//! It is announced apart from the board itself: boards find each other by their keys, and never notice what becomes of a name.
-//! The first one to have a name keeps it (RFC 6762, section 9); the other is then `kitchen-4f2a1c.local`, by its key, until the first one has
-//! been gone for a while. mdns-sd would count on instead, and make a second `home-1` the `home-2` that is another board.
+//! It is announced separately from the board: boards find each other by key, and are unaffected by name conflicts. The first holder
+//! keeps a name (RFC 6762, section 9); the other uses its key, as in `kitchen-4f2a1c.local`, until the first has been gone for a while.
+//! mdns-sd would count up instead, and rename a second `home-1` to `home-2`, which is another board.
 
 use crate::addresses;
 use crate::query::{FreshDaemon, addresses_of};
@@ -15,17 +15,17 @@ use tokio::time::sleep;
 
 /// Addresses are announced with a service: with this one, as Avahi does, which says no more than that a computer is there.
 const SERVICE: &str = "_workstation._tcp.local.";
-/// The port of nothing.
+/// The discard port.
 const PORT: u16 = 9;
 /// The longest label of a name in DNS.
 const MAX_LABEL: usize = 63;
-/// So much of a board's key tells boards of one name apart.
+/// The number of characters of a board's key that distinguish boards with the same name.
 const TELLING: usize = 6;
 /// The first and the longest pause after an announcement that failed.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(300));
 /// Between two questions whether another machine still has the host name.
 const ASK_INTERVAL: Duration = Duration::from_secs(300);
-/// Questions in a row that nobody answers before the name is free: whoever had it may only restart.
+/// The number of consecutive unanswered queries before the name counts as free: its holder may just be restarting.
 const FREE_AFTER: u32 = 2;
 
 /// A name and addresses to announce.
@@ -70,7 +70,7 @@ pub(crate) async fn keep(
     mut wanted: watch::Receiver<Option<Host>>,
 ) {
     let Ok(mut events) = first.monitor() else { return };
-    // Takes the place of the first one, which never announces a name again that it has lost.
+    // Replaces the first daemon, which never announces a lost name again.
     let mut fresh: Option<FreshDaemon> = None;
     // The host name that another one has.
     let mut taken = None;

@@ -1,8 +1,8 @@
-//! Asking others: one question, several servers, one deadline.
+//! DNS forwarding: one query, several upstream servers, one deadline.
 //!
-//! The first server has a second before the next is asked too; whoever answers first is believed. A server that says it cannot
-//! help hands over to the next at once. Every question goes out under a number and from a port of chance, and only an answer
-//! to that very question from that very server counts.
+//! The first server gets a one-second head start, then the next is queried too; the first answer wins. After an error response, the
+//! next server is queried immediately. Every query is sent with a random ID and source port, and only a matching response from the same
+//! server is accepted.
 
 use std::{
     collections::VecDeque,
@@ -25,17 +25,17 @@ use crate::{
     resolvers,
 };
 
-/// Less than the five seconds that callers wait before they ask anew.
+/// Less than the five seconds after which clients retry.
 const TIMEOUT: Duration = Duration::from_secs(4);
 /// Before the next server is asked too.
 const HEAD_START: Duration = Duration::from_secs(1);
-/// Questions that one question may become.
+/// The maximum number of upstream queries for one query.
 const ATTEMPTS: usize = 4;
 
 /// The reason why a server gave no answer.
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// The transport that a question came by, and goes on by.
+/// The transport on which a query arrived, and is forwarded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transport {
     /// As a datagram.
@@ -53,7 +53,7 @@ pub enum Source {
     Task(PathBuf),
 }
 
-/// Passes a question on and gives the answer as the asker is to see it: whole, or `SERVFAIL` if nobody says anything.
+/// Forwards a query, and returns the response for the client: unchanged, or `SERVFAIL` if no server answers.
 pub async fn ask(
     asked: &Question,
     question: &[u8],
@@ -85,7 +85,7 @@ pub async fn ask(
     helpless.unwrap_or_else(|| asked.server_failure())
 }
 
-/// One server's answer, under the asker's number; none if it does not answer by the deadline or cannot be reached.
+/// One server's response, with the client's ID; `None` if the server is unreachable or misses the deadline.
 async fn one(
     asked: &Question,
     question: &[u8],
@@ -133,7 +133,7 @@ async fn by_datagram(
     // The kernel then drops what others send.
     socket.connect(server).await?;
     socket.send(question).await?;
-    // One byte more, to tell what is too long from what just fits.
+    // One extra byte, to detect an oversized response.
     let mut buffer = vec![0; usize::from(LARGE) + 1];
     loop {
         let length = socket.recv(&mut buffer).await?;
@@ -175,7 +175,7 @@ async fn by_stream(
     }
 }
 
-/// A message as it stands in a stream: its length first.
+/// A message with the length prefix used over TCP.
 pub fn framed(message: &[u8]) -> Vec<u8> {
     // No message of ours is longer than a datagram can be, and others' came in such a frame.
     let length = u16::try_from(message.len()).unwrap_or(u16::MAX);
@@ -183,7 +183,7 @@ pub fn framed(message: &[u8]) -> Vec<u8> {
 }
 
 impl Source {
-    /// Opens a socket here or there; once open it may be used anywhere.
+    /// Opens a socket in the board's or a task's namespace; it can then be used from any thread.
     async fn open<T: Send + 'static>(
         &self,
         open: impl FnOnce() -> std::io::Result<T> + Send + 'static,

@@ -61,13 +61,13 @@ use zone::TaskDns;
 pub struct Config {
     /// The folder of its socket and of the saved tasks. Must not survive a reboot (a place on tmpfs).
     pub folder: PathBuf,
-    /// The board's own `resolv.conf`, read anew for every question that is passed on.
+    /// The board's `resolv.conf`, re-read for every forwarded query.
     pub resolv_conf: PathBuf,
     /// The arguments by which this program comes to [`run`].
     pub arguments: Vec<String>,
 }
 
-/// The names of all tasks. Copies are handles to the same ones; after the last is dropped, all are answered as before.
+/// A handle to the DNS servers of all tasks. The servers keep running after the last handle is dropped.
 #[derive(Clone)]
 pub struct Names(Arc<Shared>);
 
@@ -80,8 +80,8 @@ struct Shared {
 }
 
 impl Names {
-    /// Answers the tasks that an earlier daemon left, and nobody else. One that cannot be answered is tried again. `map` is
-    /// for a process that knows of no networks, until [`set_network_map`](Self::set_network_map).
+    /// Resumes serving exactly the tasks that a previous daemon left, retrying those that fail. `map` is used by a process that has no
+    /// networks yet, until [`set_network_map`](Self::set_network_map).
     ///
     /// # Errors
     /// [`KernelError`] if this program's own file can't be looked at.
@@ -118,7 +118,7 @@ impl Names {
         Ok(names)
     }
 
-    /// Answers a task in its namespace. Told again, it only takes what has changed.
+    /// Serves DNS for a task in its namespace. Repeated calls only apply changes.
     ///
     /// # Errors
     /// The kernel's refusal; then the task has no names.
@@ -178,7 +178,7 @@ impl Names {
         async move {
             match applied.wait_for(|applied| applied.revision >= revision).await {
                 Ok(applied) => applied.failed.clone(),
-                // The daemon is going: others wait for nothing now.
+                // The daemon is shutting down: there is nothing to wait for.
                 Err(_) => BTreeMap::new(),
             }
         }
@@ -221,7 +221,7 @@ impl TaskDns {
         }
     }
 
-    /// For a task of which nothing is saved: names of the world, and nothing more, are better than none at all.
+    /// The fallback for a task without saved state: resolving only public names is better than resolving none.
     fn of_unknown(attached: &Sandbox) -> Self {
         TaskDns {
             hostname: String::new(),

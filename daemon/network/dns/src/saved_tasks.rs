@@ -1,4 +1,4 @@
-//! Tasks' names as they are kept for a daemon that is started again: the containers run on meanwhile, and nobody tells it of them anew.
+//! The tasks' DNS state, saved for a restarted daemon: the containers keep running, and are not attached again.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ impl SavedTasks {
         SavedTasks { file }
     }
 
-    /// All that was saved. A torn or foreign file is as good as none.
+    /// All saved state. A torn or foreign file counts as empty.
     pub async fn read(&self) -> BTreeMap<TaskId, TaskDns> {
         match tokio::fs::read(&self.file).await {
             Ok(text) => serde_json::from_slice(&text).unwrap_or_else(|error| {

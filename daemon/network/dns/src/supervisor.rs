@@ -3,8 +3,8 @@
 //! ```text
 //!   daemon ──→ names-PROGRAM.sock ──→ names process, there as long as there are tasks to answer
 //! ```
-//! The socket is named after the program's file, so a daemon finds the process that its own program runs, and knows all others for
-//! those of another version. These end as soon as the new one answers in their place: both listen at the same ports meanwhile.
+//! The socket is named after the executable, so a daemon finds the process of its own version, and recognizes all others as outdated.
+//! Those exit as soon as the new process serves in their place; both listen on the same ports meanwhile.
 
 use std::{
     collections::BTreeMap,
@@ -45,7 +45,7 @@ pub struct Desired {
 pub struct Applied {
     /// The last change that it counts for.
     pub revision: u64,
-    /// Tasks that nobody answers, and the reasons.
+    /// The tasks that are not being served, and why.
     pub failed: BTreeMap<TaskId, String>,
 }
 
@@ -87,7 +87,7 @@ impl Supervisor {
             let now = desired.borrow_and_update().clone();
             let mut outcome = self.apply(&now.state).await;
             if outcome.is_err() {
-                // It died in the middle: another one may do better.
+                // The process died during the update: retry with a new one.
                 outcome = self.apply(&now.state).await;
             }
             if !alone {
@@ -126,7 +126,7 @@ impl Supervisor {
         }
     }
 
-    /// Brings the process to a state. There is one afterwards if there is anybody to answer, and else none.
+    /// Brings the process to a state. Afterwards it runs if and only if there are tasks to serve.
     async fn apply(&mut self, wanted: &State) -> io::Result<BTreeMap<TaskId, String>> {
         let mut wanted = wanted.clone();
         let nobody = wanted.tasks.is_empty();
@@ -169,7 +169,7 @@ impl Supervisor {
         let stream = std::os::unix::net::UnixStream::connect(&self.socket)?;
         stream.set_nonblocking(true)?;
         let stream = UnixStream::from_std(stream)?;
-        // Whoever reads the daemon's output must not wait for this process.
+        // A reader of the daemon's output must not wait for this process to exit.
         let process = Command::new(PROGRAM)
             .arg0("bramble")
             .args(&self.arguments)
@@ -186,7 +186,7 @@ impl Supervisor {
     /// No process is there any more.
     fn forget_process(&mut self) {
         self.connection = None;
-        // None there is as good.
+        // A missing socket is fine.
         let _ = std::fs::remove_file(&self.socket);
     }
 

@@ -65,21 +65,21 @@ pub struct DesiredState {
     /// The subnet behind it.
     pub subnet: BridgeSubnet,
     attachments: BTreeMap<TaskId, Attachment>,
-    /// The number of the address to try first, one past the last given out: a freed address rests as long as it can, because
-    /// neighbours and connection tracking still remember its former owner.
+    /// The index of the next address to try. Freed addresses are reused as late as possible, because neighbour tables and connection
+    /// tracking still remember their former owner.
     cursor: u32,
     network_map: NetworkMap,
-    /// The networks of the network map that managers no longer tell of.
+    /// The networks that are no longer in the managers' map, but still in use here.
     lingering: BTreeSet<u32>,
     /// The numbers of networks whose addresses the board's LAN has: the board has no route to them.
     unrouted: BTreeSet<u32>,
-    /// Ports of the mesh that programs of the board listened at when that was last looked at.
+    /// Ports of the mesh on which host processes were listening at the last check.
     program_ports: BTreeSet<(PortProtocol, u16)>,
     /// Ports of the mesh at which programs listened at loopback addresses only. They are not in `program_ports`.
     loopback_ports: BTreeSet<(PortProtocol, u16)>,
     /// Ports that are published at one address, and at which programs listened there.
     bound_program_ports: BTreeSet<(Ipv4Addr, PortProtocol, u16)>,
-    /// The daemon's server that answers at port 80 while nobody else does.
+    /// The daemon's server that answers on port 80 while nothing else does.
     pub port_80: Option<u16>,
     /// The largest packet that crosses the ingress network's tunnel unfragmented, in bytes.
     pub ingress_path_mtu: Option<u32>,
@@ -153,7 +153,7 @@ impl DesiredState {
         self.network_map.bound_ports.iter().filter(of_program)
     }
 
-    /// Takes a task in, or changes the host ports of one that is in. Returns what it was before.
+    /// Adds a task, or changes the host ports of an attached one. Returns the previous attachment.
     ///
     /// # Errors
     /// [`Error::Invalid`], [`Error::PortTaken`], [`Error::AddressTaken`], [`Error::UnknownNetwork`] or [`Error::Full`]; then nothing has
@@ -198,7 +198,7 @@ impl DesiredState {
         Ok(before)
     }
 
-    /// Puts an attachment back as it was: the change of it could not be carried out.
+    /// Restores an attachment after a failed change.
     pub fn restore(&mut self, id: &TaskId, before: Option<Attachment>) {
         match before {
             Some(attachment) => self.attachments.insert(id.clone(), attachment),

@@ -1,4 +1,4 @@
-//! Reasons why a task can't have the network that it is to have.
+//! Errors of attaching a task to its networks.
 
 use std::net::Ipv4Addr;
 
@@ -9,7 +9,7 @@ use crate::BridgeSubnet;
 /// The reason why a task can't have its network on this board.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The request makes no sense, whatever the board's state.
+    /// The request is invalid, regardless of the board's state.
     #[error("cannot attach {task}: {reason}")]
     Invalid {
         /// The task.
@@ -31,7 +31,7 @@ pub enum Error {
     /// Every address of the subnet is given out.
     #[error("no address is left in {0}")]
     Full(BridgeSubnet),
-    /// The place in an overlay network is still another task's on this board.
+    /// The address in an overlay network still belongs to another task on this board.
     #[error("address {address} is still in use by {by}")]
     AddressTaken {
         /// The address.

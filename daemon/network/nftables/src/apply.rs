@@ -1,4 +1,4 @@
-//! Bringing tables into force: what comes and goes all the time by netlink, everything else by `nft`.
+//! Applies tables: frequent changes through netlink, everything else through `nft`.
 
 use std::{path::Path, process::Stdio, time::Duration};
 
@@ -16,14 +16,14 @@ use crate::{
 
 /// Far longer than the slowest board needs; a stuck change must not hold up the board's network for ever.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// Changes at once: a small board whose hundred tasks all need rules in one moment has not the memory for a hundred processes.
+/// Limits concurrent changes: a small board lacks the memory for a hundred `nft` processes when all its tasks need rules at once.
 static PLACES: Semaphore = Semaphore::const_new(8);
 /// The words of `nft` when the kernel lacks the module for a rule.
 const NO_MODULE: &str = "No such file or directory";
 
-/// Brings a table into force, wholly or not at all, in the namespace mounted at `netns` or else the caller's. If it's certain that the
-/// state `before` is in force, only what differs is touched, unless that does not fit what is there: somebody may have flushed all
-/// rules. Optional rules that the kernel lacks a module for are left out.
+/// Atomically applies a table in the namespace mounted at `netns`, or else the caller's. If `before` is known to be in force, only the
+/// difference is applied, unless that fails because another program flushed the rules. Optional rules that the kernel lacks a module
+/// for are skipped.
 ///
 /// # Errors
 /// [`Error::Rejected`] with nft's words, or [`Error::Kernel`] if the namespace cannot be entered.
@@ -69,7 +69,7 @@ async fn replace(netns: Option<&Path>, table: &Table, mut refused: Rules) -> Res
         }
         refused.extend(more);
     }
-    // Only now: what the kernel refused may also have been a rule that is needed.
+    // Only now: the rejection could also have been caused by a required rule.
     refused::note(table.id.family, &refused);
     Ok(())
 }
@@ -148,8 +148,8 @@ fn start() -> Result<Child, Error> {
 }
 
 async fn feed(mut nft: Child, script: &str) -> Result<(), Error> {
-    // nft reads all before it says anything, so writing first cannot block both. If it ended early, its words matter
-    // more than the broken pipe.
+    // nft reads all input before it writes, so writing first can't deadlock. If it exited early, its message matters more than the
+    // broken pipe.
     let written = match nft.stdin.take() {
         Some(mut input) => input.write_all(script.as_bytes()).await,
         None => Ok(()),

@@ -14,7 +14,7 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-/// For a host of the LAN to answer to its name.
+/// The timeout for an mDNS answer.
 const MDNS: Duration = Duration::from_secs(3);
 /// For the IPv6 addresses of a name once its IPv4 addresses are known.
 const IPV6_GRACE: Duration = Duration::from_millis(300);

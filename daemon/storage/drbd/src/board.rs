@@ -1,4 +1,4 @@
-//! This board's means to hold copies: kernel, programs, room.
+//! This board's prerequisites for holding copies: kernel, programs and space.
 
 use crate::drbd;
 use crate::program::{PROGRAMS, SHORT_TIMEOUT, find, run};

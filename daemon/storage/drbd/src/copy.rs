@@ -1,4 +1,4 @@
-//! The files of a copy on the board's data partition, and the loop devices that give them to the kernel.
+//! A copy's files on the board's data partition, and the loop devices that expose them to the kernel.
 //!
 //! ```text
 //!  STATE/replicated/ID/data       what the volume's device has, of the volume's whole size from the beginning
@@ -26,9 +26,9 @@ use std::time::Duration;
 
 /// DRBD's metadata have a bit for each 4 KiB. The file has room for those of 1 TiB, of which the card has only what is needed.
 const METADATA: u64 = 33 << 20;
-/// The name of the file that is there while the other copy has more.
+/// The marker file that exists while the other copy is ahead.
 const BEHIND: &str = "behind";
-/// The name of the file that is there until these files have had everything for the first time.
+/// The marker file that exists until these files have been fully synced for the first time.
 const INCOMPLETE: &str = "incomplete";
 /// The name of the file with the number of these files.
 const INCARNATION: &str = "incarnation";
@@ -38,9 +38,9 @@ const ASSIGNED: &str = "assigned";
 pub(crate) const EMPTY: (u64, bool) = (0, false);
 /// Bytes that a card reads at once at least.
 const BLOCK: usize = 4096;
-/// The place in its data of the number that each ext4 file system has, in bytes.
+/// The byte offset of the ext4 magic number in the data.
 const MAGIC: u64 = 1080;
-/// Begins the name of a folder that is being made. No volume's id begins so.
+/// The prefix of a folder that is being created. No volume ID starts with it.
 const UNFINISHED: &str = ".half-";
 
 /// The files of a copy.
@@ -73,7 +73,7 @@ impl CopyFiles {
         number.trim().parse().unwrap_or_default()
     }
 
-    /// The volume's generation in the last assignment, and whether this copy had everything; none if that is not known.
+    /// The volume's generation in the last assignment, and whether this copy was up to date; `None` if unknown.
     pub fn last_assigned(&self) -> Option<(u64, bool)> {
         atomicfile::read_json(&self.folder.join(ASSIGNED)).ok().flatten()
     }
@@ -82,7 +82,7 @@ impl CopyFiles {
     pub fn save_assigned(&self, assigned: (u64, bool)) -> io::Result<()> {
         let note = self.folder.join(ASSIGNED);
         atomicfile::write_json(&note, &assigned).inspect_err(|_| {
-            // On a full card an older one would stay, by which the files could be taken for older ones.
+            // On a full card the old record would stay, and make the files appear older than they are.
             let _ = std::fs::remove_file(&note);
         })
     }
@@ -146,8 +146,8 @@ impl CopyFiles {
         self.grow(size)
     }
 
-    /// Makes these files those of a new copy, which gets all from the other one. Until it does, they have what they had: it may be all that
-    /// is left.
+    /// Turns these files into a new copy, which needs a full sync from the other one. Until then they keep their data, which may be all
+    /// that is left.
     pub async fn renew(&self, incarnation: u64, drbd: &Drbd) -> Result<(), Error> {
         self.detach().await?;
         let (this, new) = (self.clone(), self.folder.join("metadata.new"));
@@ -172,9 +172,9 @@ impl CopyFiles {
         renewed.await?.map_err(no_room)
     }
 
-    /// Takes the room on the card, so that the card can't be full when the volume is written to.
+    /// Preallocates the space, so that writes to the volume never hit a full card.
     pub fn grow(&self, size: u64) -> io::Result<()> {
-        // Devices have whole blocks, and would stay smaller for ever.
+        // Round up to whole blocks, or the device would stay smaller than the target forever.
         let size = size.next_multiple_of(1 << 20);
         reserve(&self.metadata(), metadata_size(size))?;
         reserve(&self.data(), size)
@@ -196,8 +196,8 @@ impl CopyFiles {
         }
     }
 
-    /// True if the other copy has more, because this board's card failed while one of the boards wrote. It is noted for the next start. The
-    /// card may not take the note: `known` says that it was so at the last look.
+    /// True if the other copy is ahead, because this board's card failed during writes. That is recorded for the next start. As the
+    /// card may reject the record, `known` carries the result of the last check.
     pub fn is_behind(&self, device: Option<Device>, known: bool) -> bool {
         let note = self.folder.join(BEHIND);
         let is_noted = note.exists();
@@ -215,7 +215,7 @@ impl CopyFiles {
         !is_noted
     }
 
-    /// True if its files were made anew and have never had everything: there is nothing in them to go on with.
+    /// True if the files were recreated and have never been fully synced, so they contain nothing usable.
     pub fn is_incomplete(&self, device: Option<Device>) -> bool {
         let note = self.folder.join(INCOMPLETE);
         let Some(device) = device.filter(|_| note.exists()) else {
@@ -237,7 +237,7 @@ impl CopyFiles {
         read.is_ok() && magic == [0; 2] && self.folder.join(INCOMPLETE).exists()
     }
 
-    /// Forgets that it is behind: a person has accepted it.
+    /// Clears the "behind" marker: a user has accepted this copy.
     pub fn accept(&self) -> Result<(), Error> {
         atomicfile::remove(&self.folder.join(BEHIND))
             .map_err(|error| Error::Temporary(format!("writing to this board's card failed: {error}")))
@@ -253,7 +253,7 @@ impl CopyFiles {
         aside.map_err(|error| Error::Temporary(format!("setting a copy's files aside: {error}")))
     }
 
-    /// Keeps its files for a person, which the kernel must not have any more. `for_copy`: the copy gets them back if a manager has it again.
+    /// Preserves the detached files for the user. With `for_copy`, they are reused if a manager assigns the copy again.
     pub async fn keep(&self, volume: &str, for_copy: bool) -> Result<(), Error> {
         if !self.release().await? {
             return Ok(());
@@ -265,7 +265,7 @@ impl CopyFiles {
         Ok(())
     }
 
-    /// Takes its files from the kernel; false if there are none. Those that a power cut has left half made would take their room for ever.
+    /// Detaches the files from the kernel; false if there are none. Files that a power cut left half-created would take up space forever.
     async fn release(&self) -> Result<bool, Error> {
         self.unfinished().remove().await?;
         self.detach().await?;
@@ -279,7 +279,7 @@ impl CopyFiles {
         }
     }
 
-    /// Takes its files from the kernel.
+    /// Detaches the files from the kernel.
     pub async fn detach(&self) -> Result<(), Error> {
         for path in [self.data(), self.metadata()] {
             if let Some(device) = find_loop(&path) {
@@ -297,7 +297,7 @@ impl CopyFiles {
     }
 }
 
-/// Takes room on the card for a file, all or none: the kernel would fill the card before it says that there is not enough, and leave it so.
+/// Preallocates a file, all or nothing: the kernel would fill the card before reporting that space has run out, and leave it full.
 fn reserve(path: &Path, size: u64) -> io::Result<()> {
     let file = File::options().write(true).open(path)?;
     let missing = size.saturating_sub(file.metadata()?.blocks() * 512);
@@ -362,7 +362,7 @@ fn reads_directly(file: &Path) -> bool {
     let Ok(file) = options.read(true).custom_flags(OFlag::O_DIRECT.bits()).open(file) else {
         return false;
     };
-    // The memory that it is read to begins at a block as well.
+    // The buffer must be block-aligned too.
     let mut memory = vec![0; 2 * BLOCK];
     let begin = memory.as_ptr().align_offset(BLOCK);
     let block = memory.get_mut(begin..begin + BLOCK);
@@ -377,12 +377,12 @@ async fn attach_loop(file: &Path) -> Result<String, Error> {
     let path = file.display().to_string();
     let made = run("losetup", &["--find", "--show", &path], LONG_TIMEOUT).await?;
     let device = made.trim().to_owned();
-    // Directly, or all that is written would be in memory twice. Not all file systems can do that, and the kernel doesn't check it.
+    // Use direct I/O, or all writes would be cached twice. Not all file systems support it, and the kernel doesn't check.
     let file = file.to_owned();
     if run_blocking(move || reads_directly(&file)).await? {
         run("losetup", &["--direct-io=on", &device], SHORT_TIMEOUT).await?;
     }
-    // What the volume's file system does not need stays the volume's: its room is promised.
+    // Space that the volume's file system does not use stays allocated to the volume, as it is reserved.
     let name = device.trim_start_matches("/dev/");
     let discards = format!("/sys/block/{name}/queue/discard_max_bytes");
     if let Err(error) = tokio::fs::write(discards, "0").await {

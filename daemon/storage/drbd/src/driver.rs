@@ -1,4 +1,4 @@
-//! Drives one copy: looks at it, takes the next step, reports, and looks again.
+//! Drives one copy in a loop: observe, take the next step, report.
 
 mod assigned;
 mod close;
@@ -23,17 +23,17 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Between two looks at a copy that needs nothing: a writer that was frozen waits so long at most before the leader is asked.
+/// The polling interval for an idle copy: a frozen writer waits at most this long before the leader is asked.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// Between two steps.
 const STEP_INTERVAL: Duration = Duration::from_millis(50);
-/// After a step that failed, or waits for the other board.
+/// The delay after a failed step, or while waiting for the other board.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// For the leader to answer.
+/// The timeout for the leader's reply.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
-/// A copy that a leader has left out of its list stays so long: a leader that is behind the others mends its list before.
+/// How long a copy is kept after a leader omits it: a lagging leader corrects its list within this time.
 const LEFT_OUT_TIMEOUT: Duration = Duration::from_secs(60);
-/// So many failures of one kind are reported: the first ones pass by themselves.
+/// Failures of one kind are reported from this count on, as the first ones are usually transient.
 const REPORTED: u32 = 3;
 
 /// The driver of a copy.
@@ -52,7 +52,7 @@ pub(crate) struct Driver {
     assigned: Option<Option<(u64, bool)>>,
     was_frozen: bool,
     ready: bool,
-    /// The time at which its file system was found to have errors that a person has to repair.
+    /// When its file system was found to have errors that need manual repair.
     damaged: Option<Instant>,
     address: Option<SocketAddr>,
     /// The node of that address, and the number of its files.
@@ -102,7 +102,7 @@ impl Driver {
         }
     }
 
-    /// Drives it until the board is not to keep it any more, and its files are gone.
+    /// Drives the copy until the board no longer has to keep it, and its files are gone.
     pub async fn run(mut self) {
         loop {
             let wanted = self.wanted.borrow_and_update().clone();
@@ -117,7 +117,7 @@ impl Driver {
                         _ = self.wanted.changed() => continue,
                         () = tokio::time::sleep(LEFT_OUT_TIMEOUT) => {}
                     }
-                    // An order of a leader that does not answer any more is not enough.
+                    // An order from a leader that no longer answers is not enough.
                     if self.shared.leader().is_none() {
                         continue;
                     }
@@ -222,7 +222,7 @@ impl Driver {
             ..seen.clone()
         };
         let mount = report::mount(want, &after, step, error.as_deref());
-        // Whoever reads it again and again is not woken by each file that is written.
+        // Ignore small changes, so that watchers are not woken by every file written.
         let used = used.filter(|used| {
             let before = self.report.used;
             before.is_none_or(|before| before.abs_diff(*used) > want.size / 100)

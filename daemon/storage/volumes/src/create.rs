@@ -17,7 +17,7 @@ pub struct NewVolume {
 }
 
 impl Volumes {
-    /// Makes a volume; one of that name that is there already is as good.
+    /// Creates a volume, or returns the existing one of that name.
     ///
     /// # Errors
     /// [`VolumeError::Invalid`] in Docker's words, or [`VolumeError::Failed`].

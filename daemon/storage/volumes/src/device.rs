@@ -1,4 +1,4 @@
-//! Volumes that are somewhere else: the local driver's options `type`, `o` and `device`, as for mount(8).
+//! Volumes stored externally: the local driver's options `type`, `o` and `device`, as for mount(8).
 
 use exec::Error;
 use fsutil::mounts::Mounts;
@@ -169,7 +169,7 @@ pub(super) fn is_mounted(at: &Path) -> io::Result<bool> {
     Ok(!mounts.devices_at(at).is_empty())
 }
 
-/// Refuses to have a folder removed with all in it while something is mounted there: a person's disk, say.
+/// Refuses to remove a folder recursively while something, such as a user's disk, is mounted in it.
 pub(super) fn check_free(folder: &Path) -> io::Result<()> {
     let mounts = Mounts::read()?;
     match mounts.below(folder) {
@@ -182,8 +182,7 @@ pub(super) fn check_free(folder: &Path) -> io::Result<()> {
     }
 }
 
-/// Unmounts what is mounted there; nothing is as good. Nobody waits for a server that is gone: what it still had to be sent is sent
-/// later, if ever (Docker does the same).
+/// Lazily unmounts whatever is mounted there, so that a dead server does not block; pending writes are sent later, if ever (as in Docker).
 pub(super) fn unmount(at: &Path) -> io::Result<()> {
     while is_mounted(at)? {
         umount2(at, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW)?;

@@ -1,4 +1,4 @@
-//! Names of volumes that no container begins to use for now.
+//! Held volume names, which no container may start using for now.
 
 use super::{Journal, Side, VolumeError, Volumes, device, folder_names};
 use model::{ContainerSpec, OperationId};
@@ -13,14 +13,15 @@ const ANONYMOUS_LENGTH: usize = 64;
 pub(crate) struct HeldNames {
     /// Transfers of volumes to or from another board, or into a replicated volume.
     pub journals: BTreeMap<OperationId, Journal>,
-    /// Volumes that an earlier release was making replicated ones when the power went. The managers may have given their names to those already.
+    /// Volumes whose conversion to replicated volumes by an earlier release was interrupted by a power cut. The managers may already
+    /// have reassigned their names.
     pub undecided: BTreeSet<String>,
     /// The local volumes of this board, while it has lost the list of its replicated ones: any other name may be one of those.
     pub local: Option<BTreeSet<String>>,
 }
 
 impl HeldNames {
-    /// Says for a person why containers wait for a volume; none if they don't.
+    /// Explains to the user why containers are waiting for a volume; `None` if they are not.
     pub fn reason(&self, name: &str) -> Option<String> {
         // Folders of the board are mounted by their paths.
         let may_be_replicated = |local: &BTreeSet<String>| {
@@ -82,7 +83,7 @@ impl Volumes {
         let _ = held.wait_for(are_free).await;
     }
 
-    /// Says for a person which volumes wait for a manager, as the power went while they became replicated ones.
+    /// Explains to the user which volumes are waiting for a manager because a power cut interrupted their conversion.
     pub fn undecided(&self) -> Vec<String> {
         let held = self.shared.held.borrow();
         held.undecided
@@ -98,7 +99,7 @@ pub(crate) fn surely_local(volumes: &Path) -> BTreeSet<String> {
     folder_names(volumes).filter(is_local).collect()
 }
 
-/// True if a volume of this name was made without one.
+/// True for the generated name of an anonymous volume.
 pub(crate) fn is_anonymous(name: &str) -> bool {
     name.len() == ANONYMOUS_LENGTH && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

@@ -62,10 +62,10 @@ const MOUNTS: usize = 8;
 /// Volumes that are filled at the same time.
 const FILLS: usize = 4;
 
-/// Reasons why a volume can't be had, made or removed.
+/// Errors of getting, creating or removing a volume.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VolumeError {
-    /// The request can't be right.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
     /// There is none.
@@ -202,7 +202,7 @@ impl Volumes {
     /// Lists all of them, by name.
     pub fn list(&self) -> Vec<Volume> {
         let mut all = self.without_status();
-        // None if that can't be known: then any may be.
+        // `None` if that is unknown: any volume may then be in use.
         let used = self.used().ok();
         for volume in &mut all {
             // A server's files are not looked at.
@@ -235,9 +235,9 @@ impl Volumes {
     }
 
     fn find(&self, name: &str) -> Option<Volume> {
-        // A name that is none could lead to another folder.
+        // An invalid name could point to another folder.
         model::check_volume_name(name).ok()?;
-        // Nothing is asked of its file system: the kernel may not answer before the other copy's board does.
+        // Don't access its file system: the kernel may block until the other copy's board responds.
         if self.is_replicated(name) {
             return None;
         }

@@ -33,16 +33,16 @@ impl Volumes {
         Ok(read.unwrap_or_else(|| self.default_metadata(name)))
     }
 
-    /// Reads the metadata as far as it can be read: for what neither removes the volume nor writes to it.
+    /// Reads the metadata on a best-effort basis, for callers that neither remove the volume nor write to it.
     pub(crate) fn known_metadata(&self, name: &str) -> Metadata {
         self.metadata(name).unwrap_or_else(|error| {
-            // Whoever uses the volume is told. It is read every few seconds.
+            // Users of the volume get the error. Only debug level here, as this runs every few seconds.
             tracing::debug!(%error, "reading the options of a volume failed");
             self.default_metadata(name)
         })
     }
 
-    /// The metadata of a volume that an older Bramble made, or a person.
+    /// The metadata of a volume created by an older release, or by hand.
     fn default_metadata(&self, name: &str) -> Metadata {
         let modified = std::fs::metadata(self.folder(name)).and_then(|facts| facts.modified());
         Metadata {

@@ -14,11 +14,11 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 
-/// For a server to answer: the kernel gives up most of them before that.
+/// The timeout for a server; the kernel gives up on most sooner.
 pub(crate) const SERVER_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// For the board's own card to take an image's files.
+/// The timeout for copying an image's files to the board's card.
 const CARD_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-/// For another mount of a volume that a container does not need any more.
+/// The timeout for waiting on a concurrent mount of a volume that a container no longer needs.
 const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Volumes {
@@ -26,7 +26,7 @@ impl Volumes {
     /// ones from the container's image.
     ///
     /// # Errors
-    /// [`Error::Fatal`] for what can't be, [`Error::Temporary`] for a disk or a server that may be back.
+    /// [`Error::Fatal`] for an invalid request, [`Error::Temporary`] for a disk or server that may recover.
     pub async fn acquire(&self, container: &str, wanted: Vec<Use>, image: RootFs) -> Result<(), Error> {
         self.acquire_except(container, wanted, image, &[]).await
     }
@@ -58,7 +58,7 @@ impl Volumes {
                 if used.is_replicated || this.is_replicated(&used.name) {
                     return Ok(None);
                 }
-                // Without its options, files that belong on a server would come to lie here.
+                // Without its options, files that belong on a server would be written to the card.
                 this.metadata(&used.name)?;
                 this.adopt(&used.name).map_err(failed)?;
                 this.create_locked(used.new_volume()).map(Some)
@@ -234,7 +234,7 @@ impl Volumes {
         metadata.filling = true;
         atomicfile::write_json(&path, &metadata)?;
         fill::copy(&view, &used.target, &data)?;
-        // It counts as filled from the next line on: the files must last.
+        // The volume counts as populated from the next line on, so the files must be durable.
         nix::unistd::syncfs(std::fs::File::open(&data)?)?;
         metadata.filling = false;
         atomicfile::write_json(&path, &metadata)

@@ -6,11 +6,11 @@
 use super::VolumeError;
 use model::Volume;
 
-/// Copies that are made at most while programs write.
+/// The maximum number of copy passes while programs are writing.
 const COPIES_IN_USE: usize = 4;
-/// So few bytes are left for the copy for which programs stop.
+/// Once at most this many bytes are left, the programs are stopped for the final pass.
 const FEW_BYTES: u64 = 16 << 20;
-/// Copies that are made at most once they have stopped.
+/// The maximum number of copy passes after the programs have stopped.
 const COPIES_AT_REST: usize = 5;
 /// A part of the data partition that stays free: a twentieth.
 const RESERVE: u64 = 20;
@@ -52,7 +52,7 @@ pub fn check_room(place: &str, needed: u64, free: u64, total: u64) -> Result<(),
     )))
 }
 
-/// Refuses a volume whose name one of the board's has, unless nobody would miss that one.
+/// Rejects a volume whose name is in use on this board, unless the existing volume is dispensable.
 ///
 /// # Errors
 /// [`VolumeError::Invalid`]

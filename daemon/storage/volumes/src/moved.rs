@@ -7,9 +7,9 @@
 //! An operation's journal says who decides (`transfers`). Files without a journal or a confirmation, as an earlier release leaves them in a power cut,
 //! are put back at the next start.
 //!
-//! Nothing is put back once a replicated volume has the name. If the files were put aside for that volume, it has them. If they were to go to another
-//! board, somebody has made the replicated volume while the name was free: then they stay where they are, until a person removes them.
-//! After a power cut, only managers can tell: a volume that was to become a replicated one waits for them.
+//! Nothing is put back once a replicated volume has the name. If the files were set aside for that volume, it has them. If they were
+//! meant for another board, a user created the replicated volume while the name was free, and they stay until a user removes them.
+//! After a power cut only managers can tell which, so a volume that was being converted waits for them.
 
 use super::remove::{UNFINISHED, discard, failed};
 use super::{Journal, VolumeError, Volumes, anonymous_id};
@@ -26,13 +26,13 @@ use std::time::Duration;
 
 /// The folder for them, beside that of volumes.
 const FOLDER: &str = "moved-volumes";
-/// In the folder of a volume whose files are elsewhere: since when.
+/// A marker in the folder of a volume whose files have moved, with the time of the move.
 const NOTE: &str = "moved";
 /// In the folder of a volume whose files go into a replicated one.
 const REPLICATED: &str = "replicated";
-/// Between two questions to managers: they may be choosing another leader.
+/// The retry interval for asking the managers, which may be electing a leader.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Between two tries to put files back on a disk that refuses it.
+/// The retry interval for putting files back on a failing disk.
 const DISK_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The place to which the files of a volume go.
@@ -51,9 +51,9 @@ pub(crate) struct Leaving {
 }
 
 impl Volumes {
-    /// Ends all waits for a manager's word, now that this board knows its replicated volumes. Volumes that were to become replicated ones are put
-    /// back, unless those have their names. `ask` tells the names of all replicated volumes, which may be on other boards only; none if no manager
-    /// answers, and then it is asked again.
+    /// Releases the volumes that wait for a manager, now that this board knows its replicated volumes. Volumes that were being
+    /// converted are put back, unless a replicated volume has their name. `ask` returns the names of all replicated volumes, including
+    /// those only on other boards; `None` if no manager answers, which is retried.
     pub async fn release_held<F: Future<Output = Option<BTreeSet<String>>>>(&self, ask: impl Fn() -> F) {
         let mut names = BTreeSet::new();
         self.shared.held.send_modify(|held| {
@@ -88,7 +88,7 @@ impl Volumes {
     /// If they can't be removed.
     pub fn discard_moved(&self, age: Duration) -> Result<()> {
         for folder in folders(&moved(&self.shared.volumes)) {
-            // What has no note may not be elsewhere.
+            // Without the marker, the files may not exist elsewhere.
             if aside::is_older(&folder.join(NOTE), age).unwrap_or(false) {
                 tracing::info!(folder = %folder.display(), "discarding the old files of a moved volume");
                 self.discard_old(&folder)?;
@@ -137,7 +137,7 @@ impl Leaving {
             mark(&self.volumes.folder(name), to)?;
             std::fs::rename(self.volumes.folder(name), &place)?;
             self.volumes.publish("destroy", name);
-            // One that was started just before would go on with old files.
+            // A container started just before would continue with the old files.
             if is_in_container(&place)? {
                 return Err(Error::other(format!("a container was just started with volume {name}: try again")));
             }
@@ -198,7 +198,7 @@ fn folders(moved: &Path) -> impl Iterator<Item = PathBuf> {
 
 /// Notes where the files of a volume go, before it is put aside.
 fn mark(folder: &Path, to: Destination) -> Result<()> {
-    // A person may have taken the files back after an earlier move, with its note: they would count as elsewhere already.
+    // A user may have moved the files back after an earlier move, with its marker: they would count as already moved.
     atomicfile::remove(&folder.join(NOTE))?;
     let mark = folder.join(REPLICATED);
     match to {
@@ -243,8 +243,7 @@ fn put_back(folder: &Path, place: &Path, is_replicated: bool) -> Result<bool> {
     Ok(true)
 }
 
-/// Puts volumes back whose files nobody has confirmed to be elsewhere when the power went. Returns the names of those for which it is too early:
-/// see [`Volumes::release_held`].
+/// Puts back volumes whose move was unconfirmed at a power cut. Returns the names that can't be decided yet: see [`Volumes::release_held`].
 pub(crate) fn recover(
     volumes: &Path,
     replicated: &VolumeMounts,

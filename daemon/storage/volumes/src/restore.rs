@@ -1,5 +1,5 @@
-//! Volumes that are saved to a backup, and those that come back from one. They are written into a folder that a power cut takes away, and
-//! then take their place as a whole.
+//! Saving volumes to a backup, and restoring them. A restore writes into a temporary folder that is discarded after a power cut, and
+//! then replaces the volume atomically.
 
 use super::held::is_anonymous;
 use super::metadata::{self, Metadata};
@@ -18,7 +18,7 @@ const MAX_METADATA: u64 = 4 << 20;
 impl Volumes {
     /// Lists users' volumes whose files are on this board now, with their folders: local ones, and replicated ones that this board writes.
     pub fn with_files(&self) -> Vec<(String, PathBuf)> {
-        // Files on servers are theirs to save. They are not mounted while nobody uses them.
+        // Files on servers are the servers' to back up, and are not mounted while unused.
         let local = self.list().into_iter().filter(|volume| volume.options.is_none());
         let mut names: Vec<String> = local.map(|volume| volume.name).collect();
         let mounts = self.replicated.borrow();
@@ -117,13 +117,13 @@ impl Volumes {
         let saved: Option<Metadata> = atomicfile::read_json(&folder.join(metadata::FILE)).ok().flatten();
         let mut labels = saved.and_then(|saved| saved.labels).unwrap_or_default();
         if !is_anonymous(name) {
-            // A person has named it since: docker volume prune would remove it, and managers would not know where it is.
+            // A user has named the volume since: with this label, docker volume prune would remove it, and managers would not track it.
             labels.remove(ANONYMOUS);
         }
         let metadata = Metadata {
             created_at: Timestamp::now(),
             labels: Some(labels).filter(|labels| !labels.is_empty()),
-            // Those of its files' place, which they have left.
+            // The old options describe where the files used to be.
             options: None,
             filling: false,
         };
@@ -145,7 +145,7 @@ impl Volumes {
     pub(super) fn swap_in(&self, folder: &Path, name: &str) -> Result<(), VolumeError> {
         let place = self.folder(name);
         let swapped = match self.find(name) {
-            // At no moment is there none.
+            // An atomic exchange, so that the volume never goes missing.
             Some(_) => replace_unused(folder, &place, &folder.join("_data")),
             None => std::fs::rename(folder, &place),
         };
@@ -182,11 +182,11 @@ fn broken(name: &str, error: &IoError) -> VolumeError {
     VolumeError::Failed(format!("restore {name}: {error}"))
 }
 
-/// Gives restored files and those that are there each other's place, unless a container has the old ones: it would go on with them when they are
-/// removed. `old`: where these are then.
+/// Atomically exchanges the restored files with the existing ones, unless a container uses those: it would keep using them after their
+/// removal. `old` is their path after the exchange.
 fn replace_unused(restored: &Path, place: &Path, old: &Path) -> IoResult<()> {
     exchange(restored, place)?;
-    // Not before: a container could start in between.
+    // Check only after the exchange: a container could start in between.
     let is_used = is_in_container(old);
     if matches!(is_used, Ok(false)) {
         return Ok(());

@@ -1,6 +1,6 @@
 //! Restored files that wait beside their volume until the leader has committed the operation.
 //!
-//! The journal holds the volume's name from the beginning of the restore. The staged files outlive a power cut, as the store counts on them.
+//! The journal holds the volume's name from the start of the restore. The staged files survive a power cut, as the store relies on them.
 
 use super::remove::discard;
 use super::{Journal, Side, VolumeError, Volumes};

@@ -1,4 +1,4 @@
-//! This board's part in an operation that moves volumes, as far as that has to outlive a power cut.
+//! This board's durable state in an operation that moves volumes.
 //!
 //! ```text
 //!  old board:  begin_leaving ── set_aside ──┐

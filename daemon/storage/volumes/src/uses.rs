@@ -139,7 +139,7 @@ impl Volumes {
                 Err(error) => tracing::warn!(%error, "removing an anonymous volume failed"),
             }
         }
-        // It uses none from now on. Not removed: a file that is missing may have named any.
+        // Write an empty list instead of removing the file: a missing file could have listed any volume.
         match atomicfile::write_unsynced(&folder.join(USES), b"[]", atomicfile::PRIVATE) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
                 return Err(VolumeError::Failed(error.to_string()));
@@ -183,7 +183,7 @@ pub(crate) fn uses(folder: &Path) -> Result<Vec<Use>> {
     }
 }
 
-/// Reads what the container of a folder uses, as far as that can be known: for what removes no other's volume.
+/// Reads a container's volumes on a best-effort basis, for callers that remove no other container's volume.
 pub(crate) fn known_uses(folder: &Path) -> Vec<Use> {
     uses(folder).unwrap_or_else(|error| {
         tracing::warn!(%error, "reading a container's volume list failed");

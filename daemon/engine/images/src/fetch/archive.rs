@@ -1,4 +1,4 @@
-//! The archive of one layer: from a board that has it or is getting it, or else from its registry.
+//! Fetching one layer's archive: from a board that has it or is downloading it, or else from its registry.
 
 use super::Fetch;
 use super::layers::Layer;
@@ -19,25 +19,25 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
-/// Until boards that give away as much as they can are asked again: others may have the layer by then. The shortest is for small layers.
+/// The delay before retrying busy boards, by when others may have the layer too. The shortest delay is for small layers.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// Longest time between two looks at other boards while one of them asks the registry.
+/// The longest polling interval while another board downloads from the registry.
 const MAX_LOOK_INTERVAL: Duration = Duration::from_secs(4);
-/// For a board to find one that gives it a layer and nobody else. Then it shares with others.
+/// How long a board looks for a source that serves it exclusively, before it shares a source with others.
 const RELAY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The outcome of one try to get a layer.
 pub(super) enum Tried {
-    /// It is here now; or what came was damaged, and it is looked for anew.
+    /// The layer has arrived, or arrived corrupt: look for it again.
     LookAgain,
-    /// All boards that have it give as much to others as they can.
+    /// All boards that have it are at their upload limit.
     Busy,
-    /// A board gives it so slowly that its registry is worth asking.
+    /// A board sends it so slowly that the registry is worth trying.
     Slow,
-    /// The board has removed the archive since it was asked for it. It may have the layer unpacked, which it gives by another digest.
+    /// The board has removed the archive since it was queried. It may have the layer unpacked, and serve it under another digest.
     Removed,
-    /// No board has it, and no registry.
+    /// Neither a board nor a registry has it.
     Nobody,
 }
 
@@ -47,18 +47,17 @@ pub(super) struct Archives {
     media_types: [String; 2],
 }
 
-/// The patience with boards that give a layer.
+/// How slow or busy a source may be.
 #[derive(Clone, Copy)]
 struct Patience {
-    /// True if a slow one is better than none.
+    /// True if a slow source is acceptable.
     may_be_slow: bool,
-    /// True if no board had room for one more for a while.
+    /// True if all boards have been busy for a while.
     is_urgent: bool,
 }
 
 impl Fetch<'_> {
-    /// Fetches a layer's archive, however often the line breaks: each try goes on where the one before ended. None if the layer is
-    /// unpacked by now.
+    /// Fetches a layer's archive, resuming after every interruption. `None` if the layer has been unpacked in the meantime.
     pub(super) async fn archive(
         &self,
         layer: &Layer<'_>,
@@ -115,7 +114,7 @@ impl Fetch<'_> {
             };
             let now: u64 = self.partial(&archives).await?.iter().sum();
             if now > before {
-                // It comes on: its time starts anew.
+                // There was progress: reset the backoff.
                 pauses = retry::pauses();
             }
             let Some(pause) = pauses.next() else {
@@ -171,7 +170,7 @@ impl Fetch<'_> {
             let (turn, now) = self.turn(layer.descriptor, archives, &have).await;
             if !now.is_any(&have) {
                 self.download(registry, layer.descriptor, part).await?;
-                // Boards that wait for theirs find the archive here.
+                // Boards waiting for their turn will find the archive here.
                 drop(turn);
                 return Ok(Tried::LookAgain);
             }
@@ -189,7 +188,7 @@ impl Fetch<'_> {
                     failure = Some(Error::Temporary(removed));
                 }
                 Ok(tried) => return Ok(tried),
-                // Its own source may have failed: other boards have as much of the layer.
+                // The board's own source may have failed: other boards have as much of the layer.
                 Err(Error::Temporary(error)) if !choice.is_whole => {
                     tracing::info!(image = %self.reference, error, "a peer aborted a layer that it was still downloading");
                     return Ok(Tried::Busy);
@@ -213,7 +212,7 @@ impl Fetch<'_> {
         let mut backoff = Backoff::new(RETRY_DELAY, MAX_LOOK_INTERVAL);
         loop {
             let turn = timeout(backoff.advance(), turn.as_mut()).await;
-            // Whoever had the turn before may have it now.
+            // The previous holder of the turn may have the layer now.
             let offers = self.sources.look(&archives.refs).await;
             match turn {
                 Ok(turn) => return (turn, offers),
@@ -246,7 +245,7 @@ impl Fetch<'_> {
             .origin(digest, |origin| origin.resume(&Giver::Registry, here));
         let from = if from < size { from } else { 0 };
         let response = registry.blob(self.reference, digest, from).await?;
-        // A registry that knows no ranges begins at the beginning.
+        // A registry without range support starts from byte 0.
         let from = match response.status() {
             StatusCode::PARTIAL_CONTENT => from,
             _ => 0,
@@ -261,7 +260,7 @@ impl Fetch<'_> {
         });
         let data = Box::pin(data);
         let transfer = self.transfers.of(digest);
-        // Others take it from here as it comes.
+        // Other boards relay it from here as it arrives.
         let _arrival = transfer.begin_writing(size);
         let new = NewContent {
             digest,

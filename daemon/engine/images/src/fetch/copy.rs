@@ -1,4 +1,4 @@
-//! Copies the archive of a layer from a board, which may still be getting it itself.
+//! Copies a layer's archive from a board, which may still be downloading it.
 
 use super::Fetch;
 use super::archive::{Archives, Tried};
@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Between two looks for a better source than a board that is still getting a layer itself.
+/// The interval for checking for a better source than a board that is still downloading.
 const BETTER_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Fetch<'_> {
@@ -56,7 +56,7 @@ impl Fetch<'_> {
             let came = piece.as_ref().map_or(0, |piece| piece.len() as u64);
             let now = have.fetch_add(came, Relaxed) + came;
             part.set(now, size);
-            // What still comes to the board itself comes as slowly as its registry gives it: that has as long as with a turn there.
+            // A relayed layer arrives at the registry's speed, so it gets the same time as a turn at the registry.
             let counted = if choice.is_whole { now - from } else { size };
             gave_up = !may_be_slow && is_slow(counted, begin.elapsed());
             match gave_up || is_left.load(Relaxed) {
@@ -66,7 +66,7 @@ impl Fetch<'_> {
         });
         let written = {
             let transfer = self.transfers.of(digest);
-            // Others may take it from here as it comes.
+            // Other boards may relay it from here as it arrives.
             let _arrival = transfer.begin_writing(size);
             let new = NewContent {
                 digest,
@@ -99,8 +99,8 @@ impl Fetch<'_> {
         Ok(Tried::LookAgain)
     }
 
-    /// Returns when another board has all of a layer and room to give it, while much of what comes from `board`, which is still getting it,
-    /// is missing: that may be on bad Wi-Fi.
+    /// Returns when another board has the whole layer and spare capacity, while much is still missing from `board`, which is still
+    /// downloading and may be on poor Wi-Fi.
     async fn better_source(
         &self,
         board: &Arc<dyn Neighbour>,

@@ -1,4 +1,4 @@
-//! Notes who gives the archive of a layer, and finds another source if it comes damaged.
+//! Tracks the sources of a layer's archive, and switches to another source if it arrives corrupt.
 
 use super::Fetch;
 use crate::content;
@@ -7,7 +7,7 @@ use exec::Error;
 use std::sync::Arc;
 
 impl Fetch<'_> {
-    /// Begins to take content from a byte on. Of the bytes that are here, nothing stays if it begins anew.
+    /// Starts receiving content at an offset. Starting at 0 discards the bytes already here.
     pub(super) async fn begin(
         &self,
         digest: &str,
@@ -22,10 +22,10 @@ impl Fetch<'_> {
         Ok(())
     }
 
-    /// Discards content that came damaged, and tells who gave it as far as that is known. `was_whole`: the last source had all of it.
+    /// Discards corrupt content, and logs its source if known. `was_whole`: the last source had all of it.
     ///
     /// # Errors
-    /// [`Error::Fatal`] if the registry gives it damaged again and again; others if containerd can't be asked.
+    /// [`Error::Fatal`] if the registry repeatedly sends corrupt data; other errors if containerd is unavailable.
     pub(super) async fn reject(&self, digest: &str, was_whole: bool) -> Result<(), Error> {
         content::discard(self.client, digest).await?;
         match self.sources.origin(digest, Origin::judge) {

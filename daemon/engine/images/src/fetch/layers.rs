@@ -1,4 +1,4 @@
-//! The layers of an image: several are fetched at the same time, and unpacked one after the other as they come.
+//! An image's layers: fetched concurrently, and unpacked in order as they arrive.
 
 use super::Fetch;
 use super::choose::SourceImage;
@@ -67,7 +67,7 @@ impl Fetch<'_> {
         let (fetched, mut unpacked) = mpsc::channel(missing.len().max(1));
         let fetching = async move {
             while let Some(archive) = archives.next().await {
-                // Whoever unpacks them has failed if nobody takes it.
+                // If the receiver is gone, unpacking has failed.
                 if fetched.send(archive?).await.is_err() {
                     break;
                 }

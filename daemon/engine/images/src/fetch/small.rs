@@ -37,8 +37,8 @@ impl Fetch<'_> {
         Ok(bytes)
     }
 
-    /// Waits for this board's turn at the registry. Whoever had it before may have the content by then; else the turn is still this
-    /// board's when it has been given the content.
+    /// Waits for this board's turn at the registry. The previous holder may have the content by then; otherwise the turn is returned
+    /// along with the downloaded content.
     async fn small_in_turn(&self, digest: &str, kind: Kind) -> Result<(Vec<u8>, Option<Turn>), Error> {
         let Some(registry) = self.registry else {
             return Err(self.nobody_has(digest));
@@ -68,7 +68,7 @@ impl Fetch<'_> {
         }
     }
 
-    /// The error of an image that only boards have, and none of them now.
+    /// The error for an image without a registry that no running board has.
     pub(super) fn nobody_has(&self, digest: &str) -> Error {
         let image = self.reference.familiar_name();
         Error::Temporary(format!(

@@ -13,7 +13,7 @@ use std::io::Read;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Most files of an archive: a bound, not advice.
+/// The maximum number of files in an archive.
 const MAX_FILES: usize = 4096;
 /// Largest file that is read into memory, in bytes: JSON.
 const MAX_JSON: i64 = 4 << 20;
@@ -92,7 +92,7 @@ impl Files {
     }
 }
 
-/// A path without what does not count in it.
+/// Normalizes a path.
 fn normal(path: &str) -> String {
     let parts = path.split('/').filter(|part| !part.is_empty() && *part != ".");
     parts.collect::<Vec<_>>().join("/")
@@ -139,7 +139,7 @@ fn walk(archive: impl Read, out: &mpsc::Sender<Entry>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Sends a file's content, until it ends or nobody takes it.
+/// Sends a file's content, until it ends or the receiver is dropped.
 fn copy(file: &mut impl Read, out: &mpsc::Sender<Result<Bytes, Error>>) -> std::io::Result<()> {
     loop {
         let mut piece = vec![0; CHUNK_SIZE];

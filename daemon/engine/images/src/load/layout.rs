@@ -31,8 +31,8 @@ pub(super) async fn entries(
     Ok(entries)
 }
 
-/// The image to load for one that `manifest.json` lists. Of an image for several platforms Docker lists there only the one for the computer
-/// that saved it; the one that runs here may be in the archive as well.
+/// The image to load for an entry of `manifest.json`. For a multi-platform image, Docker only lists the platform of the computer that
+/// saved it; the archive may contain this board's platform too.
 ///
 /// # Errors
 /// [`Error::Fatal`] with what is wrong with the archive.
@@ -42,7 +42,7 @@ pub(super) async fn suited(
     listed: Entry,
     platform: &Platform,
 ) -> Result<Entry, Error> {
-    // An image that the computer had only for others is listed as well, and is not in the archive.
+    // An image that the computer only had for other platforms is listed too, but is not in the archive.
     let runs_here = runs(client, files, &listed.config, platform).await;
     if runs_here.unwrap_or_default() || !files.has("index.json") {
         return Ok(listed);
@@ -112,7 +112,7 @@ async fn entry(
     })
 }
 
-/// The name in the annotations: containerd writes all of it, others perhaps the tag alone, which is no name.
+/// The name in the annotations. containerd writes the full name; other tools may write only the tag, which is ignored.
 fn name_of(listed: &Descriptor) -> Option<String> {
     let annotations = listed.annotations().as_ref()?;
     let full = annotations.get("io.containerd.image.name");
@@ -142,7 +142,7 @@ async fn choose(
         };
         match found {
             Manifest::Image(manifest) => {
-                // An image that is not in an index is what people want, whatever it runs on.
+                // An image outside an index is loaded whatever its platform.
                 if !of_index || runs(client, files, &path(manifest.config()), platform).await? {
                     return Ok(*manifest);
                 }

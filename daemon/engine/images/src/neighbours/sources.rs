@@ -1,5 +1,4 @@
-//! The boards that are asked while one image is brought here, all at the same time. One that does not answer soon is asked no more, and
-//! neither is one whose content is damaged.
+//! The boards queried concurrently while one image is fetched. A board that times out or sends corrupt content is not queried again.
 
 use super::{
     ContentRef, ContentStream, Held, Neighbour, Neighbours, Origin, Route, SharedImage, Turn, is_offered,
@@ -18,9 +17,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// For a board to answer a short question.
+/// The timeout for a board to answer a short query.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// For the next bytes of content.
+/// The timeout for the next bytes of content.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The boards that have answered how much they have of some content.
@@ -41,7 +40,7 @@ impl Offers {
 pub(crate) struct Sources {
     neighbours: Option<Arc<dyn Neighbours>>,
     boards: Mutex<Vec<Arc<dyn Neighbour>>>,
-    /// False once nobody could say whose turn it is: to ask again would only cost time.
+    /// False once coordinating turns has failed: retrying would only cost time.
     has_turns: AtomicBool,
     /// Origins of layers that still come, by their archives' digests.
     origins: Mutex<HashMap<String, Origin<Arc<dyn Neighbour>>>>,
@@ -67,7 +66,7 @@ impl Sources {
         boards.clone()
     }
 
-    /// Asks a board no more.
+    /// Excludes a board from further queries.
     pub fn leave_out(&self, board: &Arc<dyn Neighbour>) {
         let mut boards = self.boards.lock().unwrap_or_else(PoisonError::into_inner);
         boards.retain(|other| !Arc::ptr_eq(other, board));
@@ -89,8 +88,8 @@ impl Sources {
         ask(origins.entry(digest.to_owned()).or_default())
     }
 
-    /// Waits for this board's turn to ask a registry for content of this size; none if nobody can say, or the board whose turn it is takes
-    /// too long.
+    /// Waits for this board's turn to download content of this size from a registry; `None` if no coordinator is available, or the
+    /// current holder takes too long.
     pub async fn turn(&self, digest: &str, size: u64) -> Option<Turn> {
         let neighbours = self
             .neighbours
@@ -158,8 +157,8 @@ impl Sources {
         offers
     }
 
-    /// The same for whoever waits anyway and asks again and again: a board that is busy for a moment is not left out. Those that answer come
-    /// in any order, so that boards that want the same don't all begin with the same one.
+    /// The same for a caller that polls: a briefly busy board is not excluded. The answers come in a random order, to spread the load
+    /// of boards that want the same content.
     pub async fn look(&self, wanted: &[ContentRef]) -> Offers {
         let asked = self.boards().into_iter().map(|board| async move {
             let has = timeout(ANSWER_TIMEOUT, board.has(wanted)).await;
@@ -191,7 +190,7 @@ impl Sources {
     }
 }
 
-/// Turns a list round, so that any of its entries may be the first.
+/// Rotates a list by a random offset.
 fn begin_anywhere<T>(list: &mut [T], random: u64) {
     if let Some(begin) = random.checked_rem(list.len() as u64) {
         list.rotate_left(usize::try_from(begin).unwrap_or(0));
@@ -212,7 +211,7 @@ async fn read_whole(board: &dyn Neighbour, wanted: &ContentRef) -> Result<Option
     Ok(Some(bytes))
 }
 
-/// Content of a board, which breaks off if no more comes for a while.
+/// Streams content from a board, with an idle timeout.
 pub(crate) async fn read(
     board: &dyn Neighbour,
     wanted: &ContentRef,

@@ -1,4 +1,4 @@
-//! The layers of an image on their way to a registry: those that it has already are not sent.
+//! Uploading an image's layers to a registry, skipping those that it already has.
 
 use super::Push;
 use super::known_blobs::{KnownBlobs, LayerBlob, descriptor};
@@ -17,9 +17,9 @@ use tokio::time::Instant;
 const AT_ONCE: usize = 2;
 /// Between two steps that tell how much of a layer is sent.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// For a thread to come free, while other archives are made or read.
+/// The timeout for getting a thread while other archives are being processed.
 const THREAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// Most repositories that a layer is asked to be mounted from: many registries refuse that for all of them.
+/// The maximum number of repositories tried for a cross-repository mount: many registries reject all of them.
 const MAX_MOUNTS: usize = 3;
 
 impl Push<'_> {

@@ -1,4 +1,4 @@
-//! Content that is still coming to this board, on its way to another one.
+//! Relaying content to another board while this board is still downloading it.
 
 use crate::transfers::Arrival;
 use bytes::Bytes;
@@ -15,17 +15,17 @@ use tokio::time::sleep;
 
 /// Most bytes that are read at once.
 const CHUNK_SIZE: usize = 256 << 10;
-/// Between two looks whether more has come.
+/// The polling interval for new data.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// Somebody who reads a file while it is written.
+/// A reader of a file that is still being written.
 struct Follower {
     file: Arc<File>,
     /// The next byte.
     at: u64,
     /// Size of the whole, in bytes.
     size: u64,
-    /// Dead once nobody writes it any more.
+    /// Dead once the writer is gone.
     arrival: Weak<Arrival>,
 }
 
@@ -47,7 +47,7 @@ pub(super) fn follow(
 impl Follower {
     async fn next(mut self) -> Result<Option<(Bytes, Self)>, Error> {
         while self.at < self.size {
-            // Asked first: all that was written until then is read.
+            // Check this first, so that everything written until then is read.
             let is_written = self.arrival.strong_count() > 0;
             let (file, at) = (self.file.clone(), self.at);
             let piece = run_blocking(move || read(&file, at)).await?;

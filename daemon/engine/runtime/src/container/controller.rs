@@ -10,13 +10,13 @@ use exec::{Controller, Error, HostPort, Observation};
 use model::{ContainerStatus, PortConfig, PortStatus, PublishMode, Task, TaskState};
 use std::time::Duration;
 
-/// For a killed process to be gone.
+/// The timeout for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[async_trait]
 impl Controller for Container {
     async fn update(&self, _: &Task) -> Result<(), Error> {
-        // Of what a manager may change, only its addresses are not the agent's business.
+        // Of the fields that a manager may change, the agent handles all but the addresses.
         if self.process().await?.is_some() {
             self.attach().await?;
             self.keep_addresses().await?;
@@ -43,7 +43,7 @@ impl Controller for Container {
 
     async fn start(&self) -> Result<(), Error> {
         match self.process().await? {
-            // A start that a crash cut off: what it left is in the way.
+            // A crash interrupted the start: its leftovers are in the way.
             Some((State::Created, _)) => self.delete_process().await?,
             // It has run: a job must not do its work twice.
             Some((State::Stopped, _)) => return result(&self.record_exit().await?),
@@ -64,7 +64,7 @@ impl Controller for Container {
         loop {
             if self.exit_status().await?.is_none() {
                 match self.process().await? {
-                    // A start after a hold that was cut off: a process that never ran has no end.
+                    // An interrupted start after a hold: a process that never ran has no exit status.
                     Some((State::Created, _)) => self.delete_process().await?,
                     Some(_) => self.attach_logs()?,
                     None => {}
@@ -97,14 +97,14 @@ impl Controller for Container {
     async fn shutdown(&self) -> Result<(), Error> {
         let state = match self.process().await? {
             None => return self.clean_up().await,
-            // It was killed, or ended by itself: nobody stopped it.
+            // It was killed or exited by itself, not stopped.
             Some((State::Stopped, _)) => return self.finish().await,
             Some((state, _)) => state,
         };
         let signal = self.signal().await;
         self.publish("kill", &[("signal", signal.to_string())]);
         self.kill(signal, false).await?;
-        // A paused process gets the signal once it goes on.
+        // A paused process only gets the signal once it is resumed.
         if state == State::Paused
             && let Err(status) = self.resume().await
         {

@@ -10,11 +10,11 @@ use exec::{Controller as _, Error};
 use model::{LastMessage, Timestamp};
 use std::time::Duration;
 
-/// Between two tries to read a health check from the card.
+/// The retry interval for reading a health check from the card.
 const READ_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Container {
-    /// Checks the container's health over and over: until it is well, or for ever if it `was_well`. An error is its end.
+    /// Runs health checks until the container is healthy, or indefinitely if it `was_well`. An error ends the container.
     pub async fn check(&self, was_well: bool) -> Error {
         let mut health = if was_well {
             Health::well()
@@ -52,7 +52,7 @@ impl Container {
             let (age, asked) = with_age(begun, Box::pin(asked)).await;
             let answer = match asked {
                 Ok(answer) => answer,
-                // The container has ended, or containerd is away: the wait for its end finds out.
+                // The container has exited, or containerd is unavailable: the wait for its exit will notice.
                 Err(Error::NotFound(_) | Error::Temporary(_) | Error::Cancelled) => continue,
                 Err(error) => probe::Answer {
                     code: Some(126),
@@ -83,7 +83,7 @@ impl Container {
         }
     }
 
-    /// Waits until a container that has just started is well; one without a check is so at once.
+    /// Waits until a newly started container is healthy; without a check, it is healthy immediately.
     pub async fn wait_healthy(&self) -> Result<(), Error> {
         if Check::find(self.folder()).await?.is_none() {
             return Ok(());
@@ -99,7 +99,7 @@ impl Container {
         }
     }
 
-    /// An unhealthy container is stopped, as politely as ever; the reason stays the reason.
+    /// Stops an unhealthy container gracefully, and keeps the failed check as the reason.
     pub async fn stop_unhealthy(&self, unhealthy: Error) -> Result<(), Error> {
         self.shutdown().await?;
         Err(Error::Exit {

@@ -31,7 +31,7 @@ impl Container {
         self.run_folder().join("shm")
     }
 
-    /// The processes whose namespaces it shares. Of a container that does not run there is none: it is looked for again with each start.
+    /// The processes whose namespaces it shares. A stopped container has none, so they are looked up again at each start.
     pub async fn joined_namespaces(&self) -> Result<JoinedNamespaces, Error> {
         let mut joined = JoinedNamespaces::default();
         match &self.options.ipc {

@@ -1,4 +1,4 @@
-//! The container's process in containerd: what it does, its end, and what goes with that.
+//! The container's process in containerd: its state, its exit, and the clean-up after it.
 
 use super::Container;
 use crate::cgroup;
@@ -66,7 +66,7 @@ impl Container {
         }
     }
 
-    /// Lets a paused process go on. If that was paused for a backup, it is left to users from now on.
+    /// Resumes a paused process. If it was paused for a backup, the backup no longer controls it.
     pub async fn resume(&self) -> Result<(), Status> {
         let request = ResumeTaskRequest {
             container_id: self.id.clone(),
@@ -147,7 +147,7 @@ impl Container {
             finished: Some(container_files::timestamp(answer.exited_at)),
             error: String::new(),
         };
-        // A subscriber may look at once, or start it again: so this comes last, but also if the future is dropped.
+        // A subscriber may immediately inspect or restart the container: so publish last, but also if the future is dropped.
         let publish = PublishEnd(self, &ended);
         let (kept, folder) = (ended.clone(), self.folder());
         if let Err(error) = run_blocking(move || kept.save(&folder)).await? {
@@ -155,7 +155,7 @@ impl Container {
             if self.task.is_standalone() {
                 return Err(Error::Temporary(text));
             }
-            // Managers have to know of its end, to start another task on a board whose card can be written.
+            // Managers must learn of the exit anyway, to start another task on a board with a writable card.
             tracing::warn!(container = %self.id, "{text}");
         }
         let finished = self.clean_up().await;
@@ -163,8 +163,8 @@ impl Container {
         finished.map(|()| ended)
     }
 
-    /// Records the exit status of a process that has ended, and cleans up after it. A board that ends a hundred containers takes its time for
-    /// that: whoever gives up and begins again makes it longer.
+    /// Records the exit status of a process that has exited, and cleans up after it. That is slow on a board that stops a hundred
+    /// containers, and cancelling and retrying only makes it slower.
     pub async fn finish(&self) -> Result<(), Error> {
         if self.exit_status().await?.is_none() {
             match self.record_exit().await {

@@ -9,7 +9,7 @@ use images::{Credentials, Image};
 use model::FileKey;
 use std::collections::HashMap;
 
-/// Tries to get an image that others remove.
+/// The number of attempts to get an image that is being removed concurrently.
 const TRIES: usize = 5;
 
 impl Container {
@@ -27,7 +27,7 @@ impl Container {
                     self.engine.images.note_use(&image.id).await;
                     return Ok(image);
                 }
-                // A pull or removal at the same time has taken it away.
+                // A concurrent pull or removal has removed the image.
                 Ok(false) | Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -37,8 +37,7 @@ impl Container {
         )))
     }
 
-    /// The image, pulled if need be. A standalone container that was made stays with what it was made of, whatever its name means by
-    /// now.
+    /// The image, pulled if necessary. An existing standalone container keeps its image, whatever the name refers to by now.
     async fn image(&self, name: &str) -> Result<Image, Error> {
         let (client, images) = (&self.engine.client, &self.engine.images);
         if !self.task.is_standalone() {
@@ -64,7 +63,7 @@ impl Container {
             snapshotter: SNAPSHOTTER.to_owned(),
             key: self.id.clone(),
             parent: image.snapshot.clone(),
-            // Until the container is made nothing else holds it, nor the image's config: containerd's collector would take them.
+            // Until the container is created, nothing else protects the snapshot or the image's config from containerd's garbage collector.
             labels: HashMap::from([
                 ("containerd.io/gc.root".to_owned(), "bramble".to_owned()),
                 (IMAGE_LABEL.to_owned(), image.id.clone()),
@@ -82,7 +81,7 @@ impl Container {
         if made.is_some() && self.engine.images.has(&image.id).await? {
             return Ok(true);
         }
-        // Over another image than this one, of a try before this one; or its image went in this moment. Nothing ran in it yet.
+        // The snapshot is from an earlier attempt with another image, or its image was just removed. Nothing has run in it yet.
         let request = RemoveSnapshotRequest {
             snapshotter: SNAPSHOTTER.to_owned(),
             key: self.id.clone(),

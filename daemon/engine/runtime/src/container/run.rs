@@ -22,13 +22,13 @@ impl Container {
             .attach(&self.id, &run, &folder, self.log_limits()?)
     }
 
-    /// True if a daemon before this one has held it until its own end.
+    /// True if a previous daemon held the container until that daemon exited.
     pub async fn was_held(&self) -> Result<bool, Error> {
         let folder = self.folder();
         run_blocking(move || holds::is_noted(&folder)).await
     }
 
-    /// Forgets that it is held: the next end of its process is its own.
+    /// Clears the hold: the next exit of the process is a real one.
     pub async fn forget_hold(&self) {
         let folder = self.folder();
         if let Ok(Err(error)) = run_blocking(move || holds::forget_note(&folder)).await {
@@ -46,7 +46,7 @@ impl Container {
         let forgotten = run_blocking(move || ExitStatus::forget(&folder)).await?;
         forgotten.map_err(|error| Error::Temporary(format!("removing an exit code: {error}")))?;
         self.run().await?;
-        // Not before: by the hold and its note, a start that fails is tried again.
+        // Only now: the hold and its marker make a failed start be retried.
         self.engine.holds.forget(&self.id);
         self.forget_hold().await;
         self.wait_healthy().await

@@ -18,7 +18,7 @@ impl Local {
     /// Runs a line of a shell in a container, as the container's own user, and waits for its end.
     ///
     /// # Errors
-    /// If it can't be run, takes longer than `limit`, or ends with another code than 0: with what it said.
+    /// If the command can't be started, exceeds `limit`, or exits with a non-zero code; includes its output.
     pub async fn run_line(
         &self,
         container: &LocalContainer,

@@ -1,4 +1,4 @@
-//! Containers whose processes are ended for a while, because their volumes go elsewhere.
+//! Holds: containers that are stopped temporarily while their volumes move.
 
 use super::Local;
 use crate::container::Container;
@@ -17,10 +17,10 @@ pub struct Held {
 }
 
 impl Local {
-    /// Ends a container's process as politely as a stop does.
+    /// Stops a container's process gracefully.
     ///
     /// # Errors
-    /// If it can't be ended: then it goes on.
+    /// If the process can't be stopped; it then keeps running.
     pub async fn hold(&self, container: &LocalContainer) -> Result<Held, errdefs::Error> {
         let own = Container::from_local(&self.engine, container);
         let signal = own.signal().await;
@@ -35,7 +35,7 @@ impl Local {
             restarting: process.as_ref().map(|process| process.lock.restart()),
         };
         let folder = container.folders.0.clone();
-        // Only a daemon that starts in the middle needs it.
+        // The marker is only needed if the daemon restarts during the hold.
         if let Ok(Err(error)) = run_blocking(move || holds::note(&folder)).await {
             tracing::warn!(container = %container.id, %error, "recording a container's hold marker failed");
         }
@@ -86,9 +86,9 @@ impl Held {
         own.forget_hold().await;
     }
 
-    /// Lets it go; `again`: its process is started again.
+    /// Releases the hold; with `again`, restarts the process.
     pub async fn release(mut self, again: bool) {
-        // One that is to be started again is noted until then: the next daemon may have to do it.
+        // Keep the marker until the restart: the next daemon may have to do it.
         if !again {
             self.forget_note().await;
         }
@@ -101,7 +101,7 @@ impl Held {
         }
         let restarting = self.restarting.take();
         let released = match self.local.standalone(&self.container) {
-            // By the note, it is tried again if it fails.
+            // The marker makes a failed start be retried.
             Some(process) if again => Box::pin(process.start_again()).await,
             Some(process) => process.stop_by_user().await.map(drop),
             None => Ok(()),

@@ -1,5 +1,5 @@
-//! Starting, ending and freezing containers. Whatever ends here, the managers' policy decides what comes after it; a standalone
-//! container is started here too, and stays as people leave it.
+//! Starting, stopping and pausing containers. When a task's container stops, the managers' policy decides what follows; a standalone
+//! container is also started here, and stays in the state that users leave it in.
 
 use super::Local;
 use crate::container::Container;
@@ -13,7 +13,7 @@ use model::{LocalContainer, LocalState, WaitCondition};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// For a killed process to be gone.
+/// The timeout for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 const SIGKILL: u32 = 9;
 
@@ -21,7 +21,7 @@ impl Local {
     /// Sends a signal: a name or a number.
     ///
     /// # Errors
-    /// [`errdefs::Error::Invalid`] for no signal, [`errdefs::Error::Conflict`] if it does not run.
+    /// [`errdefs::Error::Invalid`] for an invalid signal, [`errdefs::Error::Conflict`] if the container is not running.
     pub async fn kill(&self, container: &LocalContainer, signal: &str) -> Result<(), errdefs::Error> {
         let number = if signal.is_empty() {
             Some(SIGKILL)
@@ -47,7 +47,7 @@ impl Local {
         Ok(())
     }
 
-    /// Lets the processes of a paused container go on, so that they get the signal that asks them to end.
+    /// Resumes a paused container, so that its processes receive the stop signal.
     async fn thaw(&self, container: &LocalContainer) {
         if container.state == LocalState::Paused
             && let Err(error) = self.pause(container, false).await
@@ -86,7 +86,7 @@ impl Local {
         })
     }
 
-    /// Ends a standalone container's process and starts another one; the container stays in between, whatever was to come after its end.
+    /// Restarts a standalone container's process. The container is kept in between, regardless of what should follow its exit.
     ///
     /// # Errors
     /// As for [`Self::stop`] and [`Self::start`].
@@ -195,7 +195,7 @@ impl Local {
         Ok(())
     }
 
-    /// Freezes all its processes, or lets them go on. One that is paused for a backup stays paused after that, if it is asked to be.
+    /// Pauses or resumes all its processes. A container paused for a backup stays paused afterwards if a user pauses it too.
     ///
     /// # Errors
     /// [`errdefs::Error::Conflict`] if it does not run, or is so already.

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
-/// For `ps` to answer.
+/// The timeout for `ps`.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The kernel's ticks in a second.
 const TICKS: u64 = 100;

@@ -44,8 +44,7 @@ pub fn fifo(folder: &Path, source: Source) -> PathBuf {
 }
 
 impl Output {
-    /// Reads a container's fifos into its log. That is opened when there is something to write: a card that is full keeps no
-    /// container from its start.
+    /// Reads a container's fifos into its log. The log is opened lazily, so that a full card does not keep a container from starting.
     pub fn open(
         id: &str,
         fifos: &Path,
@@ -66,7 +65,7 @@ impl Output {
             subscribers,
         });
         let open = |source| open_fifo(&fifo(fifos, source)).map_err(|error| failed("opening a fifo", error));
-        // Both before either is read: what is tried again must not find a reader of the first.
+        // Open both before reading either: a retry must not find a reader on the first.
         let (stdout, stderr) = (open(Source::Stdout)?, open(Source::Stderr)?);
         for (source, receiver) in [(Source::Stdout, stdout), (Source::Stderr, stderr)] {
             let (stop, stopped) = oneshot::channel();
@@ -127,7 +126,7 @@ fn open_fifo(path: &Path) -> std::io::Result<Receiver> {
         Ok(()) | Err(nix::errno::Errno::EEXIST) => {}
         Err(error) => return Err(error.into()),
     }
-    // Both ends: else reading ends whenever nobody writes.
+    // Open both ends, or reading would hit EOF whenever there is no writer.
     OpenOptions::new().read_write(true).open_receiver(path)
 }
 
@@ -145,7 +144,7 @@ async fn read(receiver: Receiver, source: Source, output: Arc<Output>, mut stopp
                 break;
             }
         }
-        // First room for it, then what it is for: a daemon that ends meanwhile leaves it to the next.
+        // Reserve queue space before reading: if the daemon exits in between, the data stays in the fifo for the next daemon.
         let permit = output.reserve().await;
         match receiver.try_read(&mut buffer) {
             Ok(0) => break,
@@ -167,8 +166,8 @@ async fn read(receiver: Receiver, source: Source, output: Arc<Output>, mut stopp
     }
 }
 
-/// Reads what still waits in a fifo that nobody writes to any more, no more than it holds: asked of the kernel itself, since tokio's
-/// knowledge of what is ready may lag behind the container's last words.
+/// Drains a fifo that has no writer any more, up to its capacity. Reads from the kernel directly, as tokio's readiness may lag behind
+/// the container's last output.
 fn rest(receiver: &Receiver, buffer: &mut [u8]) -> Vec<u8> {
     let mut last = Vec::new();
     while let Ok(count @ 1..) = nix::unistd::read(receiver, buffer) {

@@ -134,8 +134,7 @@ impl Records {
         self.file.seek(SeekFrom::Start(at)).map(drop)
     }
 
-    /// The next record; none at the end. A half-written one is looked at again from its beginning: it may be finished by then, or
-    /// another may have been put in its place.
+    /// The next record; `None` at the end. A partly written record is re-read from its start, as it may have been completed or replaced.
     fn next(&mut self, task: &TaskId) -> io::Result<Option<LogLine>> {
         let Some(record) = self.record()? else {
             self.go_to(self.at)?;
@@ -188,8 +187,8 @@ pub(crate) fn length(head: &[u8; HEAD]) -> Option<usize> {
     (matches!(stream, 1 | 2) && length <= MAX_LINE).then_some(length)
 }
 
-/// Cuts a container's log off behind its last whole record. Behind half a record, or the zeros that a power cut may leave in its
-/// place, nothing could be read that is written later.
+/// Truncates a container's log after its last complete record. Records written after a partial record, or after the zeros that a power
+/// cut may leave, would be unreadable.
 ///
 /// # Errors
 /// If the card can't be read or written.

@@ -1,10 +1,10 @@
-//! Writes containers' logs to the card: one thread for all of them, which may wait as long as the card does.
+//! Writes containers' logs to the card, on one thread that may block as long as the card does.
 //!
-//! The queue to it is bounded. When that is full nobody reads the containers' pipes, and a container that has filled its own
-//! waits until the card goes on, as with Docker's blocking mode: nothing is lost, and nothing else of the board waits.
+//! Its queue is bounded. When it is full, the containers' pipes are not read, and a container that fills its pipe blocks until the card
+//! catches up, as in Docker's blocking mode. Nothing is lost, and nothing else on the board blocks.
 //!
-//! Records that the card refuses (it is full, or broken) are lost, and nothing more: a record is there whole or not at all, and the next
-//! one that there is room for is written.
+//! Records that a full or broken card rejects are dropped. A record is written completely or not at all, and writing resumes with the
+//! next record that fits.
 
 pub(crate) mod log_file;
 
@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 /// Pieces of logs that may wait for the card: 256 KiB, or some megabytes where all lines are empty.
 const QUEUE: usize = 16;
 
-/// The way to the thread.
+/// The handle of the writer thread.
 #[derive(Clone)]
 pub(crate) struct Writer(mpsc::Sender<Job>);
 
@@ -57,8 +57,8 @@ impl OpenLog {
 }
 
 impl Writer {
-    /// Starts the thread. It ends when nobody can give it work any more: the daemon waits for that, so nothing that was read from
-    /// a container is lost with an orderly end.
+    /// Starts the thread. It exits when all handles are dropped, and the daemon waits for that, so a clean shutdown loses no output
+    /// that was read.
     pub fn start() -> Self {
         let (jobs, mut waiting) = mpsc::channel(QUEUE);
         tokio::task::spawn_blocking(move || {

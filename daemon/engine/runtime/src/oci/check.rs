@@ -1,4 +1,4 @@
-//! Options of tasks that this board does not have: they are rejected with an explanation, never ignored.
+//! Task options that this board does not support: they are rejected with an explanation, never ignored.
 
 use crate::oci::names::resolvers;
 use exec::Error;

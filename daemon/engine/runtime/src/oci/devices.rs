@@ -46,7 +46,7 @@ fn look(folder: &Path, depth: usize, found: &mut Vec<String>) {
         if path.to_str().is_none_or(spec::is_on_every_board) || found.len() > MAX_DEVICES {
             continue;
         }
-        // Follows links: /dev/serial/by-id names sticks for good.
+        // Follows links: /dev/serial/by-id has the persistent names of USB devices.
         let Ok(facts) = std::fs::metadata(&path) else {
             continue;
         };
@@ -75,7 +75,7 @@ pub fn devices_of(options: &HostOptions) -> Result<Vec<Node>, Error> {
                 path,
                 access: "rwm".to_owned(),
             };
-            // One that was pulled out in this moment is no loss.
+            // Ignore a device that was just unplugged.
             let _ = add(&device, DEPTH, &mut nodes);
         }
     }

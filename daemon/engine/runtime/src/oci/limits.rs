@@ -8,7 +8,7 @@ use oci_spec::runtime::{
     LinuxCpu, LinuxMemory, LinuxPids, LinuxResources, PosixRlimit, PosixRlimitBuilder, PosixRlimitType,
 };
 
-/// Between two looks of the scheduler, in microseconds (Docker's).
+/// The CFS period, in microseconds (Docker's).
 const CPU_PERIOD: i64 = 100_000;
 /// Device nodes that every container has, by major and minor number; all others are out of its reach (Docker's).
 const DEVICES: [(i64, Option<i64>); 9] = [
@@ -112,7 +112,7 @@ fn memory(
     }
     let reserved = requirements.reservations.as_ref();
     memory.set_reservation(positive(reserved.and_then(|reserved| reserved.memory_bytes)));
-    // Whoever made a standalone container was warned; a service is refused such a board.
+    // A standalone container's creator got a warning; a service's task is rejected on such a board.
     let swappiness = requirements
         .memory_swappiness
         .and_then(|value| u64::try_from(value).ok());

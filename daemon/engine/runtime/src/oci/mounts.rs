@@ -256,7 +256,7 @@ fn tmpfs(tmpfs: &TmpfsOptions, read: &str) -> Result<Vec<String>, Error> {
             return Err(Error::Fatal(format!("invalid tmpfs option: {text}")));
         };
         options.retain(|known| known != opposite && *known != text);
-        // runc knows no word for what is so if nothing is said.
+        // runc has no options for the defaults.
         if !matches!(text.as_str(), "exec" | "suid" | "dev" | "defaults") {
             options.push(text);
         }
@@ -287,7 +287,7 @@ fn is_dockers(source: &Path) -> bool {
     DOCKERS_FOLDERS.iter().any(|known| source == Path::new(known))
 }
 
-/// Makes sources of bind mounts that are to be made, and says which are not there.
+/// Creates the bind mount sources that should be created, and reports missing ones.
 ///
 /// # Errors
 /// [`Reason::MissingBindSource`], with Docker's message: leaders of 1af505fb read it.

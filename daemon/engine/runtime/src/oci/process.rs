@@ -176,7 +176,7 @@ pub fn every_capability(sysinfo: SysInfo) -> Vec<String> {
 /// The names of a container's capabilities: Docker's default ones, with those that the service adds and without those that it drops.
 ///
 /// # Errors
-/// [`Error::Fatal`] for a name that is none.
+/// [`Error::Fatal`] for an unknown capability.
 pub(super) fn capabilities(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Vec<String>, Error> {
     let every = || every_capability(parts.sysinfo);
     if parts.options.privileged {
@@ -206,7 +206,7 @@ pub(super) fn capabilities(parts: &Parts<'_>, container: &ContainerSpec) -> Resu
 /// Puts capabilities into those of a process's sets that Docker fills.
 ///
 /// # Errors
-/// [`Error::Fatal`] for a name that is none.
+/// [`Error::Fatal`] for an unknown capability.
 pub fn all_sets(names: &[String]) -> Result<LinuxCapabilities, Error> {
     let known = |name: &String| {
         let short = name.strip_prefix("CAP_").unwrap_or(name);

@@ -1,4 +1,4 @@
-//! The process of a standalone container: its beginnings and ends. Each is completed, also if the client that asked for it is gone.
+//! Starting and stopping a standalone container's process. Each operation runs to completion, even if the client disconnects.
 
 use super::restart_policy::{RestartState, STEADY};
 use crate::container::Container;
@@ -81,7 +81,7 @@ impl Process {
         .await?;
         self.lock.notify_request();
         let process = self.container().process().await;
-        // One whose state is unknown, as on a busy board, may run: a signal tells.
+        // A process in an unknown state, as on a busy board, may be running: a signal will tell.
         Ok(!matches!(process, Ok(None | Some((State::Stopped, _)))))
     }
 
@@ -94,7 +94,7 @@ impl Process {
         self.reconcile().await.map(drop)
     }
 
-    /// Starts its process with the state that `change` makes of the last one; nothing happens if it runs, or `change` makes none.
+    /// Starts the process with the state that `change` derives from the last one; a no-op if it is running, or `change` returns `None`.
     pub(super) async fn begin(self, change: fn(RestartState) -> Option<RestartState>) -> Result<(), Error> {
         // The client may disconnect in the middle.
         let begun = tokio::spawn(async move {
@@ -113,9 +113,9 @@ impl Process {
     /// Callers have the lock, and know that there is no process.
     async fn start(&self, state: RestartState) -> Result<(), Error> {
         let container = self.container();
-        // The first time all is there, unless it was changed since.
+        // On the first start everything is prepared, unless the container was changed since.
         let mut networks = self.task.spec.networks.iter().flatten();
-        // What was made may name another address than it has now, or a container that did not run.
+        // The prepared spec may name an outdated address, or a container that was not running.
         let moves = networks.any(|network| network.endpoint.is_some());
         let again = state.started || self.standalone().edition > 0 || moves || container.joins_namespaces();
         let state = RestartState {
@@ -161,12 +161,12 @@ impl Process {
         let noted = container.exit_status().await?;
         match container.process().await? {
             Some((State::Running | State::Paused | State::Pausing, _)) => return Ok(true),
-            // A start that the daemon's end cut off.
+            // A start that the daemon's exit interrupted.
             Some((State::Created, _)) => container.delete_process().await?,
             Some(_) => {
                 let ended = container.record_exit().await?;
                 if noted.is_some() {
-                    // The daemon ended before it had cleared away.
+                    // The daemon exited before it had cleaned up.
                     container.clean_up().await?;
                 }
                 self.reset_restarts(&ended).await?;

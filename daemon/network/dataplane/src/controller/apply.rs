@@ -14,7 +14,7 @@ type Ports = BTreeSet<(PortProtocol, u16)>;
 type BoundPorts = BTreeSet<(Ipv4Addr, PortProtocol, u16)>;
 
 impl BoardNetwork {
-    /// Applies a network map to this board, and goes on after errors. Returns the parts of it that the board can't have.
+    /// Applies a network map to this board, continuing after errors. Returns the parts that failed.
     pub(super) async fn apply(&mut self, network_map: &NetworkMap) -> Result<Vec<NetworkFailure>, Error> {
         let (before, draining_before) = (self.desired.addresses(), self.desired.draining());
         self.desired.apply(network_map);
@@ -26,10 +26,9 @@ impl BoardNetwork {
         self.apply_networks(&before, &draining_before).await
     }
 
-    /// Makes links, tables and rules of the networks as they are wanted now, and cuts connections to who is no longer there, of
-    /// those who were there before, or takes no new ones since.
+    /// Reconciles the networks' links, tables and rules, and cuts connections to endpoints that have been removed or have started draining.
     ///
-    /// A failure of one network or one task is returned, and keeps no other from having its networks.
+    /// A failure of one network or task is returned, and does not affect the others.
     pub(super) async fn apply_networks(
         &mut self,
         before: &BTreeSet<Ipv4Addr>,
@@ -86,16 +85,16 @@ impl BoardNetwork {
         self.leave_to_programs(ports, at_addresses).await;
     }
 
-    /// Serves published ports again that programs of the board have left. True if there are any. Other ports are not looked at: for a moment, any
-    /// client on the board may have one for a call of its own.
+    /// Resumes serving published ports that host processes have released. True if there are any. Other ports are not checked, as any
+    /// client on the board may briefly use one as its source port.
     pub(super) async fn serve_left_ports(&mut self) -> bool {
         let ports = self.desired.program_ports() | self.desired.loopback_ports();
         let bound = self.desired.bound_program_ports().clone();
         self.leave_to_programs(ports, bound).await
     }
 
-    /// Finds out at which of these ports programs of the board listen, and leaves only those to them. Logs which are new. True if programs have
-    /// stopped listening at any.
+    /// Finds which of these ports host processes listen on, and leaves only those to them. Logs new ones. True if a process has
+    /// released any.
     async fn leave_to_programs(&mut self, mut own: Ports, mut bound: BoundPorts) -> bool {
         own.retain(|(protocol, port)| ports::unused_at(Ipv4Addr::UNSPECIFIED, *protocol, *port).is_err());
         bound.retain(|(address, protocol, port)| ports::unused_at(*address, *protocol, *port).is_err());
@@ -112,7 +111,7 @@ impl BoardNetwork {
         let left_bound = &had_bound - self.desired.bound_program_ports();
         let mut left = &had - self.desired.program_ports();
         left.extend(left_bound.into_iter().map(|(_, protocol, port)| (protocol, port)));
-        // Datagrams that keep coming would still go to a program that has ended: they are redirected as if nobody had had the port.
+        // A continuing flow of datagrams would still go to the exited process: redirect it as if the port had been unused.
         self.udp_ports.retain(|port, takers| {
             let span = PortSpan::new(PortProtocol::Udp, *port, takers.following);
             left.range(span.bounds()).next().is_none()
@@ -144,7 +143,7 @@ impl BoardNetwork {
         })
     }
 
-    /// Removes what is of no more use since somebody left: entries of tables, networks that managers no longer tell of.
+    /// Removes table entries and lingering networks that are unused since a task left.
     pub(super) async fn remove_unused(&mut self) -> Result<(), Error> {
         self.prune().await?;
         self.set_neighbours().await

@@ -1,7 +1,7 @@
 //! Attaching and detaching tasks, many at once.
 //!
-//! The order of one batch, so that a daemon killed between any two steps finds its way:
-//! decide, save, make and unmake namespaces, apply the rules, save again if someone left, answer.
+//! The order within a batch, which lets a daemon killed between any two steps recover: decide, save, create and remove namespaces,
+//! apply the rules, save again if a task left, reply.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -49,7 +49,8 @@ struct Detaching {
 }
 
 impl BoardNetwork {
-    /// One batch of attachments and detachments. Answers are sent when all is done: [`attached`] knows of it by then. An answer whose asker went away is dropped.
+    /// Runs one batch of attachments and detachments. Replies are sent at the end, when [`attached`] reflects the result. A reply to a
+    /// caller that is gone is dropped.
     ///
     /// [`attached`]: super::Network::attached
     pub(super) async fn run_batch(
@@ -210,7 +211,7 @@ impl BoardNetwork {
         }
     }
 
-    /// Removes the links of those who stay but have left a network; the addresses that they had there.
+    /// Removes the links of tasks that stay but have left a network; returns their addresses there.
     async fn remove_old_endpoints(&self, attaching: &[Attaching]) -> BTreeSet<Ipv4Addr> {
         let vacated = attaching
             .iter()
@@ -240,7 +241,7 @@ impl BoardNetwork {
             .collect()
     }
 
-    /// Takes the rules away from inside those who are in no network of the cluster any more.
+    /// Removes the rules inside tasks that are no longer in any cluster network.
     async fn remove_old_task_rules(&mut self, attaching: &[Attaching]) {
         for one in attaching.iter().filter(|one| one.failed.is_none()) {
             let attachment = self.desired.attachments().get(&one.id);
@@ -256,7 +257,7 @@ impl BoardNetwork {
         }
     }
 
-    /// Puts back what the failed had before; of those who had nothing, nothing may be left.
+    /// Restores the previous state of failed attachments, and removes all traces of new ones.
     async fn undo_failed(&mut self, attaching: &[Attaching]) {
         for one in attaching.iter().filter(|one| one.failed.is_some()) {
             let Some(attachment) = self.desired.attachments().get(&one.id) else {

@@ -1,4 +1,4 @@
-//! Connections that must end because their server left, or takes no new calls.
+//! Cuts connections whose server was removed or is draining.
 
 use std::{
     collections::BTreeSet,
@@ -15,10 +15,10 @@ use crate::{
 };
 
 impl BoardNetwork {
-    /// Cuts connections to who is gone, datagrams to who takes no new calls, and those that go elsewhere than their port leads
-    /// now. There is nobody to tell of an error but the log: most end by themselves in time, and the last are tried again.
+    /// Cuts connections to removed endpoints, UDP flows to draining ones, and flows that no longer go where their port leads. Errors
+    /// are only logged: most connections time out anyway, and the last kind is retried.
     pub(super) async fn cut_connections(&mut self, gone: &BTreeSet<Ipv4Addr>, draining: &BTreeSet<Ipv4Addr>) {
-        // Without the rules that lead them, they would go astray again.
+        // Without the rules in force, the flows would be misdirected again.
         let udp_ports = match self.applied {
             Some(_) => self.desired.udp_ports(),
             None => self.udp_ports.clone(),
@@ -30,7 +30,7 @@ impl BoardNetwork {
         }
         let all = gone | draining;
         let connected = self.desired.attachments().iter();
-        // Only who is in a network with one of them can have called it.
+        // Only a task that shares a network with one of the addresses can have connected to it.
         let concerned = |attachment: &Attachment| {
             attachment
                 .local_endpoints

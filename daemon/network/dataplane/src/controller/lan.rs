@@ -1,4 +1,4 @@
-//! The board's LAN comes before the cluster's networks: boards that don't reach each other can't get other addresses.
+//! The board's LAN takes precedence over the cluster's networks: boards that can't reach each other can't agree on new subnets.
 
 use std::{collections::BTreeSet, net::Ipv4Addr};
 
@@ -33,9 +33,9 @@ impl BoardNetwork {
             .collect())
     }
 
-    /// Makes the cluster's networks so that they leave the LAN its addresses. What fails is tried again when the LAN is looked at next.
+    /// Adapts the cluster's networks so that they don't shadow the LAN. Failures are retried at the next check of the LAN.
     async fn adapt_networks(&mut self) -> Result<(), Error> {
-        // Until it has worked it counts as failed, also if an error ends this.
+        // Counts as failed until it succeeds, also if an error returns early.
         let reported = self.routes_failed.get_or_insert_default().clone();
         let (before, draining_before) = (self.desired.addresses(), self.desired.draining());
         let failures = self.apply_networks(&before, &draining_before).await?;

@@ -1,5 +1,5 @@
-//! Puts back what is taken away from the board's network while it runs: by programs that change the board's settings, or by an interface that
-//! goes and comes back.
+//! Repairs the board's network after external changes: by programs that change the board's settings, or by an interface that disappears
+//! and returns.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ impl BoardNetwork {
         if bridge::forwarding().await? {
             return Ok(());
         }
-        // Whoever wants it off gets that back in the end, also from a daemon that is killed now and started again.
+        // Remember the owner's setting so that it is restored eventually, even if the daemon is killed and restarted.
         self.forwarding_was_off = true;
         self.save_attachments().await;
         bridge::set_forwarding(true).await?;
@@ -78,7 +78,8 @@ impl BoardNetwork {
         without
     }
 
-    /// Makes the links of these tasks whole. Returns those for whom that failed: they keep what they have, as their containers may run.
+    /// Repairs the links of these tasks. Returns the tasks for which that failed: they keep their links, as their containers may be
+    /// running.
     pub(super) async fn mend_attachments(&self, tasks: &BTreeSet<TaskId>) -> Vec<(TaskId, Error)> {
         let attachments = self.desired.attachments().iter();
         let broken: Vec<(&TaskId, &Attachment)> = attachments

@@ -1,4 +1,4 @@
-//! Opening a board's network: from whatever is there to the desired state.
+//! Startup of a board's network: reconciles whatever exists with the desired state.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -33,7 +33,7 @@ use crate::{
 /// Time in which an `nft` of a killed daemon may still be at work.
 const STALE_NFT: Duration = Duration::from_secs(3);
 
-/// Makes the board ready and takes over who is attached.
+/// Prepares the board, and takes over the attached tasks.
 pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
     config.check()?;
     prepare_places(&config).await?;
@@ -77,7 +77,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
         uncertain,
     };
     board.remove_unfinished().await;
-    // Before the switch is touched, so that nobody takes our "on" for the owner's.
+    // Save before enabling forwarding, so that our setting is never mistaken for the owner's.
     board.save_attachments().await;
     bridge::set_forwarding(true).await?;
     board.bridge = bridge::ensure(&board.links, &board.config.bridge, board.config.subnet).await?;
@@ -155,7 +155,7 @@ async fn look(
     Ok(join_all(looked).await.into_iter().collect())
 }
 
-/// Removes the veth pairs of nobody: their addresses would be given out a second time.
+/// Removes orphaned veth pairs, whose addresses would otherwise be assigned twice.
 async fn remove_stray_ports(board: &BoardNetwork) -> Result<(), Error> {
     let desired: HashSet<String> = board
         .desired

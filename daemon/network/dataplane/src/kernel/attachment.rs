@@ -1,4 +1,4 @@
-//! One task's links to the board's bridges, and its way out.
+//! One task's links to the board's bridges, and its default route.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -84,7 +84,7 @@ pub async fn ensure(board: &Links, desired_links: &DesiredLinks<'_>) -> Result<(
     }
     match by_lan {
         Some((Some(link), gateway)) => task.links.set_default_route(link, gateway).await,
-        // It comes back with the interface. Meanwhile the container is not to call the world by another way.
+        // The route returns with the interface. Meanwhile the container must not use another route to the outside.
         Some((None, _)) => Ok(()),
         None if attachment.internal_only => task.links.remove_default_route().await,
         None => task.links.set_default_route(inside.index, subnet.gateway()).await,
@@ -145,9 +145,9 @@ pub async fn set_policy_routes(netns: &Path, policy_routes: &PolicyRoutes) -> Re
         .await
 }
 
-/// Switches of the calling thread's namespace: calls that come in by another link than the way out are answered, and
-/// the connection that is made of such a call has its mark from the first packet on. Links that carry IPv6 have their
-/// addresses from here: they ask nobody whether one is taken, and believe no router.
+/// Sets the sysctls of the calling thread's namespace: connections that arrive on another link than the default route's are answered,
+/// and carry their mark from the first packet. IPv6 links get their addresses from here, without duplicate address detection or router
+/// advertisements.
 fn set_sysctls(ipv6: bool) -> Result<(), Error> {
     let ipv4 = [
         ("ipv4/conf/all/rp_filter", "0"),
@@ -231,7 +231,7 @@ pub async fn remove(board: &Links, leftovers: Vec<Leftovers>) -> Vec<Vec<Error>>
     if leftovers.is_empty() {
         return Vec::new();
     }
-    // Not left to the namespaces' end: processes may hold them, and the addresses are to be free when we return.
+    // Don't wait for the namespaces to go: processes may hold them, and the addresses must be free on return.
     let ports: HashSet<String> = leftovers
         .iter()
         .flat_map(|one| one.ports.iter().cloned())
@@ -268,7 +268,7 @@ pub async fn found(board: &Links, netns: &Path) -> Result<Option<Found>, Error> 
     let ports = board.all().await?;
     let mut local_endpoints = Vec::new();
     while let Some(link) = task.links.find(&link_name(local_endpoints.len())).await? {
-        // Namespaces number their links by themselves, so the number must be of a pair that has this one's number too.
+        // Link indexes are per namespace, so the peer must refer back to this link's index too.
         let port = ports
             .iter()
             .find(|port| Some(port.index) == link.peer && port.peer == Some(link.index));

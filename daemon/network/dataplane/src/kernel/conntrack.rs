@@ -1,4 +1,4 @@
-//! Connections to tasks that are gone: they are cut at once, so that callers need not wait for a timeout.
+//! Connections to removed tasks are cut immediately, so that clients need not wait for a timeout.
 //!
 //! The packet filter refuses whatever is sent to an address that no task has any more. That is not enough:
 //!
@@ -53,10 +53,10 @@ pub use limits::raise_limits;
 /// Connections that are to end, by their servers' addresses.
 #[derive(Debug)]
 pub struct StaleConnections {
-    /// Addresses that are nobody's any more: all connections to them.
+    /// Addresses of removed endpoints: all connections to them are cut.
     pub gone: BTreeSet<IpAddr>,
-    /// Addresses of who takes no new calls while others do: datagrams that did not call them by these addresses. Who waits for a
-    /// first answer gets it from whom he asked.
+    /// Addresses of draining endpoints: UDP flows that did not address them directly are cut. A client waiting for its first reply
+    /// still gets it from the endpoint that it asked.
     pub draining: BTreeSet<IpAddr>,
     /// Datagrams to the board's ports that go elsewhere than these lead now.
     pub misdirected: ChangedPorts,
@@ -65,10 +65,9 @@ pub struct StaleConnections {
 /// Published ports that led elsewhere before, or nowhere.
 #[derive(Debug, Default)]
 pub struct ChangedPorts {
-    /// The board's own addresses: the same port of somebody else is not ours.
+    /// The board's own addresses: the same port on another host is not affected.
     pub here: BTreeSet<Ipv4Addr>,
-    /// The ports, and who may have what is sent there. A program of the board that has one loses nothing: the next datagram is let
-    /// through to it as the first was.
+    /// The ports and their valid destinations. A host process that has one loses nothing: the next datagram reaches it as the first did.
     pub ports: UdpPorts,
 }
 
@@ -181,7 +180,7 @@ impl ConntrackTable {
         Error::all(errors)
     }
 
-    /// Connections that are to end. Of the others, which may be hundreds of thousands, none is kept.
+    /// The connections to cut. The others, of which there may be hundreds of thousands, are not kept in memory.
     async fn concerned(&self, stale: &StaleConnections) -> Result<Vec<ConntrackEntry>, Error> {
         let mut concerned = Vec::new();
         let mut answers = self.ask(ConntrackMessage::Get(Vec::new()), NLM_F_DUMP)?;
@@ -232,13 +231,13 @@ impl ConntrackTable {
             .map_err(Error::kernel("asking", "netfilter"))
     }
 
-    /// Sends a caller a packet that seems to come from the address that it called. If that fails, the connection ends once the caller sends
-    /// something by itself.
+    /// Sends the client a packet that appears to come from the address that it connected to. If that fails, the connection ends when
+    /// the client next sends.
     fn prompt(&self, entry: &ConntrackEntry, packet: Option<Vec<u8>>) {
         let Some(packet) = packet else {
             return;
         };
-        // The kernel takes a port here for a protocol, and wants none.
+        // For raw sockets the kernel reads the port as a protocol number, so it must be 0.
         let to = SockaddrStorage::from(SocketAddr::new(entry.caller.ip(), 0));
         if let Err(error) = sendto(self.prompter.as_raw_fd(), &packet, &to, MsgFlags::empty()) {
             tracing::debug!(caller = %entry.caller, %error, "ending a connection to a task that is gone failed");

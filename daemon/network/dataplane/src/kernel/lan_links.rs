@@ -68,7 +68,7 @@ async fn ensure_link(
     lan: &LanEndpoint,
 ) -> Result<u32, Error> {
     let mac = lan.mac.map_or(Mac::of(lan.address), Mac);
-    // One that is made on a macvlan is on what that is on.
+    // A link created on a macvlan is attached to that macvlan's parent.
     let is_by_parent = |on: u32| on == parent.index || parent.peer == Some(on);
     let is_own = |link: &Link| {
         link.peer.is_some_and(is_by_parent) && (link.mac == Some(mac) || !lan.link.has_own_mac())
@@ -143,7 +143,7 @@ pub async fn lacks_link(board: &Links, netns: &Path, attachment: &Attachment) ->
         let Some(parent) = board.find(&lan.link.parent).await? else {
             continue;
         };
-        // A container may have given the link another name. And one that is made on a macvlan is on what that is on.
+        // A container may have renamed the link, and a link created on a macvlan is attached to that macvlan's parent.
         let name = name_of(attachment, n);
         let is_there = |link: &Link| link.peer == Some(parent.index) || link.name == name;
         if !own.iter().any(is_there) {

@@ -25,9 +25,9 @@ use tokio::task::JoinHandle;
 use super::link::{Link, ipv4, ipv6};
 use crate::Error;
 
-/// The group of links that are to be removed together. The number only has to be one that nobody else uses.
+/// The link group for links that are removed together. Any otherwise unused number will do.
 const GOING: u32 = 0x6272_6d62;
-/// Tries to switch on a link whose hardware address another one still has, and the time between them.
+/// The attempts to bring up a link whose MAC address is still in use, and their interval.
 const TRIES: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -60,7 +60,7 @@ impl Links {
     /// Opens a socket in the calling thread's namespace. Must be called within a tokio runtime, which then reads from it.
     ///
     /// # Errors
-    /// [`Error::Kernel`] if there are no more sockets to be had.
+    /// [`Error::Kernel`] if the socket can't be opened.
     pub fn open() -> Result<Self, Error> {
         let (connection, handle, _) =
             rtnetlink::new_connection().map_err(Error::kernel("opening", "a netlink socket"))?;
@@ -109,7 +109,7 @@ impl Links {
 
     /// All links.
     pub async fn all(&self) -> Result<Vec<Link>, Error> {
-        // Nobody here reads their counters.
+        // Their counters are not needed.
         let without = vec![LinkExtentMask::SkipStats];
         let messages: Vec<LinkMessage> = self
             .0
@@ -123,7 +123,7 @@ impl Links {
         Ok(messages.iter().map(Link::from).collect())
     }
 
-    /// Makes a bridge that is on. One that is there already is fine.
+    /// Creates a bridge and brings it up. An existing bridge is fine.
     pub async fn add_bridge(&self, name: &str, mac: Mac) -> Result<(), Error> {
         // Without an address of its own a bridge takes the lowest of its ports', a new one with every task.
         let message = LinkBridge::new(name).address(mac.0.to_vec()).build();
@@ -131,8 +131,8 @@ impl Links {
             .map_err(Error::kernel("making bridge", name))
     }
 
-    /// Makes a veth pair in one step: this end on and a port of the bridge, the other in its namespace and off, for an end
-    /// cannot be switched on before the pair is complete.
+    /// Creates a veth pair in one step: this end up and attached to the bridge, the peer in its namespace and down, as it can't be
+    /// brought up before the pair is complete.
     pub async fn add_veth(&self, veth: &Veth<'_>) -> Result<(), Error> {
         let mut peer = LinkMessageBuilder::<LinkUnspec>::new()
             .name(veth.peer)
@@ -189,7 +189,7 @@ impl Links {
         self.change(message, "renaming link", index).await
     }
 
-    /// Switches a link on, and takes it out of the group of those that go.
+    /// Brings a link up, and takes it out of the removal group.
     pub async fn up(&self, index: u32) -> Result<(), Error> {
         let switch = || {
             let message = LinkUnspec::new_with_index(index).link_group(0).up().build();
@@ -197,7 +197,7 @@ impl Links {
         };
         let mut switched = switch().await;
         for _ in 0..TRIES {
-            // The kernel removes namespaces in its own time: a container that is gone may still have this hardware address on the LAN.
+            // The kernel removes namespaces asynchronously: a removed container may still have this MAC address on the LAN.
             match &switched {
                 Err(error) if is(error, libc::EADDRINUSE) => tokio::time::sleep(PAUSE).await,
                 _ => break,
@@ -207,7 +207,7 @@ impl Links {
         switched.map_err(Error::kernel("bringing up link", index))
     }
 
-    /// Makes a link a port of a bridge, switches it on, and takes it out of the group of those that go.
+    /// Attaches a link to a bridge, brings it up, and takes it out of the removal group.
     pub async fn join(&self, index: u32, bridge: u32) -> Result<(), Error> {
         let message = LinkUnspec::new_with_index(index)
             .controller(bridge)
@@ -227,8 +227,8 @@ impl Links {
         changed.map_err(Error::kernel(doing, index))
     }
 
-    /// Makes a task's port of the board's own bridge. It may send back where a frame came from: a task that calls itself by a
-    /// published port needs it. Isolated ports do not reach each other.
+    /// Configures a task's port on the board's bridge. Hairpin mode lets a task reach itself through a published port. Isolated ports
+    /// do not reach each other.
     pub async fn guard_port(&self, index: u32, isolated: bool) -> Result<(), Error> {
         let message = LinkBridgePort::new(index)
             .hairpin(true)
@@ -252,7 +252,7 @@ impl Links {
         self.change(message, "setting address of link", index).await
     }
 
-    /// Removes a link. None there is fine.
+    /// Removes a link, if it exists.
     pub async fn remove(&self, name: &str) -> Result<(), Error> {
         let Some(link) = self.find(name).await? else {
             return Ok(());
@@ -299,8 +299,8 @@ impl Links {
             .collect())
     }
 
-    /// The IPv4 addresses of all links, by their numbers, with the lengths of their prefixes in bits. The kernel lists all
-    /// whoever asks for one link's: who needs several asks once.
+    /// The IPv4 addresses and prefix lengths of all links, by link index. The kernel dumps all addresses even for one link, so call
+    /// this once when several are needed.
     pub async fn all_addresses(&self) -> Result<Addresses, Error> {
         let found = self.0.address().get().execute();
         let found: Vec<AddressMessage> = found
@@ -380,7 +380,7 @@ impl Links {
     /// Gives a link an IPv6 address beside those that it has.
     pub async fn add_address6(&self, index: u32, address: Ipv6Addr, prefix: u8) -> Result<(), Error> {
         let mut added = self.0.address().add(index, IpAddr::V6(address), prefix);
-        // Nobody else can have it, so it is good at once.
+        // The address is unique, so skip duplicate address detection.
         added.message_mut().header.flags |= AddressHeaderFlags::Nodad;
         allow(added.execute().await, libc::EEXIST).map_err(Error::kernel("adding address", address))
     }
@@ -394,7 +394,7 @@ impl Links {
     }
 }
 
-/// An [`Error::Kernel`] of our own finding.
+/// An [`Error::Kernel`] for a failure that we detected ourselves.
 pub(super) fn refused(doing: &'static str, what: &str, reason: &str) -> Error {
     Error::kernel(doing, what)(reason)
 }

@@ -28,7 +28,7 @@ pub struct Plan {
     pub prefix: u8,
     /// False if the board's LAN has these addresses: the bridge has none then, and the board no route to the network.
     pub routed: bool,
-    /// Its largest packet, in bytes.
+    /// Its MTU, in bytes.
     pub mtu: u32,
     /// True if such a packet is too large for the underlay, and must cross it in fragments.
     pub fragments: bool,
@@ -40,8 +40,8 @@ pub struct Plan {
     pub within: Option<UnderlyingDevice>,
 }
 
-/// True if a network's links are still as [`ensure`] left them: with hundreds of tasks and dozens of networks, most of what
-/// a change of one costs would be asking after all others.
+/// True if a network's links are still as [`ensure`] left them. With hundreds of tasks and dozens of networks, querying all the others
+/// would dominate the cost of one change.
 pub fn stands(plan: &Plan, overlay_links: &OverlayLinks, links: &[Link], addresses: &Addresses) -> bool {
     let link = |index| {
         let link = links.iter().find(|link| link.index == index);
@@ -111,7 +111,7 @@ async fn ensure_bridge(
         bridge::allow_ipv6(name).await?;
     }
     let changed = link.mtu != plan.mtu || before.is_none_or(|before| before.index != link.index);
-    // Before its ports have theirs: a bridge whose largest packet was never set takes the smallest of theirs.
+    // Set it before the ports: a bridge whose MTU was never set takes the smallest of its ports.
     if link.mtu != plan.mtu {
         board.set_mtu(link.index, plan.mtu).await?;
     }
@@ -195,7 +195,7 @@ impl Links {
         allow(allow(added, libc::EEXIST), libc::EOPNOTSUPP).map_err(Error::kernel("making link", name))
     }
 
-    /// Lets a tunnel carry only what is known to be at its other end, and lets the bridge answer for those.
+    /// Restricts a tunnel to known remote addresses, and lets the bridge answer for those.
     async fn guard_tunnel(&self, index: u32) -> Result<(), Error> {
         let message = LinkBridgePort::new(index)
             .learning(false)
@@ -207,7 +207,7 @@ impl Links {
         self.set_port(message, index).await
     }
 
-    /// Sets a task's port in an overlay: it may speak to itself, and nothing is learnt from it.
+    /// Configures a task's port in an overlay: hairpin mode on, learning off.
     pub(super) async fn guard_endpoint(&self, index: u32) -> Result<(), Error> {
         let message = LinkBridgePort::new(index)
             .hairpin(true)
@@ -217,7 +217,7 @@ impl Links {
         self.set_port(message, index).await
     }
 
-    /// Gives a link its largest packet, in bytes.
+    /// Sets a link's MTU, in bytes.
     pub(super) async fn set_mtu(&self, index: u32, mtu: u32) -> Result<(), Error> {
         let message = LinkUnspec::new_with_index(index).mtu(mtu).build();
         self.change(message, "setting the MTU of link", index).await

@@ -1,4 +1,4 @@
-//! Ways out: the default route, and those of a task's answers.
+//! A task's routes: the default route, and the policy routes for its replies.
 
 use std::{collections::BTreeSet, net::Ipv4Addr};
 
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::Error;
 
-/// The rules' priorities: before the main table, and nobody else's. A board's mark comes first.
+/// The rules' priorities: before the main table, and otherwise unused. A board's mark comes first.
 const BOARD: u32 = 0x6272;
 const NEAR: u32 = BOARD + 1;
 const PORT: u32 = BOARD + 2;
@@ -69,7 +69,7 @@ impl Links {
         Ok(gateways.collect())
     }
 
-    /// Removes the default route. None there is fine.
+    /// Removes the default route, if there is one.
     pub async fn remove_default_route(&self) -> Result<(), Error> {
         let route = RouteMessageBuilder::<Ipv4Addr>::new()
             .scope(RouteScope::NoWhere)
@@ -93,7 +93,7 @@ impl Links {
             .map_err(Error::kernel("setting the default route to", gateway))
     }
 
-    /// Makes these ways, and removes others that were made like this.
+    /// Installs these policy routes, and removes others of the same kind.
     ///
     /// # Errors
     /// [`Error::Kernel`] with the step that failed, or if a link is not there.

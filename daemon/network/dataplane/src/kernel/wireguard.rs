@@ -56,7 +56,7 @@ impl Wireguard {
     /// IPv6, which is spoken inside.
     ///
     /// # Errors
-    /// [`Error::Kernel`] if there are no more sockets to be had, or the kernel does not answer.
+    /// [`Error::Kernel`] if the socket can't be opened, or the kernel does not answer.
     pub async fn open() -> Result<Option<Self>, Error> {
         let Some(family) = family().await? else {
             return Ok(None);
@@ -78,7 +78,7 @@ impl Wireguard {
         if link.mtu != mtu {
             board.set_mtu(link.index, mtu).await?;
         }
-        // Boards may have switched IPv6 off for new links; this one is nobody's way to the Internet.
+        // A board may have disabled IPv6 for new links; this link does not lead to the Internet.
         let switch = format!("{IPV6}/{DEVICE}/disable_ipv6");
         tokio::fs::write(&switch, "0")
             .await

@@ -118,7 +118,7 @@ impl DesiredState {
         }
     }
 
-    /// Forgets the networks that managers no longer tell of and nobody is in any more. True if there were any.
+    /// Forgets unused networks that are no longer in the managers' map. True if there were any.
     pub fn prune(&mut self) -> bool {
         let connected = self.networks_in_use();
         let over: BTreeSet<u32> = self.lingering.difference(&connected).copied().collect();
@@ -138,7 +138,7 @@ impl DesiredState {
         local_endpoints.map(|local_endpoint| local_endpoint.vni).collect()
     }
 
-    /// The endpoints that a request comes to, and true if the task has no way out.
+    /// The endpoints that a request resolves to, and true if the task has no external connectivity.
     pub(super) fn local_endpoints_for(
         &self,
         options: &SandboxOptions,
@@ -215,8 +215,8 @@ impl DesiredState {
     }
 }
 
-/// A task's endpoint where its network is now: one that got another subnet takes all who are in it along. News of the network and of the
-/// task come one after the other, so the network's count.
+/// A task's endpoint in its network's current subnet: renumbering moves all endpoints along. Updates of the network and the task arrive
+/// separately, so the network's takes precedence.
 fn renumbered(network_map: &NetworkMap, task: &TaskId, local_endpoint: LocalEndpoint) -> LocalEndpoint {
     let follow = || {
         let overlay = network_map
@@ -237,8 +237,8 @@ fn renumbered(network_map: &NetworkMap, task: &TaskId, local_endpoint: LocalEndp
     follow().unwrap_or(local_endpoint)
 }
 
-/// True if a task with these endpoints has no way out: all its networks are internal. The routing mesh's does not count, for its
-/// answers find their way by themselves. None if a network is unknown.
+/// True if a task with these endpoints has no external connectivity, as all its networks are internal. The ingress network does not
+/// count, because its replies are routed separately. `None` if a network is unknown.
 fn internal_only(network_map: &NetworkMap, local_endpoints: &[LocalEndpoint]) -> Option<bool> {
     let of = |local_endpoint: &LocalEndpoint| {
         network_map

@@ -1,4 +1,4 @@
-//! A batch on its way to the kernel and back.
+//! Sends a batch to the kernel and reads its acknowledgements.
 
 use std::{
     io::{self, ErrorKind},
@@ -23,17 +23,17 @@ pub fn commit(batch: &Batch) -> Result<(), Error> {
     let socket =
         Socket::new(NETLINK_NETFILTER).map_err(KernelError::when("opening", "a netfilter socket"))?;
     let result = send(&socket, &batch.bytes).map_err(KernelError::when("changing rules of", batch.table));
-    // The kernel lets go of a socket only when it has cleared away what was taken out: some 15 ms in which nobody need wait. Not a
-    // thread of the runtime's, which would be born into a task's namespace.
+    // Closing the socket blocks for about 15 ms, until the kernel has freed the removed rules, so close it in the background. Not on a
+    // runtime thread, which would be spawned inside a task's namespace.
     let _ = thread::Builder::new().spawn(move || drop(socket));
     result.map_err(Error::from)
 }
 
-/// The kernel works on the batch while it is sent. All answers are there afterwards, so none is ever waited for.
+/// The kernel processes the batch during the send, so all replies are available without waiting.
 fn send(socket: &Socket, batch: &[u8]) -> io::Result<()> {
     // A transaction is one datagram, however long.
     setsockopt(socket, SndBufForce, &batch.len())?;
-    // An answer need not bring back what it answers to.
+    // Acknowledgements need not echo the request.
     socket.set_cap_ack(true)?;
     socket.send_to(batch, &SocketAddr::new(0, 0), 0)?;
     socket.set_non_blocking(true)?;

@@ -1,11 +1,11 @@
-//! The last assignment that a copy's files belong to, noted on the card: managers that went on with an earlier state may not know it.
+//! The last assignment of a copy's files, recorded on the card: managers restored to an earlier state may not know it.
 
 use super::Driver;
 use fsutil::threads::run_blocking;
 use model::{CopyState, VolumeAssignment};
 
 impl Driver {
-    /// The volume's generation in the last assignment, and whether this copy had everything; none if that is not known.
+    /// The volume's generation in the last assignment, and whether this copy was up to date; `None` if unknown.
     pub(super) async fn last_assigned(&mut self) -> Option<(u64, bool)> {
         if self.assigned.is_none() {
             let copy = self.copy.clone();
@@ -18,8 +18,8 @@ impl Driver {
         self.assigned.flatten()
     }
 
-    /// Notes that this copy alone has everything from this generation on, before anything is written that others lack. The next list says it too,
-    /// but managers and this board may lose their power before.
+    /// Records that only this copy is up to date from this generation on, before anything is written that the others lack. The next
+    /// assignment says so too, but a power cut may come first.
     pub(super) async fn note_lead(&self, generation: u64) {
         // Not in `self.assigned`: the assignment in force still has the earlier generation, and would be saved over this one.
         let copy = self.copy.clone();

@@ -37,7 +37,7 @@ use unpack::{Unpack, unpack};
 /// Pieces of an archive.
 const CHUNK_SIZE: usize = 128 << 10;
 
-/// The time to wait for a thread, where many archives are sent and taken.
+/// The timeout for getting a thread while many archives are in transfer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A container's root, and what must not change while it is used.
@@ -58,7 +58,7 @@ impl Deref for Opened {
 /// Opens a root, in a thread of its own.
 type Open = dyn FnOnce() -> Result<Opened> + Send;
 
-/// All of this is done by threads that may be held up: by a client, or by a server behind a container's mount.
+/// All of this runs on dedicated threads, which a client or a mount's server may stall.
 impl Local {
     /// A thread for an archive.
     pub(super) async fn transfer_thread(&self) -> std::result::Result<Permit, errdefs::Error> {
@@ -72,7 +72,7 @@ impl Local {
         container: &LocalContainer,
         writable: bool,
     ) -> std::result::Result<Box<Open>, errdefs::Error> {
-        // Two may not change one layer: a start waits until the copy is complete.
+        // Two writers must not change one layer: a start waits until the copy is complete.
         let lock = match container.task.is_standalone() && writable {
             true => Some(self.engine.locks.get(&container.id).lock().await),
             false => None,

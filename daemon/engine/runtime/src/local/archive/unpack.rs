@@ -70,7 +70,7 @@ pub(super) fn unpack(to: &Unpack<'_>, archive: impl Read) -> Result<()> {
     }
     // Times of a folder change with what is put into it.
     for (folder, time) in folders.iter().rev() {
-        // One that something else has replaced since has none.
+        // Skip a folder that a later entry has replaced.
         if let Ok(folder) = to.root.folder(&to.into.join(folder)) {
             set_time(&folder.at(".".as_ref()), *time)?;
         }
@@ -141,7 +141,7 @@ impl Unpack<'_> {
             set_mode(&at, entry.header().mode()?)?;
         }
         if kind.is_file() {
-            // After the owner: a change of that takes them away.
+            // After the owner, as chown clears capabilities.
             capabilities::unpack(&at, entry)?;
         }
         set_time(&at, entry.header().mtime().unwrap_or(0))

@@ -1,4 +1,4 @@
-//! A log's files: written record by record, and put aside when they are full.
+//! A log's files: written record by record, and rotated when they are full.
 
 use crate::logs::limits::LogLimits;
 use crate::logs::records::{HEAD, length, numbered, repair};
@@ -44,7 +44,7 @@ pub(crate) struct LogFile {
     disk: Option<Box<dyn Disk>>,
     /// The length of the file up to the end of its last whole record; not known before it is opened.
     size: Option<u64>,
-    /// There while it is written: a daemon that was killed leaves it, and perhaps half a record.
+    /// A marker that exists while the log is being written: a killed daemon leaves it behind, possibly with a partial record.
     mark: PathBuf,
     /// Records that were lost since the last one that was written.
     lost: u64,
@@ -93,7 +93,8 @@ impl LogFile {
         }
     }
 
-    /// Writes records up to where a file is full; returns how many bytes that were. What a full card took only half of is cut off.
+    /// Writes records until the file is full; returns the number of bytes written. A record that a full card only partly accepted is
+    /// truncated.
     fn write_some(&mut self, records: &[u8]) -> io::Result<usize> {
         let mut size = self.opened()?;
         if size >= self.limits.file_size {
@@ -153,13 +154,13 @@ impl LogFile {
         if size < length {
             disk.cut(size)?;
         }
-        // Nothing depends on it but how fast the next daemon begins.
+        // The marker only affects how fast the next daemon starts.
         let _ = File::create(&self.mark);
         (self.disk, self.size) = (Some(disk), Some(size));
         Ok(size)
     }
 
-    /// Puts the newest file aside, and the oldest away.
+    /// Rotates the files, and removes the oldest.
     fn rotate(&mut self) -> io::Result<()> {
         let there = |done: io::Result<()>| match done {
             Err(error) if error.kind() != ErrorKind::NotFound => Err(error),

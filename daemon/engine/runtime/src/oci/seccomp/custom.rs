@@ -1,5 +1,5 @@
-//! A seccomp profile of the user's own, in Docker's form, as the OCI has it: rules that depend on architecture, capabilities or
-//! kernel are decided here.
+//! Converts a custom seccomp profile from Docker's format to the OCI's, resolving rules that depend on architecture, capabilities or
+//! kernel.
 
 use crate::oci::sysinfo::kernel_version;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -152,7 +152,7 @@ fn arguments(all: Vec<Argument>) -> Result<Option<Vec<LinuxSeccompArg>>, String>
 }
 
 impl Condition {
-    /// All that is named has to be so.
+    /// True if all conditions hold.
     fn is_met(&self, facts: &Facts<'_>) -> bool {
         (self.arches.is_empty() || self.arches.iter().any(|known| known == facts.architecture))
             && self.caps.iter().all(|cap| facts.capabilities.contains(cap))
@@ -162,7 +162,7 @@ impl Condition {
                 .is_none_or(|oldest| facts.kernel >= kernel_version(oldest))
     }
 
-    /// Anything that is named is so.
+    /// True if any condition holds.
     fn applies(&self, facts: &Facts<'_>) -> bool {
         self.arches.iter().any(|known| known == facts.architecture)
             || self.caps.iter().any(|cap| facts.capabilities.contains(cap))
