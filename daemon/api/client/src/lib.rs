@@ -19,16 +19,16 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tokio_util::io::ReaderStream;
 
-/// For an answer.
+/// Timeout for a response.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Largest answer, in bytes: a list of all that the largest store of a cluster holds.
+/// Largest response, in bytes: enough to list everything in the largest store.
 const MAX_ANSWER: usize = 256 << 20;
-/// Longest line of an answer that comes line by line, in bytes.
+/// Longest line of a streamed response, in bytes.
 const MAX_LINE: usize = 64 << 10;
 
 type Body = BoxBody<Bytes, std::io::Error>;
 
-/// The Engine API at one place.
+/// A client of one Engine API endpoint.
 pub struct ApiClient {
     host: Host,
 }
@@ -52,7 +52,7 @@ impl Upload {
         }
     }
 
-    /// A file of this size, in bytes; `sent` is called with how many of them went out.
+    /// A file of `size` bytes. `sent` is called with the number of bytes sent so far.
     pub fn file(file: tokio::fs::File, size: u64, mut sent: impl FnMut(u64) + Send + Sync + 'static) -> Self {
         let mut total = 0;
         let pieces = ReaderStream::with_capacity(file, 256 << 10).map(move |piece| {
@@ -90,24 +90,24 @@ pub fn is_missing(error: &anyhow::Error) -> bool {
 pub fn explain_older_release(error: anyhow::Error, who: &str, what: &str) -> anyhow::Error {
     match is_unknown_route(&error) {
         true => error.context(format!(
-            "{who} has an older release, which can't {what}: bramble update"
+            "{who} runs an older release, which cannot {what}: update it with bramble update"
         )),
         false => error,
     }
 }
 
 impl ApiClient {
-    /// The one at this socket.
+    /// A client of this socket.
     pub fn new(socket: PathBuf) -> Self {
         Self {
             host: Host::Unix(socket),
         }
     }
 
-    /// The one at this socket; if none is named, at the host in DOCKER_HOST, else at the usual socket.
+    /// A client of the given socket, or else of the host in DOCKER_HOST, or else of the default socket.
     ///
     /// # Errors
-    /// If the host in DOCKER_HOST can't be used.
+    /// If the host in DOCKER_HOST cannot be used.
     pub fn find(socket: Option<PathBuf>) -> anyhow::Result<Self> {
         match socket {
             Some(socket) => Ok(Self::new(socket)),
@@ -120,22 +120,22 @@ impl ApiClient {
         Self { host }
     }
 
-    /// The process that serves this socket: another one means that it was started again.
+    /// The ID of the process that serves this socket. It changes when the daemon restarts.
     ///
     /// # Errors
-    /// If nobody does, or it is no socket of this machine.
+    /// If the daemon is not listening, or the host is not a local socket.
     pub async fn process(&self) -> anyhow::Result<i32> {
         let Host::Unix(socket) = &self.host else {
-            anyhow::bail!("{}: the process is not known from here", self.host);
+            anyhow::bail!("{}: cannot determine the process of a remote daemon", self.host);
         };
         let pid = connect_unix(socket).await?.peer_cred()?.pid();
         pid.with_context(|| format!("{}: served from another pid namespace", self.host))
     }
 
-    /// Asks and reads the answer's JSON.
+    /// Sends a request, and parses the response as JSON.
     ///
     /// # Errors
-    /// In the API's words if it says no.
+    /// The API's error, or a transport or parsing error.
     pub async fn json<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -143,13 +143,13 @@ impl ApiClient {
         body: Option<serde_json::Value>,
     ) -> anyhow::Result<T> {
         let answer = self.ask(method, path, body).await?;
-        serde_json::from_slice(&answer).with_context(|| format!("the answer to {path}"))
+        serde_json::from_slice(&answer).with_context(|| format!("parsing the response to {path}"))
     }
 
-    /// Asks; the answer's body.
+    /// Sends a request, and returns the response's body.
     ///
     /// # Errors
-    /// In the API's words if it says no.
+    /// The API's error, or a transport error.
     pub async fn ask(
         &self,
         method: Method,
@@ -173,13 +173,13 @@ impl ApiClient {
         };
         tokio::time::timeout(TIMEOUT, asked)
             .await
-            .with_context(|| format!("no answer at {} in time", self.host))?
+            .with_context(|| format!("no answer from {} in time", self.host))?
     }
 
-    /// Posts something that is worked on for long; `line` is called with each line of the answer.
+    /// Posts a long-running request, and calls `line` with each line of the response.
     ///
     /// # Errors
-    /// [`Error`] if the API says no; else whatever broke.
+    /// [`Error`] if the API rejects the request; otherwise a transport error.
     pub async fn post(&self, path: &str, upload: Upload, mut line: impl FnMut(&[u8])) -> anyhow::Result<()> {
         let mut kept = Vec::new();
         let on_data = |piece: &[u8]| {
@@ -195,10 +195,10 @@ impl ApiClient {
         self.download(path, upload, on_data).await
     }
 
-    /// Posts something that is worked on for long, and reads the answer's JSON: its last line.
+    /// Posts a long-running request, and parses the response's last line as JSON.
     ///
     /// # Errors
-    /// [`Error`] if the API says no, also at the end of its work; else whatever broke.
+    /// [`Error`] if the API rejects the request; otherwise the failure that it reports at the end, or a transport error.
     pub async fn work<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -208,7 +208,7 @@ impl ApiClient {
         let on_data = |piece: &[u8]| {
             anyhow::ensure!(
                 answer.len() + piece.len() <= MAX_ANSWER,
-                "the answer to {path} is too long"
+                "the response to {path} is too long"
             );
             answer.extend_from_slice(piece);
             Ok(())
@@ -216,18 +216,18 @@ impl ApiClient {
         self.download(path, Upload::json(request), on_data).await?;
         let text = String::from_utf8_lossy(&answer);
         let last = text.trim_end().lines().last().unwrap_or_default();
-        // Some answers are empty.
+        // Some responses are empty.
         let answer: serde_json::Value = serde_json::from_str(last).unwrap_or_default();
         if let Some(error) = answer["error"].as_str() {
             anyhow::bail!("{error}");
         }
-        serde_json::from_value(answer).with_context(|| format!("the answer to {path}"))
+        serde_json::from_value(answer).with_context(|| format!("parsing the response to {path}"))
     }
 
-    /// Posts something; `on_data` is called with each piece of the answer.
+    /// Posts a request, and calls `on_data` with each chunk of the response.
     ///
     /// # Errors
-    /// [`Error`] if the API says no; else whatever broke, also in `on_data`.
+    /// [`Error`] if the API rejects the request; otherwise a transport error, or the error of `on_data`.
     pub async fn download(
         &self,
         path: &str,
@@ -243,7 +243,7 @@ impl ApiClient {
             .body(body)?;
         let wire = tokio::time::timeout(TIMEOUT, self.host.connect())
             .await
-            .with_context(|| format!("no answer at {} in time", self.host))??;
+            .with_context(|| format!("no answer from {} in time", self.host))??;
         let answer = exchange(wire, request).await?;
         if !answer.status().is_success() {
             whole(answer).await?;
@@ -259,7 +259,7 @@ impl ApiClient {
 
 async fn exchange(wire: Box<dyn Connection>, request: Request<Body>) -> anyhow::Result<Response<Incoming>> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(wire)).await?;
-    // Ends with the answer's body.
+    // The task ends with the response's body.
     tokio::spawn(connection);
     Ok(sender.send_request(request).await?)
 }

@@ -199,7 +199,7 @@ impl Access {
         });
         let known = check.await.map_err(|error| Error::Internal(error.to_string()))?;
         known.ok_or_else(|| {
-            tracing::warn!(%from, "a wrong password for the web page");
+            tracing::warn!(%from, "wrong password for the web page");
             wrong()
         })
     }

@@ -19,14 +19,14 @@ pub(crate) fn about<'a>(all: &'a [Condition], kind: SubjectKind, id: &str) -> Ve
     all.iter().filter(is_about).collect()
 }
 
-/// Stands in for a list that could not be fetched: without the list, nobody knows that all is well.
+/// A placeholder for a list that could not be fetched, so that the page does not report the cluster as healthy.
 pub(crate) fn unknown(why: &str) -> Condition {
-    let message = format!("this board can't list the conditions: {why}");
+    let message = format!("this board cannot list the conditions: {why}");
     Condition::new(ConditionKind::Incomplete, message).about(Subject::cluster())
 }
 
-/// Completes the list while releases are mixed. An earlier release, on the board or on the leader, passes on no more than the board's ailment;
-/// the board's own report has all of its problems.
+/// Completes the list while releases are mixed. If the board or the leader runs an earlier release, the list has only the board's worst
+/// condition; the board's own report has all of them.
 pub(crate) fn with_reports(
     mut all: Vec<Condition>,
     nodes: &[Node],
@@ -44,7 +44,7 @@ pub(crate) fn with_reports(
             Some(_) if !is_incomplete => continue,
             Some(conditions) => conditions.clone(),
             None => {
-                // The ailment is typed and has a time: only other problems are worth the sentences.
+                // The listed condition has a kind and a time, so the report's plain sentences only replace it if they say more.
                 if report.problems.len() <= about(&all, SubjectKind::Board, &subject.id).len() {
                     continue;
                 }

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks at the LED, which other programs can change; nothing is written while it is as it should be.
+/// How often the LED is checked, because other programs can change it. It is only written if it differs.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Values that the LED depends on.
@@ -19,7 +19,7 @@ pub struct Inputs {
     pub conditions: watch::Receiver<Vec<Condition>>,
     /// True while another board, a service, a volume or the backups have a warning.
     pub elsewhere: watch::Receiver<bool>,
-    /// The time until which it blinks for somebody who looks for this board.
+    /// The time until which the LED blinks to identify this board.
     pub blinking: watch::Receiver<Option<Instant>>,
 }
 
@@ -36,17 +36,17 @@ impl Inputs {
     }
 }
 
-/// Shows signs until shutdown, then lets the LED show again what it showed before, which is noted in the file `before`.
-/// Returns at once on a board without an LED.
+/// Shows the board's state until shutdown, then restores the LED's previous setting, which is saved in the file `before`. Returns at once
+/// on a board without an LED.
 pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: CancellationToken) {
     let mut led = match Led::take(&files, before) {
         Ok(Some(led)) => led,
         Ok(None) => return,
-        Err(error) => return tracing::warn!(%error, "the board's LED can't be used"),
+        Err(error) => return tracing::warn!(%error, "cannot use the board's LED"),
     };
     let mut failed = false;
     loop {
-        // A few bytes to the kernel: never worth a thread of its own.
+        // A sysfs write is too short to need a blocking thread.
         let written = led.show(inputs.sign());
         if let Err(error) = &written
             && !failed
@@ -69,7 +69,7 @@ pub async fn show(files: Files, before: &Path, mut inputs: Inputs, shutdown: Can
 }
 
 fn sign(state: BoardState, own: &[Condition], elsewhere: bool) -> LedState {
-    // A board that can't join yet goes on searching, and its LED says so.
+    // A board that cannot join yet keeps searching, and its LED shows that.
     let is_trouble =
         |condition: &Condition| condition.is_warning() && condition.kind != ConditionKind::Joining;
     match state {

@@ -151,7 +151,7 @@ async fn restore(
     let replaced = when_closed(api_client, &path, async |_| anyhow::Ok(())).await;
     replaced.map_err(|error| match is_missing(&error) {
         true => error.context(GONE),
-        false => explain_older_release(error, "the leader", "do this"),
+        false => explain_older_release(error, "the leader", "replace a lost volume"),
     })?;
     println!("{name} is restored, and its services and containers are starting");
     tell_problems(&problems);

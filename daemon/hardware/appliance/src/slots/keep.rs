@@ -1,4 +1,4 @@
-//! Small files that must last: written whole or not at all.
+//! Small persistent files, written atomically.
 
 use crate::slots::Error;
 use serde::Serialize;
@@ -18,12 +18,10 @@ pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<(), Error> {
     atomicfile::write(path, &text, atomicfile::PRIVATE).map_err(failed)
 }
 
-/// Reads it: none if there is none, or if what is there makes no sense (which is logged).
+/// Reads a file; none if it is missing or invalid. An invalid file is logged.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Option<T> {
     let text = std::fs::read(path).ok()?;
     serde_json::from_slice(&text)
-        .inspect_err(
-            |error| tracing::warn!(path = %path.display(), %error, "ignoring a file that can't be read"),
-        )
+        .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "ignoring an invalid file"))
         .ok()
 }
