@@ -1,7 +1,7 @@
 //! New images: `docker commit` and `docker import`.
 
 use crate::config::{ImageConfig, editable};
-use crate::errors::{failed, invalid};
+use crate::errors::invalid;
 use crate::layers::{chain_ids, pack_changes, unpack};
 use crate::manifest::parse;
 use crate::{ByteStream, Images, Reference, archives, content, records};
@@ -21,8 +21,8 @@ impl Images {
     /// [`errdefs::Error::Invalid`] for what is no name.
     pub async fn commit(&self, base: &str, root: &str, commit: Commit) -> Result<String, errdefs::Error> {
         let name = commit.name.as_deref().map(parse_tag).transpose()?;
-        let base = content::read(&self.client, base).await.map_err(failed)?;
-        let mut config = editable(&base).map_err(failed)?;
+        let base = content::read(&self.client, base).await?;
+        let mut config = editable(&base)?;
         (commit.change)(&mut config["config"]);
         let at = Timestamp::now().to_string();
         config["created"] = at.as_str().into();
@@ -50,7 +50,7 @@ impl Images {
             self.give_names(client, &id, &target, name.as_slice()).await?;
             Ok::<String, Error>(id)
         });
-        committed.await.map_err(failed)
+        committed.await.map_err(Into::into)
     }
 
     /// Makes an image of one layer: a root file system, packed, for this board's platform or another. `config` is completed with what

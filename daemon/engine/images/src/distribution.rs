@@ -2,7 +2,7 @@
 //! credentials, for `docker login`.
 
 use crate::config::ImageConfig;
-use crate::errors::{failed, unavailable};
+use crate::errors::unavailable;
 use crate::list::platforms_of;
 use crate::manifest::{Manifest, parse, platforms};
 use crate::neighbours::SharedImage;
@@ -166,7 +166,7 @@ impl Images {
         let accepted = self.registry.with(credentials).log_in(server).await;
         accepted.map_err(|error| match error {
             Error::Fatal(text) => errdefs::Error::Unauthorized(text),
-            error => failed(error),
+            error => unavailable(error),
         })
     }
 }

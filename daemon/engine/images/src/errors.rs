@@ -1,29 +1,23 @@
-//! Errors as users see them.
+//! Errors as users get them, where the usual conversion of [`exec::Error`] does not fit.
 
 use exec::Error;
 use model::errdefs;
 
-/// The error of something that a user asked for.
-pub(crate) fn failed(error: Error) -> errdefs::Error {
-    match error {
-        Error::NotFound(text) => errdefs::Error::NotFound(text),
-        error => errdefs::Error::Internal(error.to_string()),
-    }
-}
-
-/// The error of something that a user sent: what will not pass is wrong with that.
+/// Converts an error in processing a user's input: a fatal error means that the input is invalid.
 pub(crate) fn invalid(error: Error) -> errdefs::Error {
     match error {
         Error::Fatal(text) => errdefs::Error::Invalid(text),
-        error => failed(error),
+        error => error.into(),
     }
 }
 
-/// The error of an image that can't be had from its registry.
+/// Converts an error in getting an image from its registry.
 pub(crate) fn unavailable(error: Error) -> errdefs::Error {
     match error {
         Error::Fatal(text) => errdefs::Error::NotFound(text),
         Error::Because(reason, text) => errdefs::Error::NotFound(text).because(reason),
-        error => failed(error),
+        // Docker responds with 500 if a registry is unreachable.
+        Error::Temporary(text) => errdefs::Error::Internal(text),
+        error => error.into(),
     }
 }

@@ -1,7 +1,6 @@
 //! `docker images`: the images of this board.
 
 use crate::config::ImageConfig;
-use crate::errors::failed;
 use crate::layers::chain_ids;
 use crate::manifest::parse;
 use crate::records::{
@@ -47,7 +46,7 @@ impl Images {
     /// If containerd can't be asked.
     pub async fn list(&self) -> Result<Vec<LocalImage>, errdefs::Error> {
         let mut all: BTreeMap<String, LocalImage> = BTreeMap::new();
-        for record in records::list(&self.client).await.map_err(failed)? {
+        for record in records::list(&self.client).await? {
             // Half an image, of a pull that was cut off, is none.
             let Ok(id) = records::id_of(&self.client, &record).await else {
                 continue;
@@ -80,7 +79,7 @@ impl Images {
         match self.describe(id).await {
             Ok(image) => Ok(image.size()),
             Err(Error::NotFound(_)) => Ok(0),
-            Err(error) => Err(failed(error)),
+            Err(error) => Err(error.into()),
         }
     }
 

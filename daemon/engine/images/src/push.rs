@@ -92,7 +92,7 @@ impl Images {
                     Ok(PushStep::Done(pushed))
                 }
                 Err(error) => {
-                    let error = crate::errors::failed(error).to_string();
+                    let error = model::errdefs::Error::from(error).to_string();
                     tracing::info!(image = %to, error, "a push failed");
                     Err(error)
                 }

@@ -1,7 +1,6 @@
 //! `docker tag` and `docker rmi`: names that users give to images and take away.
 
 use crate::commit::parse_tag;
-use crate::errors::failed;
 use crate::records::{self, LOCAL_LABEL, TAGGED_LABEL};
 use crate::{Images, Reference};
 use containerd::Client;
@@ -18,12 +17,12 @@ impl Images {
     /// [`errdefs::Error::Invalid`] for what is no name, [`errdefs::Error::NotFound`] if the image is not here.
     pub async fn tag(&self, image: &LocalImage, to: &str) -> Result<(), errdefs::Error> {
         let reference = parse_tag(to)?;
-        for record in records::list(&self.client).await.map_err(failed)? {
+        for record in records::list(&self.client).await? {
             let id = records::id_of(&self.client, &record).await;
             if id.is_ok_and(|id| id == image.id) {
                 let (target, names) = (record.target.unwrap_or_default(), [reference.clone()]);
                 let named = self.give_names(&self.client, &image.id, &target, &names);
-                named.await.map_err(failed)?;
+                named.await?;
                 self.publish("tag", &image.id, &reference.familiar());
                 return Ok(());
             }
@@ -75,7 +74,7 @@ impl Images {
             let reference = Reference::parse(name).map_err(errdefs::Error::Invalid)?;
             ("untag", reference.to_string())
         };
-        records::remove(&self.client, &full).await.map_err(failed)?;
+        records::remove(&self.client, &full).await?;
         self.publish(action, &image.id, name);
         Ok(())
     }

@@ -3,7 +3,6 @@
 use super::{BuildContent, lock};
 use crate::commit::parse_tag;
 use crate::config::ImageConfig;
-use crate::errors::failed;
 use crate::layers::{chain_id, top_of, unpack};
 use crate::manifest::{Manifest, candidates, is_image, layer_type, parse};
 use crate::records::{self, config_label, layers_label};
@@ -67,8 +66,8 @@ impl BuildContent {
     pub async fn keep(&self, digest: &str, names: &[String]) -> Result<String, errdefs::Error> {
         let names: Result<Vec<Reference>, _> = names.iter().map(|name| parse_tag(name)).collect();
         let names = names?;
-        let client = self.client().await.map_err(failed)?;
-        let id = self.unpack(client, digest, &names).await.map_err(failed)?;
+        let client = self.client().await?;
+        let id = self.unpack(client, digest, &names).await?;
         for name in &names {
             self.images.publish("tag", &id, &name.familiar());
         }
