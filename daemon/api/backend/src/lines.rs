@@ -1,4 +1,4 @@
-//! Answers that are lines of JSON, of work that takes long.
+//! Responses of long-running work, as lines of JSON.
 
 use bytes::Bytes;
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use server::backend::Stream;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Takes lines of an answer, as long as somebody reads them.
+/// The sender of a response's lines, until the client disconnects.
 #[derive(Clone)]
 pub(super) struct Lines(mpsc::Sender<Result<Bytes, String>>);
 
@@ -21,13 +21,13 @@ impl Lines {
         sent.map_err(|_| "the client disconnected".to_owned())
     }
 
-    /// Waits until nobody reads any more.
+    /// Waits until the client has disconnected.
     pub async fn closed(&self) {
         self.0.closed().await;
     }
 }
 
-/// Lines of work that goes on until it is done, or nobody reads them.
+/// Streams the lines of work that runs until it is done or the client disconnects.
 pub(super) fn lines<Working: Future<Output = Result<(), String>> + Send + 'static>(
     work: impl FnOnce(Lines) -> Working,
 ) -> Stream<Bytes> {

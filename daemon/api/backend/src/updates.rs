@@ -30,7 +30,7 @@ impl Updates for Backend {
         let received = received.map_err(refused)?;
         let member = self.node.membership.borrow().member;
         let (out, steps) = mpsc::channel(64);
-        // Goes on when whoever asked does not listen any more: a slot is not left half written for that.
+        // Continues if the client disconnects, so that a slot is not left half-written.
         tokio::spawn(async move {
             let tell = |progress| {
                 let step = match progress {
@@ -38,7 +38,7 @@ impl Updates for Backend {
                     Progress::Writing { percent, what } => Step::Writing(percent, what),
                     Progress::Restarting { slot, version } => Step::Restarting(slot.to_string(), version),
                 };
-                // A listener that is slow misses a step.
+                // A slow client misses a step.
                 let _ = out.try_send(Ok(step));
             };
             if let Err(error) = received.install(member, tell).await {

@@ -13,11 +13,11 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-/// For BuildKit to answer once its container runs: a board with a slow card takes a while.
+/// The timeout for BuildKit to respond once its container runs, which takes a while on a slow card.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// Between two tries.
+/// The retry interval.
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
-/// For one answer.
+/// The timeout for one reply.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// BuildKit, wherever it runs.
@@ -77,7 +77,7 @@ impl BuildKit {
         let _ = self.engine.set(engine);
     }
 
-    /// A connection to BuildKit, which is started if it does not run. It counts as in use while somebody has the connection.
+    /// A connection to BuildKit, which is started if necessary. BuildKit counts as in use while the connection is held.
     ///
     /// # Errors
     /// With the reason why it can't be started.
@@ -88,7 +88,7 @@ impl BuildKit {
             return Ok(connection);
         }
         let failure = self.last().failure.clone();
-        // A build asks by several connections at once. Whoever asks later may have mended the cause.
+        // A build opens several connections at once, which share one failure. A later client retries, as the cause may be fixed.
         if let Some((_, error)) = failure.filter(|(at, _)| *at >= asked) {
             return Err(error);
         }
@@ -110,7 +110,7 @@ impl BuildKit {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The connection that is open; none if nobody builds on this board.
+    /// The open connection; `None` if no build is running on this board.
     pub fn connected(&self) -> Option<Arc<Connection>> {
         let connection = self.last().connection.upgrade();
         connection.filter(|one| !one.has_ended())
@@ -159,7 +159,7 @@ impl BuildKit {
         };
         let under_way = Arc::new(());
         self.last().start = Arc::downgrade(&under_way);
-        // It goes on when its client gives up: what is fetched by then serves the next one.
+        // The start continues if the client gives up, so that the next client benefits from the download.
         let started = tokio::spawn(async move {
             let _under_way = under_way;
             start(&engine, &image, &registries, &excluded).await

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// For BuildKit to say what it has.
+/// The timeout for listing BuildKit's cache.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Filters that take effect.
 const FILTERS: [&str; 7] = ["until", "unused-for", "id", "type", "inuse", "shared", "private"];

@@ -27,12 +27,12 @@ use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-/// Between two looks at how far BuildKit's start is.
+/// The polling interval for the progress of BuildKit's start.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 const STATUS: &str = "/moby.buildkit.v1.Control/Status";
 
-/// One build, and whoever reads of it.
+/// One build, and the client that reads its output.
 struct Build {
     builder: Arc<Inner>,
     buildkit: Arc<Connection>,
@@ -214,7 +214,7 @@ impl Build {
     }
 
     async fn say(&self, line: Bytes) {
-        // Nobody may read any more: then the build ends.
+        // If the client is gone, the build ends.
         let _ = self.out.send(Ok(line)).await;
     }
 }

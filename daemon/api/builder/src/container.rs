@@ -80,7 +80,7 @@ pub async fn is_running(engine: &Engine) -> bool {
     false
 }
 
-/// True if there is a cache on a board that answers. It outlives its container, which somebody may have removed.
+/// True if a reachable board has a cache. The cache outlives its container, which a user may have removed.
 pub async fn has_cache(engine: &Engine) -> bool {
     !caches(engine).await.is_empty()
 }
@@ -247,7 +247,7 @@ async fn create_for(
     }
     let path = format!("/containers/{name}");
     let found: Inspected = engine.get(&format!("{path}/json")).await?;
-    // Another board was faster.
+    // Another board won the race.
     if found.state.running || found.config.fit(image, registries) {
         return Ok(());
     }
@@ -278,7 +278,7 @@ async fn create(
     });
     let path = format!("/containers/create?name={name}");
     match engine.ask(Method::POST, &path, Some(wanted)).await {
-        // Another board was faster.
+        // Another board won the race.
         Ok(_) | Err(Error::Conflict(_)) => Ok(()),
         Err(Error::NotFound(error)) => Err(Error::NotFound(format!(
             "builds need BuildKit, and its image is missing: {error}. No board has {image}, and it can't be pulled. On a \

@@ -55,8 +55,8 @@ impl Control {
     /// Answers a call.
     pub async fn answer(&self, request: Request) -> Response {
         let path = request.uri().path().to_owned();
-        // Who only wants to look, as `docker buildx ls`, gives a time limit, and is no reason to start BuildKit. A build asks for workers
-        // without one, and then waits for 15 seconds only: BuildKit has to be there when it gets its answer.
+        // A client that only inspects, such as `docker buildx ls`, sets a timeout, and does not start BuildKit. A build lists the
+        // workers without one, and afterwards only waits 15 seconds, so BuildKit must be running by the time it gets the reply.
         let only_looks = request.headers().contains_key(TIMEOUT);
         if path == WORKERS && only_looks && self.builder.buildkit.connected().is_none() {
             return grpc::unary(request, |_| async move {
@@ -69,7 +69,7 @@ impl Control {
             return Status::unimplemented("BuildKit is not running").into_http();
         }
         if path == PRUNE && !self.builder.buildkit.has_cache().await {
-            // Nobody has built yet: there is no cache.
+            // No build has run yet, so there is no cache.
             return Status::ok("").into_http();
         }
         let buildkit = match self.buildkit().await {

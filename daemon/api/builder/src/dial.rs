@@ -1,4 +1,4 @@
-//! The way to BuildKit in its container: the command `buildctl dial-stdio`, as `docker buildx` uses it. It leads to any board.
+//! The connection to BuildKit in its container, through `buildctl dial-stdio` as in `docker buildx`. It works for any board.
 
 use futures::TryStreamExt as _;
 use serde_json::json;
@@ -12,7 +12,7 @@ use tokio_util::io::{ReaderStream, StreamReader};
 const BUFFER: usize = 256 << 10;
 /// Bytes of a piece of input, at most.
 const CHUNK_SIZE: usize = 32 << 10;
-/// For the command to begin.
+/// The timeout for starting the command.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// The stream in which the command writes what BuildKit says; the other one has complaints.
 const OUTPUT: u8 = 1;
@@ -45,7 +45,7 @@ pub async fn dial(engine: &Engine, container: &str) -> Result<DuplexStream, Erro
         if let Err(error) = unframe(output, &mut to_own).await {
             tracing::debug!(%error, "a connection to BuildKit ended");
         }
-        // The output of a lost board has no end. Whoever builds there would wait for ever.
+        // The output of a lost board never ends, so its builds would hang.
         let _ = to_own.shutdown().await;
     });
     Ok(own)

@@ -1,4 +1,4 @@
-//! gRPC as it passes through: connections, and messages that are changed on the way.
+//! The gRPC proxy: connections, and messages that are modified in transit.
 
 use bytes::{Buf as _, BufMut as _, Bytes};
 use http::Uri;

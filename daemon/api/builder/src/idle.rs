@@ -1,4 +1,4 @@
-//! BuildKit is stopped when nobody has built for a while: a board's memory has better uses. Its cache stays.
+//! Stops BuildKit after a period without builds, to free the board's memory. Its cache is kept.
 
 use crate::{Inner, container};
 use model::{LocalContainer, LocalState};
@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks.
+/// The polling interval.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// Looks without a connection, after which it is stopped.
+/// The number of consecutive polls without a connection after which BuildKit is stopped.
 const LOOKS: u32 = 10;
 
 /// Looks after this board's BuildKit until `shutdown`.
@@ -30,7 +30,7 @@ pub async fn follow(builder: Arc<Inner>, shutdown: CancellationToken) {
     }
 }
 
-/// Counts the looks at which nobody was connected; the containers that have been idle for long.
+/// Counts the polls without a connection; returns the containers that have been idle for too long.
 fn look(idle: &mut BTreeMap<String, u32>, containers: &[LocalContainer]) -> Vec<String> {
     let is_idle = |one: &&LocalContainer| {
         let is_buildkit = one.mounts.iter().any(|mount| container::is_buildkit(&mount.name));

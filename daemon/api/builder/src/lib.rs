@@ -1,4 +1,4 @@
-//! Builds of images by BuildKit, which runs in a container of the cluster and is started when somebody builds.
+//! Image builds with BuildKit, which runs in a container of the cluster and is started on demand.
 //!
 //! ```text
 //!  docker command ─┬─ /grpc ────→ control ──(solve: where results go; bases: where images are)──→ BuildKit
@@ -74,7 +74,7 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time after a build in which its client may ask for the push that BuildKit has made.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Said while nothing more is known of its start.
+/// The progress message while nothing more is known about BuildKit's start.
 const STARTING: &str = "BuildKit is starting";
 
 /// The protocol that clients want to speak on their connections.
@@ -118,7 +118,7 @@ impl Builder {
             .set_engine(Engine::new(engine_api.clone(), AccessRole::Admin));
     }
 
-    /// Stops BuildKit on this board when nobody needs it, until `shutdown`.
+    /// Stops BuildKit on this board whenever it is idle, until `shutdown`.
     pub async fn stop_when_idle(self, shutdown: CancellationToken) {
         idle::follow(self.0, shutdown).await;
     }

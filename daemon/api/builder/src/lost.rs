@@ -15,7 +15,7 @@ const LOST: &str = "the connection to BuildKit was lost: its board may be off, o
 /// The error of a call to BuildKit. If the connection broke, it says what to do.
 pub fn explained(status: Status) -> Status {
     match std::error::Error::source(&status) {
-        // This is no answer: the connection broke during the call.
+        // The status did not come from BuildKit: the connection broke during the call.
         Some(_) => Status::unavailable(LOST),
         None => status,
     }

@@ -19,7 +19,7 @@ pub struct Field {
 /// The fields of a message, in their order.
 ///
 /// # Errors
-/// If it is none, or has too many of them.
+/// If the message is malformed, or has too many fields.
 pub fn fields(message: &Bytes) -> Result<Vec<Field>, Status> {
     let (mut left, mut fields) = (message.clone(), Vec::new());
     while left.has_remaining() {

@@ -1,4 +1,4 @@
-//! `POST /build` as a request to BuildKit: the words of Docker's older clients in BuildKit's. Pure.
+//! Translates a `POST /build` request of Docker's older clients into a BuildKit request. Pure.
 
 use crate::container;
 use crate::proto::{CacheOptions, Exporter, SolveRequest};
@@ -147,7 +147,7 @@ fn extra_host(host: &str) -> String {
 fn network_mode(query: &Query, has_session: bool) -> Result<Option<&str>, Error> {
     match query.text("networkmode") {
         None | Some("default") => Ok(None),
-        // So the default network is called where there is no BuildKit.
+        // The classic builder's name for the default network.
         Some("bridge") if !has_session => Ok(None),
         Some(mode @ ("host" | "none")) => Ok(Some(mode)),
         Some(other) => Err(Error::Invalid(format!(

@@ -76,7 +76,7 @@ fn session_in(fields: &[Field]) -> String {
 /// Changes a request so that BuildKit by itself can do it; and the image that is to be kept, if it asks for that.
 ///
 /// # Errors
-/// If it can't be read, asks for results that exclude each other, or has a name for the image that is none.
+/// If the request is malformed, asks for mutually exclusive results, or has an invalid image name.
 pub fn redirect(request: &Bytes) -> Result<(Bytes, Option<Kept>), Status> {
     let fields = fields(request)?;
     let of = |number: u64| fields.iter().filter(move |field| field.number == number);
@@ -173,7 +173,7 @@ pub fn push_insecurely(request: &Bytes, is_so: impl Fn(&str) -> bool) -> Result<
 fn replace(exporters: &mut Vec<Exporter>, first: usize, is_pushed: bool) {
     let moby = exporters[first].clone();
     exporters[first] = to_session(moby.attrs.clone(), is_pushed);
-    // `--load --push` asks for an image twice. None is taken out: by their places BuildKit and the client know what is whose.
+    // `--load --push` requests the image twice. Neither exporter is removed, as BuildKit and the client identify them by position.
     for other in exporters.iter_mut().filter(|exporter| exporter.r#type == MOBY) {
         if !pushes(other) {
             other.attrs.remove("name");
@@ -225,7 +225,7 @@ fn to_session(mut attrs: BTreeMap<String, String>, is_pushed: bool) -> Exporter 
 /// The digest of what was built, in the answer to such a request.
 ///
 /// # Errors
-/// If it is not told.
+/// If the response has no digest.
 pub fn built(answer: &Bytes) -> Result<String, Status> {
     let told = read::<SolveResponse>(answer)?.exporter_response;
     let digest = told.get(DIGEST).cloned();

@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use tonic::{Status, Streaming};
 use tonic_prost::ProstCodec;
 
-/// The service is there.
+/// The health status `SERVING`.
 const SERVING: i32 = 1;
 /// Docker Hub's own host, and its name among credentials.
 const DOCKER_HUB: (&str, &str) = ("registry-1.docker.io", "https://index.docker.io/v1/");

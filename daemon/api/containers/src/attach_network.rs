@@ -7,7 +7,7 @@ use futures::future::join_all;
 use model::{BRIDGE, EndpointSettings, LocalState, NetworkId, PREDEFINED};
 use std::time::Duration;
 
-/// For a board to say whether a container runs.
+/// The timeout for a board to report whether a container is running.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Containers {
@@ -55,8 +55,8 @@ impl Containers {
             .await
     }
 
-    /// True if a container does not run, and this predefined network is all that it is in. To take it out of that changes nothing: with
-    /// Docker, too, it is there again when it is started. Watchtower and Portainer do so with containers that they make anew.
+    /// True if a container is stopped, and this predefined network is its only one. Disconnecting it then changes nothing: as in
+    /// Docker, it is reconnected at the next start. Watchtower and Portainer do this when they recreate containers.
     pub async fn returns_to(&self, container: &ClusterContainer, network: &str) -> bool {
         PREDEFINED.contains(&network)
             && networks_of(container) == [network]

@@ -1,4 +1,4 @@
-//! Removes standalone containers, one by its name or all that don't run. The leader does it.
+//! Removes standalone containers, by name or all stopped ones. Runs on the leader.
 
 use crate::{ClusterContainer, Containers, Error};
 use controlapi::Request;
@@ -6,7 +6,7 @@ use futures::stream::{self, StreamExt as _};
 use model::{LocalState, NodeState, ServiceId, Task, Timestamp};
 use std::time::Duration;
 
-/// For a container that was removed to be gone from its board.
+/// The timeout for a removed container to disappear from its board.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Containers that are pruned by one transaction. Each transaction has the leader plan anew, which takes its time in a cluster with thousands
@@ -32,7 +32,7 @@ impl Containers {
     /// 409 if it runs and `force` is not set.
     pub async fn remove(&self, container: ClusterContainer, force: bool, volumes: bool) -> Result<(), Error> {
         let this = self.clone();
-        // Done to its end, also if whoever asked goes away: the container would be killed, and stay.
+        // Runs to completion even if the client disconnects, or the container would be killed but not removed.
         let removed = tokio::spawn(async move { this.remove_one(&container, force, volumes).await });
         removed
             .await
@@ -81,7 +81,7 @@ impl Containers {
         if container.node.status.state == NodeState::Down {
             return removed.await;
         }
-        // Both at once: one that is gone can't be waited for.
+        // Both concurrently, as a container that is already gone can't be waited for.
         let gone = async { Ok(tokio::time::timeout(TIMEOUT, board.wait_removed(&container.id)).await) };
         let ((), gone) = futures::future::try_join(removed, gone).await?;
         if gone.is_err() {
@@ -127,7 +127,7 @@ impl Containers {
         let counted = part.iter().zip(written);
         let counted = counted.filter_map(|(container, written)| Some((container, written?)));
         let counted: Vec<(&ClusterContainer, u64)> = counted.collect();
-        // To count takes its time, and somebody may have started one meanwhile.
+        // Measuring takes time, and a container may have been started meanwhile.
         let asked = counted.iter().map(|(container, _)| self.is_stopped(container));
         let asked: Vec<_> = asked.collect();
         let stopped: Vec<bool> = stream::iter(asked).buffered(CONCURRENT).collect().await;

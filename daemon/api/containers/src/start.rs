@@ -1,6 +1,6 @@
 //! `docker start`: conditions that a container's own board can't check.
 //!
-//! A published port is one container's at a time, and so is an address: whoever is started first has it, as with Docker.
+//! A published port or an address belongs to one container at a time: as in Docker, the first one started gets it.
 
 use crate::{ClusterContainer, Containers, Error};
 use model::{LocalState, NodeState, PortConfig, PortSpan, Task};
@@ -9,11 +9,11 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For another board to say whether a container runs.
+/// The timeout for another board to report whether a container is running.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// For what the leader has changed of a container to be known here, such as an address that has become free.
+/// The timeout for the leader's change to a container, such as a freed address, to become visible here.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Between two looks at that. A worker has no store whose changes it could wait for.
+/// The polling interval for that change, as a worker has no store to watch.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Containers {
@@ -71,7 +71,7 @@ impl Containers {
         Ok(())
     }
 
-    /// Asks the container's board: what managers know of it is a moment old. One whose board does not answer holds no port.
+    /// Asks the container's board, as the managers' state lags. A container on an unreachable board holds no port.
     async fn runs(&self, container: &ClusterContainer) -> bool {
         if container.node.status.state == NodeState::Down {
             return false;

@@ -6,7 +6,7 @@ use controlapi::{ContainerChange, Request};
 use model::{HostConfig, StandaloneChange};
 use std::time::Duration;
 
-/// For a container's board to take a change.
+/// The timeout for a container's board to apply a change.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Containers {
@@ -62,7 +62,7 @@ impl Containers {
         Ok(())
     }
 
-    /// Waits until a container's board has taken the last change, but not for long: it may be away.
+    /// Waits briefly until a container's board has applied the last change; the board may be down.
     pub(crate) async fn wait_until_taken(&self, id: &str) {
         let taken = async {
             let Some(container) = self.find(id).await? else {

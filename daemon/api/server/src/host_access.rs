@@ -1,5 +1,5 @@
-//! Access of a service to its board, past its containers: whoever may ask for that may become the board's root, read the cluster's
-//! keys and be an administrator. So the role `deploy` may not.
+//! A service's access to its board beyond its containers. Such access allows becoming root on the board, reading the cluster's keys and
+//! becoming an administrator, so the role `deploy` is denied it.
 
 use model::{ContainerSpec, Mount, Node, PortProtocol, ServiceSpec};
 use spec::NamespaceMode;
@@ -25,8 +25,8 @@ const HARMLESS: [&str; 16] = [
     "SYS_NICE",
 ];
 
-/// The usual ports of the web page and the Engine API. To browsers, a service that publishes the page's port is the page: they would give it
-/// the sessions of those who have signed in there.
+/// The default ports of the web page and the Engine API. To browsers, a service that publishes the page's port is the page: they would
+/// send it the sessions of signed-in users.
 const USUAL_PORTS: [u16; 2] = [2378, 2376];
 
 /// A port of a board's web page or Engine API that the spec publishes, in words.
@@ -53,7 +53,7 @@ pub(crate) fn needed_by(spec: &ServiceSpec) -> Option<String> {
     ];
     let label = labels.into_iter().find(|(asked, _)| *asked);
     let container = spec.task_template.container_spec.as_ref();
-    // All that listens for the board alone would take it for one of its own.
+    // Services that only listen locally would treat the container as a local client.
     let mut networks = spec.task_template.networks.iter().chain(&spec.networks).flatten();
     let on_host = networks.any(|network| network.target() == "host");
     label

@@ -1,7 +1,7 @@
 //! Roles of clients: one table from route to the least role. Routes that are not in it are for administrators.
 //!
-//! Whoever comes by the unix socket is an administrator, as with Docker. A client over TCP is what its certificate says. A
-//! follower checks before it passes a request on, and says in a header for whom it asks; the header counts from managers only.
+//! A client of the unix socket is an administrator, as in Docker. A TCP client has the role in its certificate. A follower checks a
+//! request before forwarding it, and names the client's role in a header, which is only trusted from managers.
 //!
 //! `deploy` may run any service that stays within its containers; one that reaches the board itself, by its folders, devices or
 //! privileges, takes an administrator (see `host_access`), and so do some volumes (`spec::ReservedVolume`).
@@ -14,7 +14,7 @@ use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, backup_secret};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// For whom a follower asks; taken off whatever comes from outside.
+/// The role of the client on whose behalf a follower asks; stripped from external requests.
 pub const HEADER: &str = "bramble-role";
 
 /// The label of the cluster's spec with the record of the web page's password. Those of lesser roles begin like it.
@@ -33,7 +33,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Whoever may open the unix socket.
+    /// A client of the unix socket.
     pub fn local() -> Self {
         Self {
             role: AccessRole::Admin,
@@ -41,7 +41,7 @@ impl Client {
         }
     }
 
-    /// For whom another manager asks.
+    /// The client on whose behalf another manager asks.
     pub fn forwarded(headers: &HeaderMap) -> Self {
         let said = headers.get(HEADER).and_then(|role| role.to_str().ok());
         Self {
@@ -50,7 +50,7 @@ impl Client {
         }
     }
 
-    /// The client of a request; one that came by no known way may only look.
+    /// The client of a request; one of unknown origin gets read-only access.
     pub fn of<T>(request: &axum::http::Request<T>) -> Self {
         Self::known(request.extensions().get())
     }
@@ -65,7 +65,7 @@ impl Client {
     /// Checks that the client may ask for such a service in a cluster of these nodes.
     ///
     /// # Errors
-    /// 403 with what takes an administrator.
+    /// 403, naming what requires an administrator.
     pub fn may_run(&self, spec: &ServiceSpec, nodes: &[Node]) -> Result<(), Error> {
         match host_access::needed_by(spec).or_else(|| host_access::own_port(spec, nodes)) {
             Some(what) if self.role < AccessRole::Admin => Err(Error::Forbidden(format!(
@@ -77,8 +77,8 @@ impl Client {
         }
     }
 
-    /// Checks that the client may use or change the secret with this name. Backups have the keys of the cluster's authority: whoever
-    /// reads them, or has them sent elsewhere, can be an administrator.
+    /// Checks that the client may use or change the secret with this name. Backups contain the keys of the cluster's CA, so reading or
+    /// redirecting them amounts to being an administrator.
     ///
     /// # Errors
     /// 403 with the role that is needed.
@@ -113,7 +113,7 @@ impl Client {
         secret
     }
 
-    /// Says to the leader for whom is asked.
+    /// Tells the leader on whose behalf a request is made.
     pub fn mark(&self, headers: &mut HeaderMap) {
         headers.insert(HEADER, HeaderValue::from_static(self.role.as_str()));
     }

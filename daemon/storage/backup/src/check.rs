@@ -1,6 +1,6 @@
 //! Looking for damage, and repairing the repository so that the next backup saves again what was lost.
 //!
-//! The search takes a shared lock, so backups go on beside it. The exclusive lock is only taken if there is something to repair.
+//! The scan takes a shared lock, so backups can run concurrently. The exclusive lock is only taken if there is something to repair.
 
 use crate::cipher::id_from;
 use crate::damage::{Loss, Survey};
@@ -58,7 +58,7 @@ pub struct Checked {
 enum Fault {
     /// It is missing, or its content is wrong.
     Damaged(String),
-    /// The server does not give it. It may be intact, so it is left alone.
+    /// The server fails to return it. It may be intact, so it is left alone.
     Unreadable(String),
 }
 
@@ -94,7 +94,7 @@ impl Opened {
     /// Reads the repository back, and repairs what it can.
     ///
     /// # Errors
-    /// If the repository is out of reach. Damage is no error.
+    /// If the repository is unreachable. Damage is not an error.
     pub fn check(&self, depth: Depth) -> Result<Checked, Error> {
         let mut checked = Checked::default();
         let lock = self.lock_for_reading()?;

@@ -1,4 +1,4 @@
-//! Reasons why a backup can't be made or read.
+//! Errors of creating or reading a backup.
 
 use rustic_core::RusticError;
 

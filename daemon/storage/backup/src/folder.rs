@@ -1,7 +1,7 @@
 //! A repository's files in a folder of this machine: usually a USB disk that is mounted there.
 //!
-//! Every file is written beside its place and renamed, so a disk that is pulled out has whole files or none. A folder without its file
-//! `config` takes nothing more: the disk is not mounted, and the folder below it is on the board's own card.
+//! Every file is written under a temporary name and renamed, so an unplugged disk has only complete files. A folder without its
+//! `config` file rejects writes: the disk is not mounted, and the folder is on the board's own card.
 
 use crate::kind::Kind;
 use crate::unfinished::{is_left, new_ending};
@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 
 /// Folders of the board's system and of its data.
 const SYSTEM: [&str; 2] = ["/", "/var/lib/bramble"];
-/// The bytes that backups leave free. Without them nothing could be written that removes old backups.
+/// The bytes that backups leave free, as removing old backups needs space too.
 pub(crate) const RESERVE: u64 = 32 << 20;
 
 /// A repository's files in a folder.
@@ -88,7 +88,7 @@ impl Folder {
     /// Lists the files of a kind with their sizes.
     ///
     /// # Errors
-    /// If the disk can't be read: what is not listed could be taken for removed.
+    /// If the disk can't be read: an incomplete listing would look like removed files.
     pub fn list(&self, kind: Kind) -> Result<Vec<(Id, u32)>> {
         if kind == Kind::Config {
             return match fs::metadata(self.path.join("config")) {
@@ -132,7 +132,7 @@ impl Folder {
             file.read_to_end(&mut all)?;
             return Ok(all.into());
         };
-        // The length is from an index of the repository, which may be damaged: the daemon must not make room for four gigabytes.
+        // The length comes from an index, which may be corrupt: the daemon must not allocate four gigabytes.
         if u64::from(offset) + u64::from(length) > file.metadata()?.len() {
             return Err(ErrorKind::UnexpectedEof.into());
         }
@@ -188,7 +188,7 @@ impl Folder {
         Some(disk.f_bavail.saturating_mul(disk.f_frsize)).filter(|_| disk.f_blocks > 0)
     }
 
-    /// True if it is on the disk of the system: what that loses, backups on it lose too.
+    /// True if the folder is on the system's disk, whose failure would lose the backups too.
     pub fn is_on_system_disk(&self) -> bool {
         let disk = |path: &Path| fs::metadata(path).map(|meta| meta.dev()).ok();
         let own = disk(&self.path);
@@ -266,10 +266,10 @@ impl Drop for NewFile {
         let Some(unfinished) = self.unfinished.take() else {
             return;
         };
-        // On a disk that is gone nothing is to be done.
+        // Nothing can be done if the disk is gone.
         let remove = move || drop(fs::remove_file(unfinished));
         match Handle::try_current() {
-            // The request was broken off, and a thread that serves others must not wait for the disk.
+            // The request was cancelled, and a runtime thread must not block on the disk.
             Ok(runtime) => drop(runtime.spawn_blocking(remove)),
             Err(_) => remove(),
         }

@@ -1,8 +1,8 @@
 //! Work on a repository in a process of its own: `bramble backup-job`, which the daemon starts.
 //!
-//! The process gives its memory back when it ends, is the first to go if the board has too little of it, and works only while others let
-//! it, unless containers wait for it. The job is the first line of standard input. When the daemon closes that, or dies, the process releases
-//! its lock and exits. Standard output has lines of JSON, or a file's content. The reason of a failure goes to standard error.
+//! The process returns its memory when it exits, is the OOM killer's first choice, and runs at idle priority unless containers are
+//! waiting for it. The job is the first line of standard input. When the daemon closes that, or dies, the process releases its lock and
+//! exits. Standard output carries lines of JSON, or a file's content. Errors go to standard error.
 
 use crate::check::Depth;
 use crate::error::Error;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 /// Processors that a job uses at most. For each it reads and compresses a part of a file in memory.
 const PROCESSORS: usize = 2;
 
-/// A job. No log can print it: it has the repository's key.
+/// A job. It contains the repository's key, so it can't be logged.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Job {
     /// The repository.
@@ -85,7 +85,7 @@ pub fn run() -> Result<(), Error> {
             "bramble backup-job is meant to be started by the daemon: {error}"
         ))
     })?;
-    // Containers stand still while a snapshot takes the place of another one.
+    // Containers are paused while a snapshot replaces an earlier pass.
     let is_urgent = matches!(&job.work, Work::Save(saving) if saving.instead_of.is_some());
     yield_to_others(is_urgent);
     match carry_out(&job)? {

@@ -1,4 +1,4 @@
-//! Places of repositories, as people write them.
+//! Repository locations, as users write them.
 
 mod address;
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::{Component, PathBuf};
 
-/// A place as a person wrote it.
+/// A location as a user wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Location {
     /// `/mnt/usb/backups` or `home-2:/mnt/usb/backups`.
@@ -23,10 +23,10 @@ pub enum Location {
 }
 
 impl Location {
-    /// Reads what a person wrote.
+    /// Parses a user's location.
     ///
     /// # Errors
-    /// Explains what a place looks like.
+    /// A description of the valid forms.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let expected = |what: &str| format!("{}: expected {what}", without_password(text));
@@ -89,7 +89,7 @@ pub fn without_password(text: &str) -> String {
     parts.unwrap_or_else(|| text.to_owned())
 }
 
-/// The way to a repository from this board. No log can print it: a server's URL may have a password.
+/// How this board reaches a repository. It can't be logged, as a server's URL may contain a password.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
     /// Its location, for messages.
@@ -101,7 +101,7 @@ pub struct Place {
     pub access: Access,
 }
 
-/// A way to a repository.
+/// The transport to a repository.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Way {
     /// A folder of this board.
@@ -148,7 +148,7 @@ impl Access {
     /// Reads it from a request, where it is null if there is none.
     ///
     /// # Errors
-    /// If it is something else. The text has nothing of it.
+    /// If it is malformed. The message quotes none of its content.
     pub fn read(request: &serde_json::Value) -> Result<Self, String> {
         let read = Option::<Self>::deserialize(request);
         let read = read.map_err(|_| "invalid Access: expected an object with string values".to_owned());

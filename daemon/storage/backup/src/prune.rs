@@ -49,7 +49,7 @@ impl Opened {
         for id in old.iter().filter_map(|id| id.parse().ok()) {
             self.storage.discard(Kind::Snapshot, &id)?;
         }
-        // This is also of use where no snapshot is old: a full disk gets no new ones, and no old ones after them.
+        // Useful even if no snapshot is old: a full disk gets no new snapshots, so none would ever become old.
         let has_collision = self.empty_tree_types()?.contains(&BlobType::Data);
         self.prune(days)?;
         if has_collision {
@@ -89,7 +89,7 @@ impl Opened {
                 })?;
             self.checked(repository.prune(options, plan))
         };
-        // To pack files anew takes room before it gives any.
+        // Repacking needs free space before it frees any.
         prune(&options).or_else(|_| prune(&options.clone().max_repack(LimitOption::Percentage(0))))
     }
 

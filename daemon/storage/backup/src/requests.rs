@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// For a connection.
+/// The timeout for connecting.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A request fails when no byte has moved for this long. A slow disk may have to write a whole file before the server answers.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -34,7 +34,7 @@ impl Requests {
     /// To servers anywhere, or to the one at `socket`.
     ///
     /// # Errors
-    /// If the board gives no more threads.
+    /// If spawning a thread fails.
     pub fn new(socket: Option<&Path>) -> Result<Self> {
         // Another part of the process may have installed it already: that is as good.
         let _ = rustls::crypto::ring::default_provider().install_default();
@@ -53,8 +53,8 @@ impl Requests {
         })
     }
 
-    /// Asks until there is an answer, or it is no use: its length as the server tells it, and its body. `part`: the offset and length of what is
-    /// wanted. `refused` explains an answer that is no success by its text.
+    /// Sends a request, with retries on temporary errors. Returns the length that the server reports, and the body. `part` is the
+    /// wanted offset and length. `refused` turns the text of an unsuccessful response into an error.
     ///
     /// # Errors
     /// If there is no answer, or another part.
@@ -165,7 +165,7 @@ async fn stalled(mut uploaded: watch::Receiver<usize>, idle_timeout: Duration) -
     }
 }
 
-/// An error with its causes: reqwest's own text says only that something went wrong. The URL may have a signature, by which others could ask.
+/// An error with its chain of causes, as reqwest's own message has no detail. The URL is omitted: it may contain a reusable signature.
 fn unanswered(error: reqwest::Error) -> Failure {
     let error = error.without_url();
     let mut text = error.to_string();

@@ -25,13 +25,13 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-/// So many zeros in a row are left out: the file has a hole there.
+/// A run of this many zeros becomes a hole in the file.
 const HOLE: usize = 4096;
 /// The part of a disk that stays free for all other programs: a twentieth.
 const RESERVE: u64 = 20;
 /// The same of a file system that only the volume has: it may have been full when it was saved.
 const NO_RESERVE: u64 = u64::MAX;
-/// Bytes that are written between two looks at that.
+/// The bytes written between two checks of free space.
 const CHECK_INTERVAL: u64 = 16 << 20;
 
 /// Lost files that a restore lists by name.
@@ -105,7 +105,7 @@ impl Content {
     /// returns. `alone`: the folder's file system is that volume's alone.
     ///
     /// # Errors
-    /// If the repository is out of reach, or the folder can't be written: then the folder has a part.
+    /// If the repository is unreachable, or the folder can't be written; the folder is then incomplete.
     pub fn restore(
         &self,
         path: &str,

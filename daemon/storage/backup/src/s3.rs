@@ -20,7 +20,7 @@ use std::io::{Error, ErrorKind, Result};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// A signed address is good for so long: also for one who sends a large file by a slow line.
+/// The validity of a signed URL, long enough for a large upload on a slow link.
 const VALID: Duration = Duration::from_secs(3600);
 /// Servers without regions go by this name.
 const REGION: &str = "us-east-1";
@@ -136,7 +136,7 @@ impl S3 {
         let ask = |region: &str| -> Result<Bytes> {
             let bucket = self.bucket(region).map_err(Error::other)?;
             let request = |client: &Client| {
-                // Signed for each try: the one before may have taken long.
+                // Signed for each attempt, as the previous one may have taken long.
                 let url = self.sign(&bucket, method, name, query);
                 let request = client.request(method.clone(), url);
                 match &checksum {
@@ -184,7 +184,7 @@ impl S3 {
     }
 }
 
-/// The reason of a refusal, and whether it may be over soon.
+/// The reason for a rejection, and whether it is temporary.
 fn explain(status: StatusCode, refusal: &Refusal, bucket: &str) -> Failure {
     let Refusal {
         code,

@@ -24,7 +24,7 @@ pub struct Saving {
     pub entries: Vec<String>,
     /// The board's name.
     pub host: String,
-    /// True if the name means another board's folder: then a restore takes this snapshot only when it is asked for.
+    /// True if the name refers to another board's folder: a restore then only uses this snapshot on request.
     pub is_twin: bool,
     /// Marks the snapshot as incomplete if files change while they are read.
     pub needs_one_moment: bool,
@@ -46,7 +46,7 @@ pub struct Saved {
     pub added: u64,
     /// Files that could not be read, and why: then the snapshot is marked as incomplete.
     pub problems: Vec<String>,
-    /// True if files were changed meanwhile: then those in the snapshot are of different moments.
+    /// True if files changed during the pass, so that the snapshot is not point-in-time consistent.
     pub changed: bool,
 }
 
@@ -74,14 +74,14 @@ impl Opened {
             .host(saving.host.clone())
             .command(COMMAND.to_owned());
         let new = self.checked(new.to_snapshot())?;
-        // A snapshot that got its mark afterwards would pass for whole after a power cut.
+        // If the tag were added afterwards, a power cut could leave a snapshot that looks complete.
         self.storage.overlay().drops_snapshots = true;
         let folder = [saving.folder.clone()];
         let mut snapshot = self.checked(repository.archive(&options, &source, new, &folder))?;
         let changed = source.has_changed();
         let mut problems = problems.lines();
         if identity(&saving.folder) != there {
-            // To the reader its programs had removed the files that it did not find.
+            // To the reader, the files that it did not find looked like files that programs had removed.
             problems.push("the volume was removed, moved or replaced during the backup".to_owned());
         }
         if !problems.is_empty() || (changed && saving.needs_one_moment) {

@@ -12,7 +12,8 @@ use serde_json::json;
 use std::io::{Error, ErrorKind, Result, Write as _};
 use tokio::sync::Semaphore;
 
-/// Threads that wait for the disk at the same time. One that hangs must leave some to the rest of the daemon, which else restarts the board.
+/// The maximum number of threads blocked on the disk. A hung disk must leave threads for the rest of the daemon, which would otherwise
+/// restart the board.
 const MAX_THREADS: usize = 4;
 
 /// A body as it comes.

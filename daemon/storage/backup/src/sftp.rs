@@ -1,4 +1,4 @@
-//! Repositories on servers that have SFTP: any that people log in to by ssh, and most of those for disks at home.
+//! Repositories on SFTP servers: any host with an ssh login, and most home NAS devices.
 //!
 //! `russh-sftp` speaks the protocol over the input and output of the board's own ssh, so the daemon needs no encryption for it.
 
@@ -61,7 +61,7 @@ impl Sftp {
     /// Those in a folder of the server that `ssh` connects to.
     ///
     /// # Errors
-    /// If the board gives no more threads.
+    /// If spawning a thread fails.
     pub fn by(ssh: Ssh, folder: &str) -> Result<Self> {
         Ok(Self {
             folder: folder.to_owned(),
@@ -71,7 +71,7 @@ impl Sftp {
         })
     }
 
-    /// Works on the server, again with a new connection if that is lost.
+    /// Runs work on the server, and retries with a new connection if the connection is lost.
     fn work<T>(&self, work: impl AsyncFn(&Session) -> Asked<T>) -> Result<T> {
         self.tries.run(async || {
             let session = self.session().await?;
@@ -136,7 +136,7 @@ impl Session {
         }
     }
 
-    /// Ends ssh. Returns the last line that it wrote, to the first who asks.
+    /// Stops ssh. The first caller gets the last line that it wrote.
     async fn end(&self) -> String {
         let connection = self.connection.lock().await.take();
         match connection {
@@ -182,7 +182,7 @@ impl Session {
         Ok(all)
     }
 
-    /// Files in a folder of the repository. Those that nobody has finished are removed after a while.
+    /// The files in a folder of the repository. Abandoned partial uploads are removed after a while.
     async fn files_in(&self, folder: &str) -> Asked<Vec<File>> {
         let files = self.entries(folder).await?;
         let modified = |file: &File| file.attrs.modified().ok();
@@ -270,7 +270,7 @@ impl Session {
             Ok(()) => self.replace(unfinished, path).await,
             Err(error) => {
                 if !is_lost(&error) {
-                    // On a disk that is gone nothing is to be done.
+                    // Nothing can be done if the disk is gone.
                     let _ = self.sftp.remove(unfinished).await;
                 }
                 Err(error)
@@ -298,7 +298,7 @@ impl Session {
     async fn replace(&self, from: &str, to: &str) -> Asked<()> {
         if !self.extensions.contains_key(REPLACE) {
             return match self.sftp.rename(from, to).await {
-                // Such a file has the same content: the answer to the try before was lost.
+                // The existing file has the same content: the reply to the previous attempt was lost.
                 Err(SftpError::Status(_)) => {
                     let _ = self.sftp.remove(to).await;
                     self.sftp.rename(from, to).await.map(drop)
@@ -349,7 +349,7 @@ fn refused(status: &Status) -> Error {
         StatusCode::NoSuchFile => ErrorKind::NotFound,
         StatusCode::PermissionDenied => ErrorKind::PermissionDenied,
         StatusCode::Eof => ErrorKind::UnexpectedEof,
-        // Servers have no other word for it.
+        // SFTP has no more specific status for this.
         StatusCode::Failure if ["", "Failure"].contains(&status.error_message.as_str()) => {
             return Error::other(
                 "the server gave no reason: its disk may be full, or the user's quota exceeded",
@@ -424,7 +424,7 @@ impl Files for Sftp {
     fn remove(&self, kind: Kind, id: &Id) -> Result<()> {
         let path = self.path(kind, id);
         match self.work(async |session: &Session| session.sftp.remove(path.as_str()).await) {
-            // The answer to the try before was lost.
+            // The reply to the previous attempt was lost.
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
             removed => removed.map(drop),
         }

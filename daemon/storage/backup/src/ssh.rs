@@ -1,7 +1,7 @@
 //! The board's own ssh, connected to a server's SFTP, as restic does it.
 //!
-//! All boards use the same key, which the cluster keeps with that of the repository, and insist on the server's own key, which a person has seen
-//! when the repository was set up. Settings and keys of a board's users don't count: other boards have others, or none.
+//! All boards use the same key, which the cluster stores with the repository's key, and pin the host key that a user saw when the
+//! repository was set up. The ssh settings and keys of a board's users are ignored, as they differ between boards.
 
 use crate::place::{Access, SftpAddress};
 use crate::tries::{Failure, Tries};
@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 const NAME: &str = "bramble-backup";
 /// A folder in memory.
 const MEMORY: &str = "/dev/shm";
-/// For ssh to end by itself, and to say why.
+/// The grace period for ssh to exit and give its reason.
 const GRACE: Duration = Duration::from_secs(2);
 /// Most bytes of ssh's error output that are kept.
 const MAX_REASON: usize = 4096;
@@ -147,12 +147,12 @@ impl Ssh {
         Failure(Error::other(text), again)
     }
 
-    /// Gets to know the server, and makes a key for the cluster.
+    /// Fetches the server's host key, and generates a key for the cluster.
     ///
     /// # Errors
     /// If the server does not answer.
     pub fn introduce(&self) -> Result<Introduction> {
-        // The server lets nobody in yet, but ssh has noted its key by then.
+        // The login fails, but ssh has recorded the host key by then.
         let ended = Tries::new()?.run(async || {
             let mut command = self.command("accept-new").await?;
             command.stdin(Stdio::null()).output().await.map_err(not_started)

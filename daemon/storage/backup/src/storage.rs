@@ -126,7 +126,7 @@ impl Storage {
     /// Lets the caller go on after an error of `rustic_core` that concerns a single file.
     ///
     /// # Errors
-    /// If the whole repository is out of reach.
+    /// If the whole repository is unreachable.
     pub fn tolerate(&self) -> std::result::Result<(), Error> {
         let failure = self.first_failure().take();
         match failure {

@@ -1,6 +1,6 @@
-//! A volume's file system on its device: made once, mounted where a local volume's folder would be, and unmounted.
+//! A volume's file system: created once on its device, mounted where a local volume's folder would be, and unmounted.
 //!
-//! Programs do all this, not threads of the daemon: a frozen device holds up whoever asks it anything.
+//! External programs do all this, not the daemon's threads: any access to a frozen device blocks.
 
 use crate::device::Device;
 use crate::drbd::{self, MAJOR};
@@ -16,21 +16,21 @@ use tokio::time::Instant;
 /// `noinit_itable`: a new copy's files are empty, so nothing has to be written to make them so.
 const OPTIONS: &str = "noatime,noinit_itable,errors=remount-ro";
 
-/// For `e2fsck` to read a whole card.
+/// The timeout for `e2fsck`, enough to read a whole card.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(3600);
-/// The exit code of `e2fsck` that has left errors, also as a part of others. From here on it has not done all that it was to do.
+/// The bit in the exit code of `e2fsck` for uncorrected errors. This code and higher ones mean that the check did not succeed.
 const UNREPAIRED: i32 = 4;
-/// Between two messages on a check that goes on.
+/// The interval between progress messages of a running check.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 /// Volumes from this size on have half as many inodes for their size: those of all blocks would take a sixteenth of it.
 const LARGE: u64 = 16 << 30;
 /// The exit code of `blkid` that has found nothing.
 const NOTHING: i32 = 2;
-/// Between two looks whether a device that is worked with is frozen.
+/// The polling interval for whether a device in use is frozen.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Waits for work with an open device, unless that is frozen: the work would wait for the leader's answer, and nobody would ask for it.
-/// The kernel ends what it has begun.
+/// Waits for work on an open device, but fails if the device freezes: the work would block until the leader answers, and nothing would
+/// ask the leader. The kernel finishes what it has started.
 ///
 /// # Errors
 /// Those of the work, and [`Error::Temporary`] if the device is frozen.
@@ -155,7 +155,7 @@ pub(crate) async fn check(number: u16, at: &Path) -> Result<bool, Error> {
     Ok(!has_errors_left(checked.status.code()))
 }
 
-/// A file system that could not be read at all is left to the kernel, which says why it does not mount it.
+/// An unreadable file system is left to the kernel, whose mount error gives the reason.
 fn has_errors_left(code: Option<i32>) -> bool {
     code.is_some_and(|code| code & UNREPAIRED != 0)
 }
@@ -183,8 +183,8 @@ pub(crate) async fn repair(number: u16, at: &Path) -> Result<(), Error> {
     }
 }
 
-/// Says for a person how to repair the file system of a volume's device, which is mounted at `at` afterwards. A backup can't be restored before:
-/// its files go to the mounted file system.
+/// Tells the user how to repair the file system on a volume's device, which is then mounted at `at`. A backup can't be restored first,
+/// as it is written to the mounted file system.
 pub(crate) fn repair_advice(number: u16, at: &Path) -> String {
     let name = at.file_name().unwrap_or_default().to_string_lossy();
     format!(
@@ -193,8 +193,8 @@ pub(crate) fn repair_advice(number: u16, at: &Path) -> String {
     )
 }
 
-/// True unless a new volume's device surely has nothing in it yet: no file system, or one that was never mounted. A power cut may have left a part
-/// of that.
+/// True unless a new volume's device is certainly empty: it has no file system, or one that was never mounted, which a power cut may
+/// have left incomplete.
 async fn has_files(device: &str) -> Result<bool, Error> {
     let probed = output("blkid", &["-p", device], SHORT_TIMEOUT).await?;
     match probed.status.code() {
@@ -250,7 +250,7 @@ pub(crate) fn room(at: &Path, was_full: bool) -> Option<Room> {
     })
 }
 
-/// True if less than a fiftieth is left, and from then on until a twentieth is: a program may write and remove files all the time.
+/// True below 2 % free, and then until 5 % is free again. The hysteresis avoids flapping when a program keeps writing and removing files.
 fn is_full((left, all): (u64, u64), was_full: bool) -> bool {
     left < all / if was_full { 20 } else { 50 }
 }

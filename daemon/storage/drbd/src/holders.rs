@@ -1,7 +1,7 @@
-//! Processes of containers that have a volume's file system.
+//! The container processes that have a volume's file system mounted.
 //!
-//! They are killed before a frozen device lets go of its writes: the kernel then tells some of the writers that all is well, though the
-//! store has given the volume to another board. A process with a deadly signal never gets to know.
+//! They are killed before a frozen device releases its writes, because the kernel then reports success to some writers although the
+//! store has given the volume to another board. A process with a pending fatal signal never sees that result.
 
 use crate::drbd::MAJOR;
 use fsutil::mounts::Mounts;
@@ -10,13 +10,13 @@ use nix::unistd::Pid;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// New ones may begin while they are counted; a killed one begins none.
+/// New processes may start during a scan; a killed process starts none.
 const ROUNDS: usize = 20;
 
 /// Kills the processes of all containers that have the file system of a device.
 ///
 /// # Errors
-/// If there are always new ones.
+/// If new processes keep appearing.
 pub(crate) fn kill_all(minor: u16) -> std::io::Result<()> {
     let own = Mounts::read()?;
     let mut killed = BTreeSet::new();
@@ -27,7 +27,7 @@ pub(crate) fn kill_all(minor: u16) -> std::io::Result<()> {
             return Ok(());
         }
         for pid in holders {
-            // One that has ended meanwhile is as good.
+            // The process may have exited in the meantime.
             let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             killed.insert(pid);
         }

@@ -1,19 +1,19 @@
-//! Files of copies that the managers don't know and have not removed: the managers went on with an earlier state, such as a backup, or are
-//! those of another cluster. They stay as `kept-ID` until a person removes them, or a manager has the copy again. Those whose copy has other files by
-//! now stay as `kept-ID-1` and so on.
+//! Files of copies that the managers don't know and have not removed: the managers were restored to an earlier state, or belong to
+//! another cluster. The files stay as `kept-ID` until a user removes them, or a manager assigns the copy again. If the copy has other
+//! files by now, they stay as `kept-ID-1` and so on.
 
 use crate::known::KnownCopies;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Begins the names of their folders. No volume's id has a hyphen.
+/// The prefix of their folders. No volume ID contains a hyphen.
 const PREFIX: &str = "kept-";
 /// The name of the file with the volume's name.
 const NAME: &str = "name";
 
-/// Keeps the folder of a copy under another name, and returns what to tell a person. `for_copy`: [`take_back`] finds it.
+/// Renames a copy's folder to preserve it, and returns a message for the user. With `for_copy`, [`take_back`] finds it.
 pub(crate) fn keep(folder: &Path, volume: &str, for_copy: bool) -> io::Result<String> {
-    // A full card does not take it: the files stay all the same.
+    // This fails on a full card; the files are preserved anyway.
     let _ = std::fs::write(folder.join(NAME), volume);
     let mut kept = other_name(folder);
     if !for_copy {
@@ -25,7 +25,7 @@ pub(crate) fn keep(folder: &Path, volume: &str, for_copy: bool) -> io::Result<St
     Ok(in_words(&kept))
 }
 
-/// Keeps the files of all copies that are not in this list. It takes the place of a lost one, so nobody else would ever look at them.
+/// Preserves the files of all copies missing from this list. It replaces a lost list, so those files would otherwise never be noticed.
 pub(crate) fn keep_others(copies: &Path, listed: &KnownCopies) {
     for entry in std::fs::read_dir(copies).into_iter().flatten().flatten() {
         let id = entry.file_name().to_string_lossy().into_owned();
@@ -60,7 +60,7 @@ fn other_name(folder: &Path) -> PathBuf {
     folder.with_file_name(format!("{PREFIX}{id}"))
 }
 
-/// Says for a person where files are kept, and what can be done with them.
+/// Tells the user where files are kept, and what to do with them.
 pub(crate) fn list(copies: &Path) -> Vec<String> {
     let entries = std::fs::read_dir(copies).into_iter().flatten().flatten();
     let kept = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(PREFIX));

@@ -1,5 +1,5 @@
-//! The copies that this board has, by name, kept on its card: after a power cut containers start before any manager says
-//! anything, and must not find an empty local volume in the place of a replicated one.
+//! The list of this board's copies, stored on its card: after a power cut, containers start before any manager is reachable, and must
+//! not get an empty local volume in place of a replicated one.
 
 use model::VolumeId;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ pub(crate) type KnownCopies = BTreeMap<VolumeId, Known>;
 /// Reads the list. A damaged one is set aside.
 ///
 /// # Errors
-/// If the list is lost, from then on until a new one is written. Explains it for a person.
+/// A message for the user if the list is lost, until a new one is written.
 pub(crate) fn read(folder: &Path) -> Result<KnownCopies, String> {
     let (file, aside) = (folder.join(FILE), folder.join(DAMAGED));
     let cause = match atomicfile::read_json(&file) {

@@ -6,8 +6,9 @@
 //!                                     ├─ drbd: the device, its connection to the other board
 //!                                     └─ file_system: mounted where a local volume's folder would be
 //! ```
-//! The store says which board may write, and which copies have everything ([`model::ReplicatedVolume`]). Nothing is decided here: without a
-//! leader no copy is opened. One that is open stays open while the daemon restarts, and goes on as long as the other copy is there.
+//! The store decides which board may write, and which copies are up to date ([`model::ReplicatedVolume`]). Nothing is decided here:
+//! without a leader, no copy is opened. An open copy stays open across restarts of the daemon, and keeps working as long as the other
+//! copy is connected.
 //!
 //! This crate must not know containerd or Raft.
 #![deny(missing_docs)]
@@ -40,9 +41,9 @@ use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Between two looks at how much room there is.
+/// The polling interval for free space.
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// Between two looks at whether the board can hold copies, in looks at its room: somebody may install what is missing.
+/// The prerequisites are rechecked after this many polls of free space, as a user may install what is missing.
 const MISSING: u32 = 6;
 
 /// The board's copies of replicated volumes. Cheap to clone.
@@ -79,8 +80,8 @@ impl Replicated {
         Ok(Self { shared, problem })
     }
 
-    /// The reason why this board did not know its copies when the daemon started, for a person. Until a manager has named them, containers would get
-    /// empty volumes in their place.
+    /// Explains to the user why this board did not know its copies at startup. Until a manager lists them, containers would get empty
+    /// volumes in their place.
     pub fn problem(&self) -> Option<String> {
         self.problem.clone()
     }
@@ -128,12 +129,12 @@ impl Replication for Replicated {
     }
 }
 
-/// Says for a person where files of volumes are that no manager knows, below a state folder, and what can be done with them. Blocks.
+/// Tells the user where the files of volumes unknown to the managers are, below a state folder, and what to do with them. Blocks.
 pub fn kept_copies(state: &Path) -> Vec<String> {
     kept::list(&state.join("replicated"))
 }
 
-/// Looks now and then at what the board has for copies.
+/// Periodically checks the board's prerequisites and free space.
 async fn watch_board(shared: Weak<Shared>) {
     let (mut looks, mut last_error) = (0, LastMessage::default());
     while let Some(shared) = shared.upgrade() {

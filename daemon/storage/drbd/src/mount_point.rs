@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 /// Ends the new name of a local volume.
 const LOCAL: &str = ".local";
 
-/// Makes it. A local volume that is there gets another name.
+/// Creates the mount point. An existing local volume there is renamed.
 ///
 /// # Errors
 /// [`Error::Temporary`], also while containers use the local volume.

@@ -1,4 +1,4 @@
-//! Programs of the board that do what has no other way in: each is ended after a while, as a device may answer never.
+//! Runs the external programs for which there is no API. Each has a timeout, as a device may never respond.
 
 use exec::Error;
 use std::path::{Path, PathBuf};
@@ -32,9 +32,9 @@ pub(crate) const PROGRAMS: [(&str, &str); 14] = [
     ("mknod", "coreutils"),
     ("rm", "coreutils"),
 ];
-/// For what only the kernel answers.
+/// The timeout for commands that only involve the kernel.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(15);
-/// For what reads or writes much.
+/// The timeout for I/O-heavy commands.
 pub(crate) const LONG_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Finds a program.
@@ -43,10 +43,10 @@ pub(crate) fn find(name: &str) -> Option<PathBuf> {
     paths.find(|path| path.is_file())
 }
 
-/// Runs a program and returns what it says.
+/// Runs a program and returns its output.
 ///
 /// # Errors
-/// [`Error::Temporary`] with its own words if it fails, or does not end in time.
+/// [`Error::Temporary`] with the program's message if it fails or times out.
 pub(crate) async fn run(name: &str, words: &[&str], limit: Duration) -> Result<String, Error> {
     let output = output(name, words, limit).await?;
     if output.status.success() {
@@ -61,12 +61,12 @@ pub(crate) async fn run(name: &str, words: &[&str], limit: Duration) -> Result<S
     )))
 }
 
-/// Names a command in errors, without all its words: some are secrets.
+/// Names a command in errors, without all its arguments: some are secrets.
 fn what(name: &str, words: &[&str]) -> String {
     format!("{name} {}", words.first().unwrap_or(&""))
 }
 
-/// Runs a program that says something by how it ends.
+/// Runs a program whose exit status is its result.
 ///
 /// # Errors
 /// [`Error::Temporary`] if it can't be started, or does not end in time.

@@ -21,7 +21,7 @@ pub(crate) fn report(
     } else {
         seen.mounted || primary
     };
-    // The store may not know it: a board that was switched off let the writer go on, and no manager answered that one.
+    // The store may not know this: a board that was shutting down let the writer continue, and no manager answered the writer.
     let is_older = device.is_some_and(|device| matches!(device.disk, Disk::Inconsistent | Disk::Outdated))
         || !seen.files;
     VolumeReport {
@@ -39,7 +39,7 @@ pub(crate) fn report(
         mixed: !want.is_new && device.is_some_and(|device| device.disk == Disk::Inconsistent),
         incomplete: !want.is_new && (seen.incomplete || !seen.files && !seen.old_files),
         restarted: !seen.was_in_step,
-        // Only the copy that has everything says it, of the other one.
+        // Only the up-to-date copy reports this, about its peer.
         percent: device
             .filter(|device| device.connection == Connection::SyncSource)
             .map(|device| device.percent.unwrap_or(0)),
@@ -50,7 +50,7 @@ pub(crate) fn report(
     }
 }
 
-/// Says how far a volume's file system is, for a container that needs it.
+/// The state of a volume's mount, for a container that is waiting for it.
 pub(crate) fn mount(want: &VolumeAssignment, seen: &Seen, step: &Step, error: Option<&str>) -> VolumeMount {
     if seen.ready {
         return VolumeMount::Mounted;

@@ -13,10 +13,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
-/// For all copies to be closed when the board is switched off: what programs have written is on both cards first.
+/// The timeout for closing all copies at shutdown, which flushes pending writes to both cards.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// For a volume whose device may be another one's.
+/// The message for a volume whose device may belong to another volume.
 const UNKNOWN_DEVICES: &str =
     "this board lost its list of replicated volumes while some were open: restart the board";
 
@@ -27,7 +27,7 @@ enum ListState {
     Known,
     /// It is lost.
     Lost,
-    /// It is lost, and the kernel has devices from before, of which nobody knows whose they are. They are left alone until the board restarts.
+    /// The list is lost, and the kernel has devices of unknown ownership. They are left alone until the board restarts.
     LostWithDevices,
 }
 
@@ -112,8 +112,9 @@ impl Shared {
         lock(&self.leader).clone()
     }
 
-    /// Takes a leader's list. One that is not confirmed takes nothing away, and is no news where it is older than another one. `gone`: volumes
-    /// of which the board has no copy any more. Returns the copies that have no driver yet: the caller has to start one for each.
+    /// Applies a leader's list. An unconfirmed list removes nothing, and is ignored where it is older than the current state. `gone`
+    /// lists the volumes of which the board no longer holds a copy. Returns the copies without a driver, for which the caller must
+    /// start one.
     pub async fn assign(
         &self,
         volumes: Vec<VolumeAssignment>,
@@ -172,7 +173,7 @@ impl Shared {
         let state = *lock(&self.list);
         match state {
             ListState::Known if has_changed => {}
-            // One that is not confirmed may lack copies, and would pass for the whole list at the next start.
+            // An unconfirmed list may be incomplete, and would be taken as complete at the next start.
             ListState::Lost if confirmed => {
                 let (copies, listed) = (self.copies.clone(), known.clone());
                 let _ = run_blocking(move || kept::keep_others(&copies, &listed)).await;
@@ -206,7 +207,7 @@ impl Shared {
         Some(wanted)
     }
 
-    /// Names of volumes of which only this board's copy has everything.
+    /// The names of the volumes whose only up-to-date copy is on this board.
     pub fn only_copies(&self) -> Vec<String> {
         let drivers = lock(&self.drivers);
         let only = drivers.values().filter_map(|wanted| match &*wanted.borrow() {
@@ -244,8 +245,8 @@ impl Shared {
         }
     }
 
-    /// Writes the list of copies if the card did not take it, as it was full perhaps. After a power cut, containers would get empty local volumes in
-    /// the place of those that it lacks.
+    /// Retries saving the list of copies, for example after the card was full. Otherwise, after a power cut, containers would get empty
+    /// local volumes in place of the unlisted copies.
     pub async fn save_again(&self) {
         let known = self.known.lock().await;
         if self.is_unsaved.load(Ordering::Relaxed) {
@@ -298,7 +299,7 @@ impl Shared {
             .filter(|state| state.wanted)
             .filter_map(|state| state.report.clone())
             .collect();
-        // The name of one that was removed is free as soon as nothing is mounted there. A new volume of that name counts, not the old one.
+        // A removed volume's name is free as soon as it is unmounted. A new volume of that name takes precedence.
         let left = states
             .values()
             .filter(|state| !state.wanted && state.mount == VolumeMount::Mounted);
@@ -344,8 +345,8 @@ fn replace<T: PartialEq>(old: &mut T, new: T) -> bool {
     news
 }
 
-/// True if a list says something else of a copy. A leader that is not confirmed may be one that others have replaced. One that is
-/// counts also with lower numbers: its managers went on with an earlier state.
+/// True if a list changes a copy's desired state. An unconfirmed leader may have been deposed. A confirmed one counts even with lower
+/// numbers, as its managers were restored to an earlier state.
 fn is_news(old: &DesiredCopy, new: &DesiredCopy, confirmed: bool) -> bool {
     match (old, new) {
         (

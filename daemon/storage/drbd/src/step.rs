@@ -1,16 +1,16 @@
-//! The next step of a copy: a function of what the store says of it and what is seen of it. Pure.
+//! The next step of a copy, as a pure function of its desired and observed state.
 //!
 //! ```text
 //!  files ── attached ── connected ── open (primary) ── mounted      what a writer has, from left to right
 //! ```
-//! The kernel freezes a writer that loses its peer. It goes on once the store has marked the peer's copy as outdated; if the store has
-//! given the volume to another board instead, its frozen writes are thrown away, of which nobody was told that they are done.
+//! The kernel freezes a writer that loses its peer. The writer resumes once the store has marked the peer's copy as outdated. If the
+//! store has given the volume to another board instead, the frozen writes are discarded; none of them was acknowledged.
 
 use crate::device::{Connection, Device, Disk};
 use model::{CopyState, VolumeAssignment, VolumePeer};
 use std::net::SocketAddr;
 
-/// For a writer without files.
+/// The message for a writer that has lost its files.
 const FAILED: &str = "writing the copy to this board's card failed: only the other copy is left";
 
 /// Observed state of a copy.
@@ -20,9 +20,9 @@ pub(crate) struct Seen {
     pub files: bool,
     /// True if those of an earlier copy are there instead.
     pub old_files: bool,
-    /// True if these may be newer than the other board's, though the managers don't know it: they went on with an earlier state.
+    /// True if these files may be newer than the other board's, unknown to managers that were restored to an earlier state.
     pub is_overruled: bool,
-    /// True if the leader that says what is wanted may be one that others have replaced.
+    /// True if the leader that sent the desired state may have been deposed.
     pub unconfirmed: bool,
     /// The size of its file and of its device, in bytes.
     pub file_size: u64,
@@ -32,9 +32,9 @@ pub(crate) struct Seen {
     pub address: Option<SocketAddr>,
     /// True if its connection, or its search for one, is to the peer's board, and not to one that had a copy before.
     pub is_peer: bool,
-    /// True if the other copy went on without this one while it was open here, and has not given it all since.
+    /// True if the other copy continued without this one while it was open here, and has not fully resynced it since.
     pub behind: bool,
-    /// True if its files were made anew, and have never had everything.
+    /// True if its files were recreated, and have never been fully synced.
     pub incomplete: bool,
     /// True if it has been in step with the other copy since it was attached.
     pub was_in_step: bool,
@@ -47,7 +47,7 @@ pub(crate) struct Seen {
     pub answer: Answer,
     /// True if the peer had time to connect.
     pub waited: bool,
-    /// True if the last try to connect is some time ago: a peer that does not want to is not asked all the time.
+    /// True if the last connection attempt was long enough ago: a refusing peer is not retried constantly.
     pub may_connect: bool,
 }
 
@@ -59,37 +59,37 @@ pub(crate) enum Answer {
     None,
     /// It is.
     Outdated,
-    /// This board is the writer no more.
+    /// This board is no longer the writer.
     Refused,
 }
 
 /// A step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// All is as it should be.
+    /// Nothing to do.
     Rest,
-    /// Nothing can be done but to wait, for this reason.
+    /// Wait, for this reason.
     Wait(String),
-    /// Nothing can be done, and waiting does not help.
+    /// A permanent failure, for this reason.
     Fail(String),
     /// Makes the files of a copy that has nothing yet.
     Make,
-    /// Makes the files of an earlier copy those of this one, which gets all from the other board.
+    /// Reuses an earlier copy's files for this copy, which then needs a full sync.
     Renew,
-    /// Keeps the files of an earlier copy for a person, but not for this one.
+    /// Preserves an earlier copy's files for the user, without using them.
     SetAside,
     /// Makes its file larger.
     GrowFile,
-    /// Gives the files to the kernel.
+    /// Attaches the files to the kernel.
     Attach,
     Connect,
     Disconnect,
     /// Tells the kernel that two new copies are alike.
     SkipFirstSync,
     OutdatePeer,
-    /// Lets frozen writes go on.
+    /// Resumes frozen writes.
     Resume,
-    /// Throws frozen writes away.
+    /// Discards frozen writes.
     GiveUp,
     /// Opens the device. `alone`: without the other copy.
     Promote {
@@ -115,8 +115,8 @@ pub(crate) fn next(want: &VolumeAssignment, seen: &Seen) -> Step {
             },
             Answer::Outdated => Step::Resume,
             Answer::Refused if !want.writer || want.state == CopyState::Outdated => Step::GiveUp,
-            // The kernel would go on by itself with a peer that is back, also with one that lost its power and what its card had not
-            // taken yet. After the leader's answer it gets that with all else that it lacks.
+            // The kernel would resume by itself when the peer returns, even a peer that lost unsynced writes in a power cut. After the
+            // leader's answer, the peer gets those writes with the resync.
             _ if device.connection == Connection::Connecting => Step::Disconnect,
             _ => Step::OutdatePeer,
         };
@@ -143,7 +143,7 @@ pub(crate) fn next(want: &VolumeAssignment, seen: &Seen) -> Step {
     }
 }
 
-/// Decides what a copy needs next that the board is not to keep; none once the kernel has nothing of it any more.
+/// The next step of a copy that is to be removed; `None` once it is fully detached from the kernel.
 pub(crate) fn next_of_removed(seen: &Seen) -> Option<Step> {
     let device = seen.device.as_ref()?;
     if device.frozen {
@@ -155,9 +155,10 @@ pub(crate) fn next_of_removed(seen: &Seen) -> Option<Step> {
 fn without_device(want: &VolumeAssignment, seen: &Seen) -> Step {
     let step = match (seen.files, seen.old_files) {
         (true, _) => Step::Attach,
-        // There is nothing else, and a person has accepted it: managers that went on with an earlier state know another number of it.
+        // These are the only files left, and a user has accepted them; managers restored to an earlier state know them under another
+        // number.
         (false, true) if want.accepted => Step::Renew,
-        // An empty copy in the place of one that had everything would lose all of it.
+        // Replacing an up-to-date copy with an empty one would lose all data.
         (false, _) if want.state == CopyState::InStep && !want.is_new => {
             Step::Fail("its files are gone from this board's card".to_owned())
         }
@@ -183,7 +184,7 @@ fn close(seen: &Seen, device: &Device) -> Option<Step> {
 
 /// Looks for the peer where it is now.
 fn connect(want: &VolumeAssignment, seen: &Seen, device: &Device) -> Option<Step> {
-    // While no copy has everything, a person has to choose one: none is to change the other.
+    // While no copy is up to date, a user has to choose one: neither may overwrite the other.
     let has_source = |peer: &&VolumePeer| [want.state, peer.state].contains(&CopyState::InStep);
     let peer = want.peer.as_ref().filter(has_source);
     // The managers don't know yet where its board is.
@@ -196,7 +197,7 @@ fn connect(want: &VolumeAssignment, seen: &Seen, device: &Device) -> Option<Step
         (None, _) => Some(Step::Disconnect),
         (Some(_), Connection::StandAlone) => seen.may_connect.then_some(Step::Connect),
         (Some(peer), Connection::Connecting) if seen.address != Some(peer.address) => Some(Step::Disconnect),
-        // Its board has no copy of the volume any more. Whoever has no files left goes on with those there.
+        // That board no longer has a copy of the volume. A diskless device keeps using the files there.
         (Some(_), _) if is_other && device.disk != Disk::Diskless => Some(Step::Disconnect),
         (Some(_), _) => None,
     }
@@ -213,7 +214,8 @@ fn open(want: &VolumeAssignment, seen: &Seen, device: &Device) -> Step {
         return wait("this board's copy is not up to date yet");
     }
     if device.is_connected() && device.peer_primary {
-        // The managers gave it to this board because the other one doesn't answer them. Once it is cut off, it acknowledges nothing more.
+        // The managers assigned the volume to this board because they can't reach the other. Once disconnected, the other board
+        // acknowledges no more writes.
         return match peer {
             Some(CopyState::InStep) => wait("another board has it open"),
             _ => Step::Disconnect,

@@ -1,4 +1,4 @@
-//! Saving the cluster itself: what makes this board a manager, with a store from which it can go on alone.
+//! Saving the cluster itself: this manager's membership, with a store from which it can continue alone.
 
 use super::Repository;
 use super::save::run;
@@ -34,7 +34,7 @@ const ENTRIES: [&str; 8] = [
 ];
 /// The file by which a release knows whether it can read the others.
 pub const FORMATS: &str = "formats.json";
-/// The file with the names of replicated volumes, for whoever restores the cluster.
+/// The file with the names of replicated volumes, for the restore.
 pub const REPLICATED: &str = "replicated-volumes.json";
 
 /// The cluster that is to be saved.
@@ -86,7 +86,7 @@ impl SavingCluster {
             Err(error) => Err(error),
         };
         let folder = self.folder;
-        // It has the cluster's keys in plain.
+        // It contains the cluster's keys in plaintext.
         let removed = run_blocking(move || atomicfile::remove_folder(&folder)).await;
         removed
             .map_err(|error| error.to_string())?

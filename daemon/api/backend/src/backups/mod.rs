@@ -96,7 +96,7 @@ impl Backend {
 #[async_trait]
 impl Backups for Backend {
     async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
-        /// Work that takes the memory that a small board has for it.
+        /// Admits one memory-heavy job at a time, which is all that a small board can afford.
         static HEAVY: Semaphore = Semaphore::const_new(1);
         let access = Access::read(request.access.reveal()).map_err(Error::Invalid)?;
         let repository = Repository {

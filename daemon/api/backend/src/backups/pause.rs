@@ -12,13 +12,13 @@ use std::time::Duration;
 
 /// The label of a container that is not to be paused, if it is `false`.
 const PAUSE: &str = "bramble.backup.pause";
-/// Before each try to let a container go on: containerd may be starting anew.
+/// The backoff before each attempt to resume a container: containerd may be restarting.
 const RETRY_SECONDS: [u64; 6] = [0, 1, 2, 4, 8, 16];
 /// The same for one that an earlier backup has left paused: each volume's backup tries it.
 const ONCE: [u64; 1] = [0];
-/// Between two tries to ask containerd which are paused.
+/// The retry interval for listing the paused containers.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
-/// For a command that a container's label names.
+/// The timeout for a command from a container's label.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// The containers of this board, by the volumes that they use.
@@ -73,7 +73,7 @@ impl Users {
         run_blocking(move || note.read()).await.unwrap_or_default()
     }
 
-    /// Lets containers go on that an earlier backup has left paused.
+    /// Resumes containers that an earlier backup has left paused.
     pub async fn resume_left(&self) {
         let noted = self.paused_for_backup().await;
         if noted.is_empty() {
@@ -85,7 +85,7 @@ impl Users {
         }
     }
 
-    /// Those that are paused still, of all that the note has. The others go on, or are gone.
+    /// The recorded containers that are still paused. The others are running or gone.
     fn left_paused(&self, noted: BTreeSet<String>, mut containers: Vec<LocalContainer>) -> Paused {
         containers.retain(|container| container.state == LocalState::Paused && noted.contains(&container.id));
         Paused {
@@ -123,7 +123,7 @@ impl Users {
     pub async fn pause(&self, volume: &str) -> Result<Paused, String> {
         let mut running = self.living(volume).await.map_err(|error| error.to_string())?;
         let writes = |mount: &LocalMount| mount.name == volume && mount.writable;
-        // Whoever was paused by a person stays so.
+        // A container that a user has paused stays paused.
         running.retain(|container| {
             container.state == LocalState::Running && container.mounts.iter().any(writes)
         });
@@ -178,12 +178,12 @@ pub(crate) struct Paused {
 }
 
 impl Paused {
-    /// Lets them go on. If one can't, later backups and the next start of the daemon try it again.
+    /// Resumes the containers. Failures are retried by later backups and at the daemon's next start.
     pub async fn resume(self) {
         self.go_on(&RETRY_SECONDS).await;
     }
 
-    /// Lets them go on, with a try after each of these pauses.
+    /// Resumes the containers, with one attempt after each of these delays.
     async fn go_on(self, pauses: &[u64]) {
         let runtime = &self.runtime;
         let tries = self.containers.iter().map(|paused| async move {
@@ -203,12 +203,12 @@ impl Paused {
     }
 }
 
-/// Lets a container go on; false if that can't be done.
+/// Resumes a container; false on failure.
 async fn resume(runtime: &Runtime, container: &LocalContainer, pauses: &[u64]) -> bool {
     for seconds in pauses {
         tokio::time::sleep(Duration::from_secs(*seconds)).await;
         let (note, id) = (runtime.paused_for_backup().clone(), container.id.clone());
-        // A person wants it paused.
+        // A user has paused it since.
         if let Ok(false) = run_blocking(move || note.has(&id)).await {
             return true;
         }
@@ -224,7 +224,7 @@ async fn resume(runtime: &Runtime, container: &LocalContainer, pauses: &[u64]) -
     false
 }
 
-/// Lets containers go on that a daemon before this one had paused for a backup, once containerd answers. The daemon need not wait for that.
+/// Resumes, in the background, containers that a previous daemon paused for a backup, once containerd responds.
 pub async fn resume_left_paused(runtime: Runtime) {
     let users = Users { runtime };
     let noted = users.paused_for_backup().await;

@@ -1,4 +1,4 @@
-//! Jobs of backups, each in a process of its own.
+//! Backup jobs, each in its own process.
 
 use backup::job::Job;
 use bytes::{Bytes, BytesMut};
@@ -16,10 +16,10 @@ const PROGRAM: &str = "/proc/self/exe";
 /// Bytes of an answer that are passed on at once.
 const CHUNK_SIZE: usize = 64 << 10;
 
-/// For a job that is stopped to remove its lock from the repository.
+/// The grace period for a stopped job to remove its lock from the repository.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// A job that runs; it ends with this value.
+/// A running job; it ends when this value is dropped.
 pub(super) struct Process {
     child: Child,
     /// The job exits when this is closed.
@@ -77,7 +77,7 @@ impl Process {
         Ok(piece.freeze())
     }
 
-    /// Ends it before it is done. Until it is gone it writes, and has the board's memory.
+    /// Stops the job and waits for its exit, as it writes and uses memory until then.
     pub async fn kill(mut self) {
         drop(self.input);
         if tokio::time::timeout(GRACE, self.child.wait()).await.is_err()

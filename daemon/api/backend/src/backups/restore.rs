@@ -21,7 +21,7 @@ pub(super) struct Restoring {
     name: String,
     /// True if it takes the place of the volume that has its name.
     replace: bool,
-    /// True if it would replace files, which a backup that has lost some must not do unasked.
+    /// True if the restore would replace files, which an incomplete backup may only do on request.
     must_be_whole: bool,
     /// The operation whose commit the files wait for.
     operation: Option<OperationId>,
@@ -71,7 +71,7 @@ impl Backend {
 }
 
 impl Restoring {
-    /// Restores it. Without an end of this there is no such volume, or still the one of before.
+    /// Restores the volume. Unless this completes, the volume stays absent or unchanged.
     pub async fn run(self, lines: &Lines) -> Result<(), String> {
         let Self {
             volumes,

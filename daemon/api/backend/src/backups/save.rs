@@ -145,7 +145,7 @@ pub(super) async fn run<T: DeserializeOwned>(job: &Job, id: &str, lines: &Lines)
     let mut process = Process::start(job).await.map_err(|error| error.to_string())?;
     let told = tokio::select! {
         told = pass_on(&mut process, id, lines) => told,
-        // One whose disk hangs says nothing more, and would keep this board from working on any other backup.
+        // A job whose disk hangs prints nothing more, and would block all other backup jobs on this board.
         () = lines.closed() => Err("the client disconnected".to_owned()),
     };
     match told {

@@ -1,4 +1,4 @@
-//! While this board leads, it has the current step of each operation performed, and reports the outcome to the plan.
+//! On the leader, runs the current step of each operation, and reports its outcome to the planner.
 
 use crate::Backend;
 use containers::Cluster as _;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-/// Between two attempts at a step.
+/// The retry interval of a step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A step fails when its attempts have been interrupted for so long. A board that is down ends its step sooner, by the plan.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
@@ -99,7 +99,7 @@ async fn attempt(
     step: &Step,
     request: &StepRequest,
 ) -> Result<StepEvent, Error> {
-    // A leader that was cut off must not repeat a step that its successor is past.
+    // A partitioned leader must not repeat a step that its successor has already passed.
     let cluster = manager.merged().await?;
     if let Action::Backup(work) = &step.action {
         let node = step

@@ -22,7 +22,7 @@ const MAX_LIST: usize = 256 << 20;
 const QUEUE: usize = 4;
 /// Size of such a piece, in bytes.
 const CHUNK_SIZE: usize = 256 << 10;
-/// For a thread that copies.
+/// The timeout for getting a copy thread.
 pub(super) const THREAD_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Threads that copy: another board that stalls holds up nothing else.

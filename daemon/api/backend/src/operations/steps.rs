@@ -1,7 +1,7 @@
 //! Steps that this board performs for operations.
 //!
-//! A step runs by itself, and each request for it only follows it. So a new leader finds the step under way, or its outcome. A later step of the same
-//! operation cancels the running one, and an earlier one is refused.
+//! A step runs independently, and each request for it only follows its events, so a new leader finds the step in progress, or its
+//! outcome. A later step of the same operation cancels the running one, and an earlier one is rejected.
 
 use super::receive::Staged;
 use crate::Backend;
@@ -178,7 +178,7 @@ impl Backend {
         }
     }
 
-    /// Settles transfers that no leader will ask for any more: the board has left its cluster, or the managers went on with an earlier state.
+    /// Settles transfers that no leader tracks any more: the board has left its cluster, or the managers were restored to an earlier state.
     pub(crate) async fn settle_orphans(&self) {
         let journals = self.runtime.volumes().journals();
         let mut open: BTreeSet<OperationId> = journals.keys().cloned().collect();

@@ -9,11 +9,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// Between two questions to a manager for their names.
+/// The polling interval for the images' names.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// For a manager to answer.
+/// The timeout for a manager's reply.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Between two looks at the free space during a pull.
+/// The polling interval for free space during a pull.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Pulls them, one after the other, until `shutdown`.

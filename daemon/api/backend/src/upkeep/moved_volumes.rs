@@ -1,4 +1,4 @@
-//! Old files of volumes that were moved go after a day, or when the data partition gets full. Moves that no leader settles are settled here.
+//! Removes the old files of moved volumes after a day, or when the data partition fills up. Also settles moves that no leader settles.
 
 use crate::Backend;
 use appliance::board::Space;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Between two looks.
+/// The polling interval.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// They stay so long.
 const RETENTION: Duration = Duration::from_secs(24 * 3600);

@@ -33,7 +33,7 @@ use new_container::NewContainer;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// For this board's containerd to say whether it has the image. Long, as a busy board may be the only one that has it.
+/// The timeout for this board's containerd to report whether it has the image. Long, as a busy board may be the only one that has it.
 const OWN_IMAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A request to create a container, whichever board it was made to.
@@ -76,7 +76,7 @@ impl Containers {
     /// Creates a container, which is ready to start then. Only the leader does.
     ///
     /// # Errors
-    /// 400 for a wrong request, 404 if nobody has the image, 409 if the name is taken or its volumes are on several boards.
+    /// 400 for an invalid request, 404 if the image is not found, 409 if the name is taken or its volumes are on several boards.
     pub async fn create(
         &self,
         create: ContainerCreateConfig,

@@ -258,7 +258,7 @@ pub(super) fn networks(
         }
     }
     if host.is_default() && (networks.len() == others || !names_bridge) {
-        // Who is in no other network need not say so, and who names only others is in those alone, as with Docker.
+        // As in Docker, the default network is implied if no other is named, and dropped if only others are.
         networks.remove(0);
     } else if !host.is_default() && names_bridge {
         networks.push(attachment("bridge", EndpointSettings::default(), warnings)?);

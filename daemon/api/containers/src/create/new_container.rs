@@ -1,4 +1,4 @@
-//! Makes a service's spec of a request of `docker run`. Pure: an option without effect gives a warning, one that Bramble has not is
+//! Converts a `docker run` request into a service's spec. Pure: an option without effect gives a warning, and an unsupported one is
 //! rejected.
 
 use super::check;
@@ -42,7 +42,7 @@ impl NewContainer {
     /// Makes it of a request.
     ///
     /// # Errors
-    /// 400 for a wrong value, 501 for what Bramble has not.
+    /// 400 for an invalid value, 501 for an unsupported option.
     pub fn read(mut asked: CreateRequest, name: &str) -> Result<Self, Error> {
         check::request(&asked)?;
         let request = request(&asked);
@@ -164,8 +164,8 @@ fn request(asked: &CreateRequest) -> CreateRequest {
     }
 }
 
-/// True of a container that sets up networks for others, as a VPN does: whoever shares its network may mount folders of the board
-/// that was asked.
+/// True for a container that configures networks for others, such as a VPN: a container that shares its network may mount folders of
+/// the board that received the request.
 fn administers_networks(container: &ContainerSpec) -> bool {
     let added = container.capability_add.iter().flatten();
     let mut names = added.map(|name| name.trim_start_matches("CAP_").to_ascii_uppercase());

@@ -52,7 +52,7 @@ impl Containers {
             None => Box::pin(self.of_service(name)).await?,
             found => found,
         };
-        // Of a 404 the docker command would think that the image is not there.
+        // On a 404 the docker command would assume that the image is missing.
         found.ok_or_else(|| Error::Invalid(format!("No such container: {name}")))
     }
 

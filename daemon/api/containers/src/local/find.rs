@@ -1,4 +1,4 @@
-//! Finds containers by what a user writes for them.
+//! Finds containers by ID, name or ID prefix.
 
 use super::LocalContainers;
 use crate::cluster::find_by;
@@ -30,7 +30,7 @@ impl LocalContainers {
     /// Finds a standalone container of the cluster.
     ///
     /// # Errors
-    /// 404 if there is none, 409 if it is a task's, which can't be `done` something to.
+    /// 404 if there is none, 409 if it belongs to a task; `done` names the rejected action.
     pub async fn find_standalone(&self, wanted: &str, done: &str) -> Result<ClusterContainer, Error> {
         if let Some(container) = self.cluster.find(wanted).await? {
             return Ok(container);
@@ -49,7 +49,7 @@ impl LocalContainers {
     }
 }
 
-/// The error for who wants a task's container to be `done` something to: its service says what it is.
+/// The error for an action, named by `done`, on a task's container, which only its service may change.
 pub(super) fn of_task(container: &LocalContainer, done: &str) -> Error {
     let (name, service) = (container.task.name(), &container.task.origin.service_name);
     Error::Conflict(format!(

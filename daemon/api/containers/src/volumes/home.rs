@@ -29,7 +29,7 @@ pub(crate) fn home<'a>(
     only: Option<&'a Node>,
 ) -> Result<Option<Home<'a>>, Error> {
     let chosen = |name: &&str| {
-        // Whoever chooses a board means its volume; a replicated one has its name everywhere.
+        // A user who chooses a board means that board's volume; a replicated volume's name is cluster-wide.
         let meant = |one: &ClusterVolume| one.replicated.is_some() || one.node.as_ref().is_some_and(&may);
         let there = all.iter().find(|one| one.volume.name == **name && meant(one));
         there.or_else(|| find(all, name))

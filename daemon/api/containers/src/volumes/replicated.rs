@@ -8,10 +8,10 @@ use model::{ReplicatedVolumeSpec, Volume, VolumeDriver, VolumeId, VolumeUsage};
 /// The driver of a new volume: the named one, else that of which its options are, else the cluster's usual one.
 ///
 /// # Errors
-/// 404 for a driver that nobody has.
+/// 404 for an unknown driver.
 fn driver(new: &NewVolume, usual: VolumeDriver) -> Result<VolumeDriver, Error> {
     if new.driver.is_empty() {
-        // One without a name belongs to the board that makes one up.
+        // An anonymous volume belongs to the board that generates its name.
         return Ok(
             match new.name.is_empty() || new.options.as_ref().is_some_and(spec::has_local_options) {
                 true => VolumeDriver::Local,
@@ -74,7 +74,7 @@ impl Containers {
     ) -> Result<Option<Volume>, Error> {
         let known = find(all, &new.name);
         let driver = match known {
-            // Whoever names no driver means the volume that is there.
+            // Without a driver, the request refers to the existing volume.
             Some(known) if new.driver.is_empty() && known.replicated.is_none() => return Ok(None),
             Some(_) if new.driver.is_empty() => VolumeDriver::Replicated,
             _ => driver(new, self.cluster.usual_volume_driver().await)?,

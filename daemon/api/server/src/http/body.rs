@@ -1,4 +1,4 @@
-//! Bodies: of requests bounded, then JSON; of answers as they come.
+//! Request bodies, read with a size limit and parsed as JSON, and streamed response bodies.
 
 use crate::http::HttpError;
 use axum::body::Body;
@@ -18,7 +18,7 @@ use tokio_util::io::StreamReader;
 pub const MAX_BODY: usize = 4 << 20;
 /// Largest answer that is parsed as a whole, in bytes.
 pub const MAX_ANSWER: usize = 16 << 20;
-/// For such a body to arrive. Uploads are streams, and may take any time.
+/// The timeout for such a body. Uploads are streams, and have none.
 const BODY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Reads a body.

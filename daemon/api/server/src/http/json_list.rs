@@ -1,4 +1,4 @@
-//! Long lists, written and read piece by piece: what a cluster with thousands of tasks has to tell takes no second place in memory.
+//! Long JSON lists, written and read incrementally, so that the list of a cluster with thousands of tasks is not held in memory twice.
 
 use crate::http::body::stream;
 use axum::body::Body;

@@ -1,4 +1,4 @@
-//! Query strings, read strictly: a number that is none is an error, not a default.
+//! Strict parsing of query strings: a malformed number is an error, not a default.
 
 use axum::extract::FromRequestParts;
 use axum::http::Uri;
@@ -16,7 +16,7 @@ pub fn query(uri: &Uri) -> Query {
 /// Reads a path with its query.
 ///
 /// # Errors
-/// 400 if it is none.
+/// 400 if it is invalid.
 pub fn parse_uri(path: &str) -> Result<Uri, Error> {
     let uri = path.parse::<Uri>();
     uri.map_err(|error| Error::Invalid(format!("invalid path {path:?}: {error}")))

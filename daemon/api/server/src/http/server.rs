@@ -28,12 +28,11 @@ use tokio_util::task::TaskTracker;
 const LAST_REQUEST_MARGIN: Duration = Duration::from_secs(10);
 /// For a request's head, and between two requests.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// Seconds between two questions whether a silent client is still there, and how many of them may stay unanswered (Go's numbers,
-/// and so Docker's).
+/// The TCP keepalive interval in seconds, and the number of unanswered probes (Go's values, and so Docker's).
 const KEEP_ALIVE: (u32, u32) = (15, 9);
-/// Between two tries to listen at an address that another program has.
+/// The retry interval for listening on an address that another program uses.
 const LISTEN_INTERVAL: Duration = Duration::from_secs(10);
-/// After a connection could not be accepted.
+/// The delay after a failed accept.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -88,7 +87,7 @@ async fn accept_each<T, A>(
                 }
             }
             Err(error) => {
-                // Out of file descriptors, most likely: some come free.
+                // Most likely out of file descriptors: wait for some to be freed.
                 tracing::warn!(%error, "accepting a connection failed");
                 tokio::time::sleep(RETRY_DELAY).await;
             }
@@ -117,8 +116,8 @@ pub(crate) async fn accept_each_tcp<S>(
     accept_each(shutdown, || listener.accept(), admit).await;
 }
 
-/// Ends the connections of clients that vanish without a word, such as a laptop that falls asleep: one that follows events would keep its
-/// place for ever, and one that uploads files its container's lock.
+/// Enables TCP keepalive for clients that vanish, such as a laptop that goes to sleep. Otherwise a client that follows events would
+/// hold its slot forever, and one that uploads files would hold its container's lock.
 fn notice_lost_clients(listener: &TcpListener) -> nix::Result<()> {
     let (seconds, questions) = KEEP_ALIVE;
     // Linux gives a listener's options to its connections.

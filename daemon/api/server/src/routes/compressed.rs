@@ -1,5 +1,5 @@
-//! Archives that clients send compressed by xz or bzip2: as in Docker, the board's own programs decompress them. What reads the archives
-//! knows gzip and zstd itself.
+//! Archives that clients compress with xz or bzip2: as in Docker, the board's own programs decompress them. The archive readers handle
+//! gzip and zstd themselves.
 
 use bytes::Bytes;
 use containers::Stream;
@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::io::ReaderStream;
 
-/// The beginnings of compressed files, and the programs that read them.
+/// The magic numbers of compressed files, and the programs that read them.
 const PROGRAMS: [(&[u8], &str); 2] = [(b"\xfd7zXZ\0", "xz"), (b"BZh", "bzip2")];
 /// The longest of these beginnings.
 const MAX_BEGIN: usize = 6;
@@ -82,7 +82,7 @@ async fn run(
     };
     let feed = async move {
         while let Some(piece) = archive.next().await {
-            // A program that reads no more says why itself.
+            // If the program stops reading, it reports the reason itself.
             if input.write_all(&piece?).await.is_err() {
                 break;
             }

@@ -12,7 +12,7 @@ use model::{AccessRole, Condition, LocalState};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// For containerd to list containers or images. It may hang, and this answer is to say so.
+/// The timeout for listing containers or images: containerd may hang, and this response has to report that.
 const LIST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Docker Hub, as credentials for it are filed by clients: those of Testcontainers for Go find none without it.
 const INDEX_SERVER: &str = "https://index.docker.io/v1/";
@@ -56,7 +56,7 @@ fn warning(condition: &Condition, own_id: &str) -> String {
     format!("{word}: {}", condition.line(own_id))
 }
 
-/// Containers and images; what can't be counted now is no reason to say nothing of the board.
+/// The counts of containers and images. A failed count does not fail the whole response.
 async fn counts(state: &ApiState) -> Value {
     let (containers, images) =
         futures::join!(listed(state.runtime.containers()), listed(state.runtime.images()));
@@ -165,7 +165,7 @@ fn registries(facts: &Facts) -> Value {
         .insecure_registries
         .iter()
         .map(String::as_str)
-        // Newer clients can't read the whole answer if one of the networks is none.
+        // Newer clients fail to parse the whole response if one entry is not a network.
         .partition(|one| one.parse::<IpNet>().is_ok());
     let networks: Vec<&str> = std::iter::once("127.0.0.0/8").chain(networks).collect();
     let insecure = |name: &str| json!({ "Name": name, "Mirrors": [], "Secure": false, "Official": false });

@@ -152,7 +152,7 @@ async fn strip(mut request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-/// Bounds how much is done at once, turns away who may not ask, and says who answers.
+/// Limits concurrency, rejects unauthorized clients, and identifies the responding board.
 async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> Response {
     let Ok(_place) = state.requests.acquire().await else {
         return HttpError(Error::Unavailable("closing".to_owned())).into_response();

@@ -1,4 +1,4 @@
-//! The stream of a copy: for each entry of the folder its path, what it is, and what has changed of its content.
+//! The stream of a copy: for each entry of the folder, its path, its type and its changed content.
 
 use rustic_core::repofile::Node;
 use serde::{Deserialize, Serialize};
@@ -53,7 +53,7 @@ pub(super) struct Entry {
     pub node: Node,
     /// The name of its content among what the other side has.
     pub key: u64,
-    /// Other than before if the entry was changed since.
+    /// Changes whenever the entry is modified.
     pub stamp: u64,
     pub content: Content,
 }

@@ -60,7 +60,7 @@ impl Known {
         self.add(key, file.stamp, before.blocks(file).collect())
     }
 
-    /// Has [`Self::get`] find those that were added.
+    /// Sorts the added files, so that [`Self::get`] finds them.
     pub(super) fn sort(&mut self) {
         self.files.sort_unstable_by_key(|file| file.key);
     }

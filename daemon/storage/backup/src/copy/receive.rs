@@ -1,4 +1,4 @@
-//! Writing what another board sends of a folder. That board may be hostile: nothing in its stream reaches anything outside of the folder.
+//! Writes the folder contents that another board sends. That board is untrusted: nothing in its stream can reach outside the folder.
 
 use super::frames::{self, BLOCK, Content, Entry, Kind, invalid, number};
 use super::{Known, hash};
@@ -28,10 +28,10 @@ pub struct Received {
     pub problems: Vec<String>,
 }
 
-/// Makes a folder what [`super::send`] sends. Everything is on its disk when this returns. `known` is what the folder has, and has then.
+/// Writes what [`super::send`] sends into a folder, durably. `known` describes the folder's content, and is updated.
 ///
 /// # Errors
-/// If the stream breaks off, or anything can't be written: then the folder has a part.
+/// If the stream is interrupted or a write fails; the folder is then incomplete.
 pub fn receive(
     folder: &Path,
     known: &mut Known,
@@ -198,7 +198,7 @@ impl Receiver<'_> {
         }
     }
 
-    /// Removes what the other board has no more.
+    /// Removes the entries that the other board no longer has.
     fn remove_gone(&mut self) -> io::Result<()> {
         self.seen.sort_unstable();
         let mut folders = vec![PathBuf::new()];

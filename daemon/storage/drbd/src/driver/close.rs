@@ -1,4 +1,4 @@
-//! Closing a copy that another board has, or that nobody wants any more.
+//! Closing a copy that another board has taken over, or that is no longer wanted.
 
 use super::Driver;
 use crate::device::{Connection, Device};
@@ -10,13 +10,13 @@ use model::{GoneVolume, VolumeAssignment};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For the other board to close a volume, or to be there again, while this one is being switched off.
+/// How long a board that is shutting down waits for its peer to close a volume, or to return.
 const PEER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Between two steps then.
+/// The interval between steps during shutdown.
 const STEP_INTERVAL: Duration = Duration::from_millis(200);
 
 impl Driver {
-    /// Throws away what the device could not write to both copies. The order matters: see [`holders`]; and a device that has no files but a
+    /// Discards the writes that did not reach both copies. The order matters: see [`holders`]. Also, a diskless device with a
     /// connection would write to the other copy.
     pub(super) async fn give_up(&mut self) -> Result<(), Error> {
         tracing::warn!(
@@ -24,7 +24,7 @@ impl Driver {
             "another board has taken over this volume: killing its local containers, whose last writes were not acknowledged"
         );
         self.ready = false;
-        // Else those with a restart policy would start again with what is left of it.
+        // Otherwise containers with a restart policy would restart on what is left of the volume.
         self.shared.hold_up(&self.id, "it is being closed");
         self.kill_holders().await?;
         self.drbd.disconnect().await?;
@@ -36,7 +36,7 @@ impl Driver {
             ));
         }
         self.drbd.detach().await?;
-        // One may have been about to start when the others were killed.
+        // A container may have been starting when the others were killed.
         self.kill_holders().await?;
         self.drbd.resume().await
     }
@@ -47,7 +47,7 @@ impl Driver {
         killed.map_err(|error| Error::Temporary(format!("killing the containers of a lost volume: {error}")))
     }
 
-    /// The copy as it is to be, when it is to be gone.
+    /// The desired state of a copy that is to be removed.
     fn none(&self) -> VolumeAssignment {
         VolumeAssignment {
             id: self.id.clone(),
@@ -56,8 +56,8 @@ impl Driver {
         }
     }
 
-    /// Closes a copy that the last list does not have, if nobody uses it: a new volume may have its name already. Its files stay for now.
-    /// Writes that wait for the other copy are given up.
+    /// Closes an unused copy that is missing from the last list, as a new volume may already have its name. Its files stay for now.
+    /// Writes waiting for the other copy are discarded.
     pub(super) async fn close_unused(&mut self) {
         let none = self.none();
         while let Ok((seen, _)) = self.look(None).await {
@@ -75,7 +75,7 @@ impl Driver {
         }
     }
 
-    /// Closes it while the network is there, and takes it from the kernel: a writer that has lost its peer would hold up the whole board.
+    /// Closes and detaches the copy while the network is still up: a writer that has lost its peer would block the board's shutdown.
     pub(super) async fn switch_off(&mut self) {
         let (none, begin) = (self.none(), Instant::now());
         loop {
@@ -101,7 +101,8 @@ impl Driver {
         }
     }
 
-    /// Closes it and removes its files; keeps them for a person unless the managers have surely decided that they are not needed.
+    /// Closes the copy and removes its files, or preserves them for the user unless the managers have definitely decided that they are
+    /// not needed.
     pub(super) async fn remove(&mut self, gone: Option<&GoneVolume>) -> Result<(), Error> {
         let none = self.none();
         while let Some(step) = next_of_removed(&self.look(None).await?.0) {

@@ -1,4 +1,4 @@
-//! Mounting a volume's file system, which is checked and repaired before.
+//! Mounting a volume's file system, after checking and repairing it.
 
 use super::Driver;
 use crate::desired_copy::DesiredCopy;
@@ -8,12 +8,12 @@ use model::VolumeAssignment;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two checks of a file system that a person has to repair: each of them reads all of it.
+/// The interval between checks of a file system that needs manual repair: each check reads all of it.
 const CHECK_INTERVAL: Duration = Duration::from_secs(300);
 
 impl Driver {
-    /// Mounts it, unless this board is not to open it any more: a check may take an hour, and others wait until the device is closed. What a check
-    /// has begun is mended by the next one, as after a power cut.
+    /// Mounts the volume, but aborts if it is no longer assigned to this board: a check may take an hour, and other boards wait until
+    /// the device is closed. The next check completes an aborted one, as after a power cut.
     pub(super) async fn mount(&mut self, want: &VolumeAssignment) -> Result<(), Error> {
         let mut wanted = self.wanted.clone();
         let is_over = |wanted: &DesiredCopy| !matches!(wanted, DesiredCopy::Keep { assignment, .. } if assignment.writer);

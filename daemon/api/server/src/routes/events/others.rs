@@ -13,9 +13,9 @@ use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_stream::StreamMap;
 
-/// For a board to say what happened.
+/// The timeout for a board to send its past events.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Between two looks for boards that came, or that are back.
+/// The polling interval for new or returning boards.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Most lines of the past that one board may tell: more than any keeps.
 const MAX_LINES: usize = 10_000;

@@ -5,7 +5,7 @@ use axum::http::HeaderMap;
 use model::{Volume, VolumeCopyStatus, VolumeStatus};
 use serde_json::{Map, Value, json};
 
-/// The volume in the form that whoever sent these headers reads. Our own programs, of any release, need the fields of `Status`.
+/// The volume in the form that the sender of these headers can parse. Our own programs, of any release, need the fields of `Status`.
 pub(super) fn to(headers: &HeaderMap, volume: &Volume) -> Value {
     match is_own_client(headers) {
         true => json!(volume),
