@@ -180,7 +180,7 @@ impl server::Backend for Backend {
             .grant_access(&request.name, request.role, request.days)
             .await
             .map_err(Error::with_grpc_prefix)?;
-        tracing::info!(id = %given.grant.id, name = %given.grant.name, role = %given.grant.role, "a client certificate was made");
+        tracing::info!(id = %given.grant.id, name = %given.grant.name, role = %given.grant.role, "issued a client certificate");
         Ok(NewContext {
             grant: given.grant,
             root: given.root,

@@ -95,7 +95,7 @@ impl Swarm for Backend {
         if *self.node.state.borrow() != LocalNodeState::Inactive {
             return Ok(());
         }
-        let stopping = || Error::Unavailable("the daemon stops".to_owned());
+        let stopping = || Error::Unavailable("the daemon is stopping".to_owned());
         let (done, answer) = oneshot::channel();
         // Wait for room in the queue: docker compose sends concurrent requests.
         let sent = self.node.commands.send(Command::StartStandalone(done)).await;
@@ -141,7 +141,8 @@ impl Backend {
 
     /// Sends the node a command, and waits for the result.
     pub(super) async fn command<T>(&self, command: impl FnOnce(Answer<T>) -> Command) -> Result<T, Error> {
-        let stopping = || Error::Unavailable("the daemon is busy with another command, or stops".to_owned());
+        let stopping =
+            || Error::Unavailable("the daemon is busy with another command, or is stopping".to_owned());
         let (done, answer) = oneshot::channel();
         self.node
             .commands

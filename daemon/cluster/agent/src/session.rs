@@ -49,7 +49,7 @@ pub(crate) async fn session(
         message: Some(from_node::Message::Hello(hello(worker, me, &description))),
     };
     if out.send(first).await.is_err() {
-        return Status::internal("no stream");
+        return Status::internal("opening the session's stream failed");
     }
     let mut client = SessionsClient::new(channel.clone())
         .max_decoding_message_size(rpc::MAX_MESSAGE)

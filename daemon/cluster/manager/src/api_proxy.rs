@@ -48,7 +48,7 @@ impl crate::CurrentManager {
             .is_some_and(|(cluster, worker)| cluster.trusts(worker));
         match trusted {
             true => Ok(()),
-            false => Err(Status::permission_denied("only managers may ask this")),
+            false => Err(Status::permission_denied("only managers may make this request")),
         }
     }
 }

@@ -71,7 +71,7 @@ impl Manager {
                     |view: &View| view.network(id).is_none_or(|network| network.subnet().is_some());
                 self.wait_at_most(ALLOCATION_TIMEOUT, has_subnet).await;
             }
-            Request::RotateKeys(which) => tracing::info!(?which, "replaced keys of the cluster"),
+            Request::RotateKeys(which) => tracing::info!(?which, "rotated cluster keys"),
             _ => {}
         }
         Ok(())
@@ -117,7 +117,7 @@ impl Manager {
         });
         match created.find(|key| self.inner.store.was_removed(key)) {
             Some(key) => Err(Error::exists(format!(
-                "{key} was made by an earlier try of this request, and removed since"
+                "{key} was created by an earlier attempt of this request, and has since been removed"
             ))),
             None => Ok(()),
         }

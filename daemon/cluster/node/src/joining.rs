@@ -207,7 +207,7 @@ async fn ask(
 
 async fn ask_protocol(channel: &Channel) -> Result<Protocol, Status> {
     let asked = tokio::time::timeout(ANSWER_TIMEOUT, rpc::ask_protocol(channel.clone())).await;
-    asked.map_err(|_| Status::unavailable("no answer in time"))?
+    asked.map_err(|_| Status::unavailable("the request timed out"))?
 }
 
 /// The leader's address, as a manager that does not lead says it.

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tonic::transport::Channel;
 
 /// The reason to stop a search.
-const LED_ANEW: &str = "another manager leads now";
+const LED_ANEW: &str = "the leader has changed";
 
 /// The way to the managers.
 pub(crate) struct Uplink {
@@ -48,7 +48,7 @@ impl agent::Uplink for Uplink {
         managers.rotate_left(first);
         let all: Vec<SocketAddr> = hint.into_iter().chain(managers).collect();
         if all.is_empty() {
-            return Err("no manager's address is known".to_owned());
+            return Err("no manager address is known".to_owned());
         }
         let found = tokio::select! {
             found = self.dial(&all, Expected::AnyManager) => found,

@@ -42,7 +42,7 @@ pub(crate) fn met_since(
     let services = draft.services();
     let specs: Vec<&ServiceSpec> = services.iter().map(|service| &service.spec).collect();
     if let Some(dependency_cycle) = dependency_cycle(&specs, spec) {
-        let names = dependency_cycle.join(" for ");
+        let names = dependency_cycle.join(" waits for ");
         return Err(unmet(
             false,
             format!("dependency cycle between services: {names}"),

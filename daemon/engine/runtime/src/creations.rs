@@ -12,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
-/// For a request without a caller. One that hangs, as the server of a volume is gone perhaps, must not keep its task from ending.
+/// The timeout for an abandoned request, so that a volume's dead server cannot block its task's shutdown.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The containers whose requests go on without a caller, each with a token that is cancelled at the request's end.

@@ -97,7 +97,7 @@ impl Names {
         file.write(&saved).await;
         let supervisor = Supervisor::open(&config.folder, config.arguments, map)
             .await
-            .map_err(KernelError::when("looking at", "the daemon's executable"))?;
+            .map_err(KernelError::when("inspecting", "the daemon's executable"))?;
         let (desired, changes) = watch::channel(Desired::default());
         let (report, applied) = watch::channel(Applied::default());
         let mut tasks = BTreeMap::new();

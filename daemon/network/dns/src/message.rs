@@ -34,7 +34,7 @@ const MANY: usize = 100;
 pub enum Parsed {
     /// Nothing that deserves an answer.
     Invalid,
-    /// A message to which only this can be said.
+    /// A rejected query, with the error response to send.
     Rejected(Vec<u8>),
     /// A question.
     Question(Box<Question>),

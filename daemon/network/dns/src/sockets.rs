@@ -39,7 +39,7 @@ impl Sockets {
                     ErrorKind::AddrInUse => bind(0),
                     _ => Err(error),
                 })
-                .map_err(KernelError::when("listening at", ADDRESS))
+                .map_err(KernelError::when("listening on", ADDRESS))
         })
         .await?;
         let sockets = || -> io::Result<(u16, u16, Sockets)> {
@@ -47,7 +47,7 @@ impl Sockets {
             let (udp, tcp) = (udp.try_into()?, tcp.try_into()?);
             Ok((at_udp, at_tcp, Sockets { udp, tcp }))
         };
-        let (at_udp, at_tcp, sockets) = sockets().map_err(KernelError::when("listening at", ADDRESS))?;
+        let (at_udp, at_tcp, sockets) = sockets().map_err(KernelError::when("listening on", ADDRESS))?;
         nftables::apply(Some(netns), None, &redirect::table(at_udp, at_tcp)).await?;
         Ok(sockets)
     }

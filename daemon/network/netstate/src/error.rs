@@ -26,7 +26,7 @@ pub enum Error {
         by: String,
     },
     /// A program on the board that is no task is bound to the host port.
-    #[error("host port {0} is already taken by another program")]
+    #[error("host port {0} is already in use by another program")]
     PortBound(u16),
     /// Every address of the subnet is given out.
     #[error("no address is left in {0}")]

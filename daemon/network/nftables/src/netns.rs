@@ -36,7 +36,7 @@ where
         let file = if exists(&path) {
             enter(&path)?
         } else {
-            make(&path).map_err(KernelError::when("making namespace", path.display()))?;
+            make(&path).map_err(KernelError::when("creating namespace", path.display()))?;
             File::open(&path).map_err(KernelError::when("opening namespace", path.display()))?
         };
         Ok((file, work()?))

@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 /// The kernel's clock for files is no finer.
 const TICK: SignedDuration = SignedDuration::from_millis(50);
 
-/// True if a file was changed since the reading has begun, or just before. One of a time to come was changed while the clock was ahead.
+/// True if a file changed after reading began, or just before. Timestamps in the future come from clock skew and are ignored.
 fn is_recent(changed: Timestamp, begun: Timestamp, now: Timestamp) -> bool {
     begun.duration_since(changed) <= TICK && changed <= now
 }

@@ -28,7 +28,7 @@ pub(super) async fn open(
     mut incoming: Streaming<FromNode>,
 ) -> Result<impl Stream<Item = Result<FromLeader, Status>> + Send, Status> {
     let first = tokio::time::timeout(Duration::from_secs(5), incoming.message()).await;
-    let said = match first.map_err(|_| Status::deadline_exceeded("no hello"))?? {
+    let said = match first.map_err(|_| Status::deadline_exceeded("timed out waiting for Hello"))?? {
         Some(FromNode {
             message: Some(from_node::Message::Hello(hello)),
         }) => hello,
@@ -119,7 +119,7 @@ async fn serve(
     let map_session = inner.network_states.open(&node);
     let confirmed = confirmation(&inner);
     let (sender, descriptions) = watch::channel(NodeDescription::default());
-    tracing::info!("session begun");
+    tracing::info!("session started");
     let ended = tokio::select! {
         ended = incoming::run(&inner, &node, &handle, heartbeat, &sender, incoming) => ended,
         ended = registration::record_changes(&inner, &node, known, descriptions) => ended,

@@ -58,7 +58,7 @@ impl BoardIdentity {
     /// If the folders can't be used.
     pub fn open(state: &Path, run: &Path, root: &Path) -> anyhow::Result<Self> {
         for dir in [state, run] {
-            std::fs::create_dir_all(dir).with_context(|| format!("making {}", dir.display()))?;
+            std::fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
         }
         let mut repairs = Vec::from_iter(formats::check(state)?);
         set_aside::settle(state, Timestamp::now()).context("recovering the set-aside memberships")?;

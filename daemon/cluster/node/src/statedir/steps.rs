@@ -28,7 +28,7 @@ pub fn take(state: &Path, steps: &[Step]) -> anyhow::Result<()> {
             Step::Write(path, content) => {
                 let path = state.join(path);
                 if let Some(folder) = path.parent() {
-                    fs::create_dir_all(folder).with_context(|| format!("making {}", folder.display()))?;
+                    fs::create_dir_all(folder).with_context(|| format!("creating {}", folder.display()))?;
                 }
                 atomicfile::write(&path, content, atomicfile::PRIVATE)
                     .with_context(|| format!("writing {}", path.display()))?;

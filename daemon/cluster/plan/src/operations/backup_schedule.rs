@@ -64,7 +64,7 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
         return begin(draft, "restarted after an interruption");
     }
     if retry_at == Some(None) {
-        return begin(draft, "is retried");
+        return begin(draft, "restarted after a failure");
     }
     let look = after(now, CHECK_INTERVAL.try_into().unwrap_or_default());
     for time in [Some(look), schedule.after(now), retry_at.flatten()]

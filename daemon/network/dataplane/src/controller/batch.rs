@@ -32,7 +32,7 @@ pub enum Request {
         /// The result.
         reply: Done,
     },
-    /// Make the board's part of the cluster's networks so.
+    /// Apply a network map to this board.
     Apply {
         /// The managers' map.
         network_map: Arc<NetworkMap>,

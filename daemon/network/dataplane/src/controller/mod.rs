@@ -120,7 +120,7 @@ impl Network {
         self.ask(|reply| Request::Detach { task, reply }).await?
     }
 
-    /// Makes the board's part of the cluster's networks so: only what differs is touched, in one transaction on the board and
+    /// Applies a network map to this board: only what differs is touched, in one transaction on the board and
     /// one in each task that it concerns. Networks that are no longer in the map stay while tasks are in them. Returns what the kernel
     /// refused; the rest is done.
     ///

@@ -117,7 +117,7 @@ async fn prepare_places(config: &Config) -> Result<(), Error> {
     for dir in [config.netns_dir.as_path(), parent] {
         tokio::fs::create_dir_all(dir)
             .await
-            .map_err(Error::kernel("making directory", dir.display()))?;
+            .map_err(Error::kernel("creating directory", dir.display()))?;
     }
     Ok(())
 }

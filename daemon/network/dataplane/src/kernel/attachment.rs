@@ -311,7 +311,7 @@ async fn ensure_pair(board: &Links, task: &Namespace, pair: &Pair) -> Result<(Li
     board.add_veth(&veth).await?;
     ends(board, task, pair)
         .await?
-        .ok_or_else(|| refused("making veth", &pair.port, "the new veth pair is missing"))
+        .ok_or_else(|| refused("creating veth", &pair.port, "the new veth pair is missing"))
 }
 
 async fn ends(board: &Links, task: &Namespace, pair: &Pair) -> Result<Option<(Link, Link)>, Error> {

@@ -41,10 +41,10 @@ pub(super) async fn ensure_link(board: &Links, name: &str, mac: Mac) -> Result<L
     let link = board
         .find(name)
         .await?
-        .ok_or_else(|| refused("making bridge", name, "the new link is missing"))?;
+        .ok_or_else(|| refused("creating bridge", name, "the new link is missing"))?;
     if !link.is_bridge {
         let reason = "there is a link of that name which is no bridge";
-        return Err(refused("making bridge", name, reason));
+        return Err(refused("creating bridge", name, reason));
     }
     if link.mac != Some(mac) {
         board.set_mac(link.index, mac).await?;

@@ -128,7 +128,7 @@ impl Links {
         // Without an address of its own a bridge takes the lowest of its ports', a new one with every task.
         let message = LinkBridge::new(name).address(mac.0.to_vec()).build();
         allow(self.0.link().add(message).execute().await, libc::EEXIST)
-            .map_err(Error::kernel("making bridge", name))
+            .map_err(Error::kernel("creating bridge", name))
     }
 
     /// Creates a veth pair in one step: this end up and attached to the bridge, the peer in its namespace and down, as it can't be
@@ -150,7 +150,7 @@ impl Links {
             .add(message)
             .execute()
             .await
-            .map_err(Error::kernel("making veth", veth.name))
+            .map_err(Error::kernel("creating veth", veth.name))
     }
 
     /// Makes a link on an interface of the board, in a task's namespace; off.

@@ -136,7 +136,7 @@ async fn ensure_tunnel(board: &Links, plan: &Plan, found: &[Link]) -> Result<(Li
     let link = board
         .find(&name)
         .await?
-        .ok_or_else(|| refused("making tunnel", &name, "the new link is missing"))?;
+        .ok_or_else(|| refused("creating tunnel", &name, "the new link is missing"))?;
     Ok((link, true))
 }
 
@@ -176,7 +176,7 @@ impl Links {
         }
         let message = tunnel.build();
         allow(self.0.link().add(message).execute().await, libc::EEXIST)
-            .map_err(Error::kernel("making tunnel", name))
+            .map_err(Error::kernel("creating tunnel", name))
     }
 
     /// Makes a link that takes all frames of a tunnel, unless it exists. A kernel without macvlan makes none, and that is no error: the
@@ -192,7 +192,7 @@ impl Links {
             self.change(message, "removing port from bridge", tunnel).await?;
             added = add().await;
         }
-        allow(allow(added, libc::EEXIST), libc::EOPNOTSUPP).map_err(Error::kernel("making link", name))
+        allow(allow(added, libc::EEXIST), libc::EOPNOTSUPP).map_err(Error::kernel("creating link", name))
     }
 
     /// Restricts a tunnel to known remote addresses, and lets the bridge answer for those.

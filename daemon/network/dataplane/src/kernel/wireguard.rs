@@ -129,7 +129,7 @@ impl Connection {
         while let Some(answer) = answers.next().await {
             match answer.payload {
                 NetlinkPayload::InnerMessage(message) => observed.add(message.payload.attributes),
-                NetlinkPayload::Error(error) => return Err(Error::kernel("looking at", DEVICE)(error)),
+                NetlinkPayload::Error(error) => return Err(Error::kernel("reading", DEVICE)(error)),
                 _ => {}
             }
         }

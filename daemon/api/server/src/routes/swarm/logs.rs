@@ -65,7 +65,7 @@ pub fn options(query: &Query) -> Result<LogOptions, Error> {
         Some(text) if text.parse().is_ok_and(|lines: i64| lines < 0) => None,
         Some(text) => Some(
             text.parse()
-                .map_err(|_| Error::Invalid(format!("invalid tail '{text}': a number or all")))?,
+                .map_err(|_| Error::Invalid(format!("invalid tail '{text}': expected a number or all")))?,
         ),
     };
     Ok(LogOptions {

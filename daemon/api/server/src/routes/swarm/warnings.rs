@@ -60,8 +60,8 @@ pub(crate) fn spread_volumes(spec: &ServiceSpec) -> Vec<String> {
 pub(crate) fn of_spread_volumes(names: &[String]) -> Option<String> {
     (!names.is_empty()).then(|| {
         format!(
-            "tasks on different boards share no files: each board has its own local volume {}. If that is intended, the label \
-             bramble.volume_affinity=false says so",
+            "tasks on different boards share no files: each board has its own local volume {}. If that is intended, set the \
+             label bramble.volume_affinity=false",
             names.join(", ")
         )
     })
@@ -73,8 +73,8 @@ fn first_run(spec: &ServiceSpec, now: Timestamp) -> Option<String> {
     let schedule = Schedule::parse(&text).ok()?;
     let first = schedule.after(now)?;
     Some(format!(
-        "this job runs at the times of its schedule ({schedule}), first at {first}: docker service create waits for that unless it is \
-         given --detach"
+        "this job runs on its schedule ({schedule}), first at {first}: docker service create waits for that run unless you pass \
+         --detach"
     ))
 }
 

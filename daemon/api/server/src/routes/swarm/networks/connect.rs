@@ -85,7 +85,7 @@ pub(super) async fn disconnect(
         }
         "none" => {
             return Err(Error::Forbidden(format!(
-                "container {} was made to have no network: make it anew with another one",
+                "container {} was created with no network: recreate it with another network mode",
                 container.task.name()
             ))
             .into());

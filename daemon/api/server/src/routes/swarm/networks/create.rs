@@ -161,10 +161,10 @@ fn spec(wanted: CreateNetworkRequest) -> Result<(NetworkSpec, Vec<String>), Erro
         .as_deref()
         .is_some_and(|scope| scope != "swarm" && is_overlay)
     {
-        return refuse("overlay networks are of the scope swarm here");
+        return refuse("overlay networks only support the scope swarm");
     }
     if wanted.enable_ipv4 == Some(false) {
-        return refuse("overlay networks carry IPv4 here: it can't be left out");
+        return refuse("IPv4 can't be disabled on overlay networks");
     }
     // Without an interface of the boards such a network is between its containers.
     let parent = wanted
@@ -218,7 +218,7 @@ impl Ipam {
         let some = |text: Option<String>| text.filter(|text| !text.is_empty());
         let options = self.options.filter(|options| !options.is_empty());
         if options.is_some() {
-            warnings.push("options of the IPAM driver have no effect here".to_owned());
+            warnings.push("IPAM driver options have no effect here".to_owned());
         }
         let mut configs = Vec::new();
         for config in self.config.unwrap_or_default() {
