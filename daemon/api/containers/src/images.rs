@@ -1,7 +1,7 @@
-//! Images by the names that people write for them.
+//! Looks up an image in a list.
 
 use crate::Error;
-use model::LocalImage;
+use model::{LocalImage, familiar};
 
 /// Finds an image by its name, its id, or the beginning of its id.
 ///
@@ -24,55 +24,9 @@ pub fn find(all: Vec<LocalImage>, wanted: &str) -> Result<LocalImage, Error> {
     chosen.ok_or_else(|| Error::NotFound(format!("No such image: {name}")))
 }
 
-/// Makes a full name as people write it, with its tag: `nginx:latest` for `docker.io/library/nginx`.
-pub fn familiar(name: &str) -> String {
-    let hub = ["docker.io/", "index.docker.io/"];
-    let short = hub
-        .iter()
-        .find_map(|host| name.strip_prefix(host))
-        .unwrap_or(name);
-    let official = short.strip_prefix("library/").filter(|rest| !rest.contains('/'));
-    let short = official.unwrap_or(short);
-    if let Some((name, digest)) = short.split_once('@') {
-        // The digest says which: a tag beside it does not count.
-        return format!("{}@{digest}", repository(name));
-    }
-    if repository(short) == short {
-        format!("{short}:latest")
-    } else {
-        short.to_owned()
-    }
-}
-
-/// Takes the tag or digest off a name.
-pub fn repository(name: &str) -> &str {
-    let name = name.split('@').next().unwrap_or_default();
-    match name.rsplit_once(':') {
-        Some((repository, tag)) if !tag.contains('/') => repository,
-        _ => name,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn names_are_completed_and_shortened() {
-        for (name, shown) in [
-            ("nginx", "nginx:latest"),
-            ("docker.io/library/nginx:1", "nginx:1"),
-            ("docker.io/me/app", "me/app:latest"),
-            ("library/nginx", "nginx:latest"),
-            ("library/a/b", "library/a/b:latest"),
-            ("10.0.0.1:5000/app", "10.0.0.1:5000/app:latest"),
-            ("nginx:1@sha256:ab", "nginx@sha256:ab"),
-            ("10.0.0.1:5000/app@sha256:ab", "10.0.0.1:5000/app@sha256:ab"),
-        ] {
-            assert_eq!(familiar(name), shown);
-        }
-        assert_eq!(repository("10.0.0.1:5000/app:1"), "10.0.0.1:5000/app");
-    }
 
     #[test]
     fn an_image_is_found_by_name_or_id() {

@@ -1,9 +1,9 @@
 //! Options of `docker ps`.
 
-use crate::images::familiar;
 use crate::local::choose;
 use crate::{ClusterContainer, Error, inspect};
 use model::PortSpan;
+use model::familiar;
 use model::{LocalContainer, LocalState, Timestamp};
 use spec::{Filters, Names};
 

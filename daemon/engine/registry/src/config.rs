@@ -1,7 +1,7 @@
 //! A board's settings of registries, and the places that are asked for an image: a mirror, then the registry of its name.
 
+use crate::hosts::{host_of, is_loopback};
 use crate::proxy::Proxy;
-use crate::reference::{host_of, is_loopback};
 use crate::{Reference, registry_of};
 use futures::FutureExt as _;
 use ipnet::IpNet;

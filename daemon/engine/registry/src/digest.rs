@@ -15,9 +15,3 @@ pub fn text_of(digest: &ring::digest::Digest) -> String {
     }
     text
 }
-
-/// True of `sha256:` and 64 hexadecimal digits.
-pub fn is_digest(text: &str) -> bool {
-    let hex = text.strip_prefix("sha256:").unwrap_or_default();
-    hex.len() == 64 && hex.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
-}

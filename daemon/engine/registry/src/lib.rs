@@ -20,10 +20,10 @@ mod credentials;
 pub mod digest;
 mod endpoints;
 mod errors;
+mod hosts;
 mod locations;
 mod pauses;
 mod proxy;
-mod reference;
 mod response;
 mod silences;
 #[cfg(any(test, feature = "testing"))]
@@ -35,17 +35,18 @@ mod upload;
 
 pub use config::{Authority, Config};
 pub use credentials::Credentials;
+pub use hosts::{is_on_this_board, registry_of};
 pub use proxy::Proxy;
-pub use reference::{Reference, registry_of};
 
 use authorizer::{Authorizer, Request};
 use bytes::Bytes;
 use config::Place;
-use digest::{digest_of, is_digest};
+use digest::digest_of;
 use endpoints::Endpoints;
 use errors::Access;
 use exec::Error;
 use futures::FutureExt as _;
+use model::{Reference, is_digest};
 use pauses::Pauses;
 use reqwest::header::{
     ACCEPT as ACCEPT_HEADER, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, RANGE, RETRY_AFTER,

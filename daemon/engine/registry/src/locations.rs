@@ -1,7 +1,7 @@
 //! URLs returned by a registry, for redirects, uploads and tokens. Behind a reverse proxy, a registry often does not know its own
 //! scheme, port or host, so URLs that refer to the registry itself are rebased onto the requested origin.
 
-use super::reference::is_loopback;
+use super::hosts::is_loopback;
 use super::response::{header, unreachable};
 use exec::Error;
 use reqwest::header::{AUTHORIZATION, LOCATION};

@@ -1,6 +1,6 @@
 //! The HTTP proxy for registries, and the hosts that bypass it. Pure.
 
-use crate::reference::{host_of, is_loopback};
+use crate::hosts::{host_of, is_loopback};
 use ipnet::IpNet;
 use model::Hidden;
 use reqwest::Url;

@@ -11,7 +11,6 @@ use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
-use containers::images::{familiar, repository};
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
 use model::{Event, Timestamp};
 use others::RemoteEvents;
@@ -161,7 +160,8 @@ fn is_of_image(event: &Event, wanted: &str) -> bool {
     let attribute = if event.kind == "image" { "name" } else { "image" };
     let name = event.attributes.get(attribute).map_or("", String::as_str);
     let tagged = name.split('@').next().unwrap_or_default();
-    [event.id.as_str(), name, tagged, repository(&familiar(name))].contains(&wanted)
+    let repository = model::Reference::lenient(name).familiar_name();
+    [event.id.as_str(), name, tagged, repository.as_str()].contains(&wanted)
 }
 
 fn render(ScopedEvent { event, scope }: &ScopedEvent) -> Bytes {

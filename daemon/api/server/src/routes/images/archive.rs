@@ -2,20 +2,19 @@
 
 use super::cluster::{ClusterImages, Found};
 use super::list::meant;
-use super::platforms;
+use super::{platforms, repository};
 use crate::Error;
-use crate::forwarded::Forwarded;
 use crate::http::body::{incoming, stream};
 use crate::http::json_lines::{error_line, line, lines};
 use crate::http::{HttpError, Query};
+use crate::peers::Forwarded;
 use crate::routes::compressed::decompressed;
 use crate::state::ApiState;
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
-use containers::images::{familiar, repository};
-use model::LocalImage;
+use model::{LocalImage, Reference, familiar};
 use serde_json::json;
 
 /// Most names of one request.
@@ -81,10 +80,9 @@ fn add(wanted: &mut Vec<(String, Vec<String>)>, id: String, tag: Option<String>)
 /// The names that one stands for: all of its repository if it has no tag. An id stands for itself.
 fn with_tags(all: &[LocalImage], name: &str) -> Vec<String> {
     let mut names = Vec::new();
-    if repository(name) == name {
-        let full = familiar(name);
+    if Reference::lenient(name).is_bare() {
         let tags = all.iter().flat_map(|image| &image.tags);
-        names.extend(tags.filter(|tag| repository(tag) == repository(&full)).cloned());
+        names.extend(tags.filter(|tag| repository(tag) == repository(name)).cloned());
     }
     if names.is_empty() {
         names.push(name.to_owned());

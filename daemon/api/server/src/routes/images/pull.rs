@@ -12,8 +12,7 @@ use crate::state::ApiState;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use containers::images::{familiar, repository};
-use model::{AccessRole, Platform, Timestamp, split_registry};
+use model::{AccessRole, Platform, Reference, Timestamp, familiar};
 use serde_json::json;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -52,29 +51,21 @@ fn may_import(client: &Client) -> Result<(), Error> {
 }
 
 async fn pull(state: ApiState, name: &str, query: &Query, headers: &HeaderMap) -> Result<Response, Error> {
-    let tag = query.text("tag").unwrap_or_default();
-    let full = match tag {
-        "" if familiar(name).ends_with(":latest") && !name.ends_with(":latest") => {
-            // Docker pulls all tags then; the docker command always says one.
-            format!("{name}:latest")
-        }
-        "" => name.to_owned(),
-        // As with Docker, it replaces a tag or a digest in the name.
-        digest if digest.starts_with("sha256:") => format!("{}@{digest}", repository(name)),
-        tag => format!("{}:{tag}", repository(name)),
-    };
+    let mut wanted = Reference::lenient(name);
+    // As with Docker, the parameter replaces a tag or a digest in the name. Without any, Docker would pull all tags; its CLI always sends one.
+    match query.text("tag").unwrap_or_default() {
+        "" => {}
+        digest if digest.starts_with("sha256:") => wanted.digest = Some(digest.to_owned()),
+        tag => (wanted.tag, wanted.digest) = (Some(tag.to_owned()), None),
+    }
+    let full = wanted.familiar();
     let (platform, auth) = (platform(query)?, registry_auth(headers));
-    let shown = familiar(&full);
     // Docker, too, says that there is no such image before anything else.
     let (digest, mut pulling) = state.runtime.pull(&full, platform, auth).await?;
     let (out, pieces) = mpsc::channel(8);
     tokio::spawn(async move {
-        let version = full.rsplit_once('@').map_or_else(
-            || shown.rsplit_once(':').map_or("latest", |(_, tag)| tag).to_owned(),
-            |(_, digest)| digest.to_owned(),
-        );
+        let (path, version) = (&wanted.repository, wanted.version());
         let status = |status: String| Ok(line(&json!({ "status": status })));
-        let (_, path) = split_registry(repository(&full));
         let begin = json!({ "status": format!("Pulling from {path}"), "id": version });
         let _ = out.send(Ok(line(&begin))).await;
         let mut looks = tokio::time::interval(CHECK_INTERVAL);
@@ -100,7 +91,7 @@ async fn pull(state: ApiState, name: &str, query: &Query, headers: &HeaderMap) -
                     "Image is up to date for"
                 };
                 let _ = out.send(status(format!("Digest: {digest}"))).await;
-                let _ = out.send(status(format!("Status: {what} {shown}"))).await;
+                let _ = out.send(status(format!("Status: {what} {full}"))).await;
             }
             Err(error) => drop(out.send(Ok(error_line(&error))).await),
         }

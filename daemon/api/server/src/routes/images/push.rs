@@ -1,7 +1,7 @@
 //! `POST /images/{name}/push`: `docker push`, of an image that any board has.
 
 use super::cluster::{ClusterImages, Found};
-use super::{platforms, short};
+use super::{platforms, repository, short};
 use crate::Error;
 use crate::backend::RegistryAuth;
 use crate::http::Query;
@@ -11,9 +11,8 @@ use crate::state::ApiState;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
-use containers::images::{familiar, repository};
 use futures::StreamExt as _;
-use model::{LayerPush, Platform, PushStep, PushedImage, split_registry};
+use model::{LayerPush, Platform, PushStep, PushedImage, Reference, familiar};
 use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -39,10 +38,10 @@ pub(super) fn push(
     headers: &HeaderMap,
     forwarded: bool,
 ) -> Result<Response, Error> {
-    let repo = repository(name).to_owned();
+    let repo = Reference::lenient(name);
     let wanted = match query.text("tag") {
-        Some(tag) => Some(format!("{repo}:{tag}")),
-        None => Some(name.to_owned()).filter(|name| *name != repo),
+        Some(tag) => Some(format!("{}:{tag}", repo.familiar_name())),
+        None => (!repo.is_bare()).then(|| name.to_owned()),
     };
     let (out, pieces) = mpsc::channel(LINES);
     let push = Push {
@@ -65,13 +64,14 @@ pub(super) fn push(
 }
 
 impl Push {
-    async fn run(&self, repo: &str, wanted: Option<String>) -> Result<(), Error> {
-        let (registry, path) = split_registry(repo);
-        let refers = format!("The push refers to repository [{registry}/{path}]");
+    async fn run(&self, repo: &Reference, wanted: Option<String>) -> Result<(), Error> {
+        let refers = format!(
+            "The push refers to repository [{}/{}]",
+            repo.registry, repo.repository
+        );
         self.say(&json!({ "status": refers })).await?;
         let images = ClusterImages::read(&self.state, self.forwarded).await?;
-        let short = familiar(repo);
-        let short = repository(&short);
+        let short = repo.familiar_name();
         let tags = images.list().into_iter().flat_map(|image| image.tags);
         let mut tags: Vec<String> = tags.filter(|tag| repository(tag) == short).collect();
         if tags.is_empty() {
@@ -139,8 +139,8 @@ fn shown(step: &PushStep, name: &str) -> Vec<Value> {
             vec![json!({ "status": status, "progressDetail": detail, "id": short(layer) })]
         }
         PushStep::Done(PushedImage { manifest, instead_of }) => {
-            let name = familiar(name);
-            let tag = name.rsplit_once(':').map_or("latest", |(_, tag)| tag);
+            let name = Reference::lenient(name);
+            let tag = name.version();
             let (digest, size) = (&manifest.digest, manifest.size);
             let mut all = vec![
                 json!({ "status": format!("{tag}: digest: {digest} size: {size}") }),

@@ -1,16 +1,16 @@
 //! Image names, in Docker's normal form: `nginx` is `docker.io/library/nginx:latest`.
 
-use crate::digest::is_digest;
-use model::{DEFAULT_REGISTRY, split_registry};
 use std::fmt;
-use std::net::IpAddr;
 
-/// An image's name, complete.
+/// The registry of names that have none.
+pub const DEFAULT_REGISTRY: &str = "docker.io";
+
+/// An image name, with Docker's defaults for registry and repository.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Reference {
     /// Host and port of the registry.
     pub registry: String,
-    /// Path in it.
+    /// Path in the registry.
     pub repository: String,
     /// Tag, if named.
     pub tag: Option<String>,
@@ -19,46 +19,55 @@ pub struct Reference {
 }
 
 impl Reference {
-    /// Reads a name.
+    /// Parses and validates a name.
     ///
     /// # Errors
-    /// The text says what is wrong with it.
+    /// A message that says what is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let invalid = |why: &str| format!("invalid image name \"{text}\": {why}");
+        let name = Self::lenient(text);
+        let is_tag = |tag: &str| {
+            let fits = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+            (1..=128).contains(&tag.len()) && tag.chars().all(fits) && !tag.starts_with(['.', '-'])
+        };
+        let is_component = |part: &str| {
+            let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c);
+            !part.is_empty() && part.chars().all(fits) && !part.starts_with(['.', '-', '_'])
+        };
+        let rule = if !name.digest.as_deref().is_none_or(is_digest) {
+            "a digest is sha256: and 64 hexadecimal digits"
+        } else if !name.tag.as_deref().is_none_or(is_tag) {
+            "a tag has up to 128 letters, digits, '.', '_' and '-'"
+        } else if name.repository.len() > 255 || !name.repository.split('/').all(is_component) {
+            "a repository has lower-case letters, digits, '.', '_', '-' and '/'"
+        } else {
+            return Ok(name);
+        };
+        Err(format!("invalid image name \"{text}\": {rule}"))
+    }
+
+    /// Splits a name without validating it, for lookups: there an invalid name matches nothing.
+    pub fn lenient(text: &str) -> Self {
         let (rest, digest) = match text.split_once('@') {
             Some((rest, digest)) => (rest, Some(digest)),
             None => (text, None),
         };
-        if digest.is_some_and(|digest| !is_digest(digest)) {
-            return Err(invalid("a digest is sha256: and 64 hexadecimal digits"));
-        }
         let (path, tag) = match rest.rsplit_once(':') {
             // A colon before a slash belongs to a port.
             Some((path, tag)) if !tag.contains('/') => (path, Some(tag)),
             _ => (rest, None),
         };
-        if let Some(tag) = tag {
-            let fits = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-            if tag.is_empty() || tag.len() > 128 || !tag.chars().all(fits) || tag.starts_with(['.', '-']) {
-                return Err(invalid("a tag has up to 128 letters, digits, '.', '_' and '-'"));
-            }
-        }
         let (registry, repository) = split_registry(path);
-        let part = |part: &str| {
-            let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c);
-            !part.is_empty() && part.chars().all(fits) && !part.starts_with(['.', '-', '_'])
-        };
-        if repository.len() > 255 || !repository.split('/').all(part) {
-            return Err(invalid(
-                "a repository has lower-case letters, digits, '.', '_', '-' and '/'",
-            ));
-        }
-        Ok(Self {
+        Self {
             registry: registry.to_owned(),
             repository,
             tag: tag.map(str::to_owned),
             digest: digest.map(str::to_owned),
-        })
+        }
+    }
+
+    /// True if the name has neither a tag nor a digest.
+    pub fn is_bare(&self) -> bool {
+        self.tag.is_none() && self.digest.is_none()
     }
 
     /// The version that a registry is asked for: the digest, or the tag.
@@ -66,7 +75,7 @@ impl Reference {
         self.digest.as_deref().or(self.tag.as_deref()).unwrap_or("latest")
     }
 
-    /// The same, by a digest.
+    /// This name, pinned to a digest.
     pub fn at(&self, digest: &str) -> Self {
         Self {
             digest: Some(digest.to_owned()),
@@ -74,12 +83,7 @@ impl Reference {
         }
     }
 
-    /// True if its registry is one of this very board, which others don't find by that name.
-    pub fn is_of_this_board(&self) -> bool {
-        is_loopback(host_of(&self.registry))
-    }
-
-    /// Its repository as people write it: `nginx` for `docker.io/library/nginx`.
+    /// The short form of the repository: `nginx` for `docker.io/library/nginx`.
     pub fn familiar_name(&self) -> String {
         if self.registry != DEFAULT_REGISTRY {
             return format!("{}/{}", self.registry, self.repository);
@@ -89,7 +93,7 @@ impl Reference {
         short.unwrap_or(&self.repository).to_owned()
     }
 
-    /// As people write it: `nginx:1.10` for `docker.io/library/nginx:1.10`.
+    /// The short form: `nginx:1.10` for `docker.io/library/nginx:1.10`.
     pub fn familiar(&self) -> String {
         let name = self.familiar_name();
         match (&self.tag, &self.digest) {
@@ -100,24 +104,34 @@ impl Reference {
     }
 }
 
-/// The registry that an address names: clients file credentials by `https://r.lan:5000/v1/` as well as by `r.lan:5000`.
-pub fn registry_of(address: &str) -> &str {
-    let place = address.split_once("://").map_or(address, |(_, place)| place);
-    place.split('/').next().unwrap_or_default()
-}
-
-/// A registry's host without its port; an IPv6 address without its brackets.
-pub(crate) fn host_of(registry: &str) -> &str {
-    match registry.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-        Some((address, _)) => address,
-        None => registry.rsplit_once(':').map_or(registry, |(host, _)| host),
+/// Splits an image's name, without its tag and its digest, into its registry and its path there, as Docker completes them: `nginx` is
+/// `library/nginx` of `docker.io`.
+pub fn split_registry(name: &str) -> (&str, String) {
+    let (registry, path) = match name.split_once('/') {
+        Some((host, path)) if is_host(host) => (host, path),
+        _ => (DEFAULT_REGISTRY, name),
+    };
+    match registry {
+        DEFAULT_REGISTRY | "index.docker.io" if path.contains('/') => (DEFAULT_REGISTRY, path.to_owned()),
+        DEFAULT_REGISTRY | "index.docker.io" => (DEFAULT_REGISTRY, format!("library/{path}")),
+        registry => (registry, path.to_owned()),
     }
 }
 
-/// True of a host that is another one on each board.
-pub(crate) fn is_loopback(host: &str) -> bool {
-    let address: Option<IpAddr> = host.parse().ok();
-    host.eq_ignore_ascii_case("localhost") || address.is_some_and(|address| address.is_loopback())
+/// True if a name's first component is a registry. Repositories have no capital letters.
+fn is_host(text: &str) -> bool {
+    text == "localhost" || text.contains(|letter: char| ".:".contains(letter) || letter.is_ascii_uppercase())
+}
+
+/// The short form of a name, with its tag: `nginx:latest` for `docker.io/library/nginx`.
+pub fn familiar(name: &str) -> String {
+    Reference::lenient(name).familiar()
+}
+
+/// True of `sha256:` and 64 hexadecimal digits.
+pub fn is_digest(text: &str) -> bool {
+    let hex = text.strip_prefix("sha256:").unwrap_or_default();
+    hex.len() == 64 && hex.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 impl fmt::Display for Reference {
@@ -147,6 +161,8 @@ mod tests {
             ("docker.io/nginx", "docker.io/library/nginx:latest"),
             ("localhost/app", "localhost/app:latest"),
             ("10.0.0.1:5000/app:1", "10.0.0.1:5000/app:1"),
+            ("index.docker.io/me/app", "docker.io/me/app:latest"),
+            ("NAS/a", "NAS/a:latest"),
             ("ghcr.io/a/b/c", "ghcr.io/a/b/c:latest"),
             (
                 &format!("nginx:1@{digest}"),
@@ -159,37 +175,11 @@ mod tests {
             ("docker.io/library/nginx", "nginx:latest"),
             ("library/nginx:1", "nginx:1"),
             ("library/a/b", "library/a/b:latest"),
+            ("docker.io/me/app", "me/app:latest"),
+            ("10.0.0.1:5000/app", "10.0.0.1:5000/app:latest"),
+            ("nginx:1@sha256:ab", "nginx@sha256:ab"),
         ] {
-            assert_eq!(Reference::parse(text).unwrap().familiar(), short);
-        }
-    }
-
-    #[test]
-    fn a_registry_is_found_in_its_address() {
-        for address in [
-            "r.lan:5000",
-            "r.lan:5000/v2/",
-            "http://r.lan:5000",
-            "https://r.lan:5000/v1/",
-        ] {
-            assert_eq!(registry_of(address), "r.lan:5000", "{address}");
-        }
-    }
-
-    #[test]
-    fn a_registry_on_the_board_itself_is_found_by_no_other_one() {
-        let is_own = |name: &str| Reference::parse(name).unwrap().is_of_this_board();
-        for own in [
-            "localhost/a",
-            "localhost:5000/a",
-            "127.0.0.1:5000/a",
-            "[::1]:5000/a",
-            "[::1]/a",
-        ] {
-            assert!(is_own(own), "{own}");
-        }
-        for other in ["a", "10.0.0.1:5000/a", "[fd00::1]:5000/a", "[fd00::1]/a"] {
-            assert!(!is_own(other), "{other}");
+            assert_eq!(familiar(text), short);
         }
     }
 
