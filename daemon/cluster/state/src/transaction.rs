@@ -1,8 +1,9 @@
 //! Transactions and their changes.
 
-use crate::{Format, Key, Object};
-use model::Version;
+use crate::{Format, Key, Kind, Object, Table};
+use model::{Timestamp, Version};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +57,24 @@ impl Transaction {
         self.changes
             .push(Change::Remove(object.key(), object.meta().version));
         self
+    }
+
+    /// Adds the changes that turn one table into another.
+    pub fn add_difference<K: Kind>(&mut self, old: &Table<K>, new: &Table<K>, now: Timestamp) {
+        for (id, object) in new {
+            match old.get(id) {
+                None => drop(self.create(K::clone(object))),
+                Some(before) if Arc::ptr_eq(before, object) || before == object => {}
+                Some(_) => {
+                    let mut object = K::clone(object);
+                    object.meta_mut().updated_at = now;
+                    self.update(object);
+                }
+            }
+        }
+        for (_, object) in old.iter().filter(|(id, _)| !new.contains_key(*id)) {
+            self.remove(K::clone(object));
+        }
     }
 
     /// The oldest format that holds all its changes.

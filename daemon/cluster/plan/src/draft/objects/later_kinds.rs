@@ -5,7 +5,7 @@
 
 use super::Draft;
 use crate::draft::writers::Planner;
-use model::{LocalVolume, Operation, OperationId, Timestamp};
+use model::{LocalVolume, Operation, OperationId};
 use state::{Format, Kind, Table, Transaction, View};
 use std::sync::Arc;
 
@@ -99,32 +99,14 @@ impl Draft<'_> {
     fn finish_kind<K: Kind>(&self, new: &Table<K>, stored: &mut Transaction, unstored: &mut Transaction) {
         let (in_store, in_memory) = (K::table(self.view), K::table(&self.reports.unstored));
         if self.view.manager_before(K::FORMAT).is_some() {
-            return difference::<K>(in_memory, new, self.now, unstored);
+            return unstored.add_difference::<K>(in_memory, new, self.now);
         }
-        difference::<K>(in_store, new, self.now, stored);
+        stored.add_difference::<K>(in_store, new, self.now);
         // Not before the store has them: the commit may fail.
         for (id, object) in in_memory {
             if in_store.contains_key(id) || !new.contains_key(id) {
                 unstored.remove(K::clone(object));
             }
         }
-    }
-}
-
-/// Adds the changes that turn one table into another.
-fn difference<K: Kind>(old: &Table<K>, new: &Table<K>, now: Timestamp, changes: &mut Transaction) {
-    for (id, object) in new {
-        match old.get(id) {
-            None => drop(changes.create(K::clone(object))),
-            Some(before) if Arc::ptr_eq(before, object) || before == object => {}
-            Some(_) => {
-                let mut object = K::clone(object);
-                object.meta_mut().updated_at = now;
-                changes.update(object);
-            }
-        }
-    }
-    for (_, object) in old.iter().filter(|(id, _)| !new.contains_key(*id)) {
-        changes.remove(K::clone(object));
     }
 }
