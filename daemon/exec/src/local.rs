@@ -9,10 +9,11 @@ use futures::stream::BoxStream;
 use model::errdefs::Error;
 use model::log::Source;
 use model::{
-    Event, Hidden, LocalChange, LocalContainer, LocalExec, LocalExecState, LocalImage, LocalLayers,
-    LocalPath, LocalProcesses, LocalSample, LocalUnpack, LogLine, LogOptions, Platform, PushStep, Timestamp,
-    WaitCondition,
+    Event, Hidden, ImageNames, LocalChange, LocalContainer, LocalExec, LocalExecState, LocalImage,
+    LocalLayers, LocalPath, LocalProcesses, LocalSample, LocalUnpack, LogLine, LogOptions, Platform,
+    PushStep, Timestamp, WaitCondition,
 };
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -160,9 +161,13 @@ pub trait LocalImages {
     async fn images(&self) -> Result<Vec<LocalImage>, Error>;
     /// The ids of the images that these names refer to. [`Self::images`] lacks the digests of images that users made.
     async fn image_ids(&self, names: Vec<String>) -> Result<Vec<String>, Error>;
+    /// The image names in the cluster's store; the last known ones while no leader answers.
+    async fn image_names(&self) -> Arc<ImageNames>;
+    /// Removes names from the cluster's store. Without names, this only checks that the store can be changed.
+    async fn remove_image_names(&self, names: Vec<String>) -> Result<(), Error>;
     /// Adds a name to an image.
     async fn tag(&self, image: &LocalImage, name: &str) -> Result<(), Error>;
-    /// Removes a name from an image. An unnamed image goes by its id.
+    /// Removes this board's record of a name. An unnamed image goes by its id.
     async fn untag(&self, image: &LocalImage, name: &str) -> Result<(), Error>;
     /// Checks credentials at their registry.
     async fn log_in(&self, server: &str, auth: Hidden<String>) -> Result<(), Error>;

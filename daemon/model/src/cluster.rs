@@ -76,6 +76,8 @@ pub struct ClusterKeys {
     pub next_raft_id: u64,
     /// The number of times that one manager went on alone: the quorum of a lower generation is over, whoever is still in it.
     pub generation: u64,
+    /// A random number of the last restore from a backup. Two restores of one backup have the same generation.
+    pub restore_id: Option<u64>,
     /// The replicated volumes that were removed last. A board that was off meanwhile may remove their files, and not those of volumes that
     /// its managers never knew.
     pub removed_volumes: Vec<VolumeId>,

@@ -1,26 +1,28 @@
 //! Images of a board.
 
-use crate::{Labels, Platform, Timestamp};
+use crate::{Labels, NameClaim, Platform, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An image on this board.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LocalImage {
-    /// Digest of its config.
+    /// The digest of the config.
     pub id: String,
-    /// Names with tags, as people write them.
+    /// Names with tags, in their short form.
     pub tags: Vec<String>,
-    /// Names with digests, as people write them.
+    /// Names with digests, in their short form.
     pub digests: Vec<String>,
-    /// The time at which each of the names with tags became its.
+    /// The time at which the image got each tag.
     pub tag_times: BTreeMap<String, Timestamp>,
-    /// Those of its names that users gave it, and no registry.
+    /// The names that users gave, as opposed to a registry.
     pub users_tags: BTreeSet<String>,
-    /// Its creation time.
+    /// The users' tags that the store has or had: see [`crate::ImageNames`].
+    pub marked_tags: BTreeSet<String>,
+    /// The creation time.
     pub created: Option<Timestamp>,
-    /// The time at which it last got a tag here.
+    /// The time at which the image last got a tag here.
     pub tagged: Option<Timestamp>,
-    /// Its config: JSON, as it was written.
+    /// The config's JSON, as it was written.
     pub config: Vec<u8>,
     /// Labels.
     pub labels: Labels,
@@ -40,6 +42,17 @@ impl LocalImage {
     /// Size of all layers, in bytes.
     pub fn size(&self) -> u64 {
         self.layers.iter().map(|layer| layer.size).sum()
+    }
+
+    /// The image's claim to one of its tags.
+    pub fn claim(&self, tag: &str) -> NameClaim {
+        let given_at = self.tag_times.get(tag).filter(|_| self.users_tags.contains(tag));
+        NameClaim::new(
+            &self.id,
+            given_at.copied(),
+            self.created,
+            self.marked_tags.contains(tag),
+        )
     }
 
     /// True if a registry has it, as far as its names tell.

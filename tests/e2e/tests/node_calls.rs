@@ -29,7 +29,7 @@ const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-const TABLE: [(&str, &str, &str); 22] = [
+const TABLE: [(&str, &str, &str); 23] = [
     ("Raft/Call", "+DDDRU", "-DD-RU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -51,6 +51,7 @@ const TABLE: [(&str, &str, &str); 22] = [
     ("Images/Boards", "++++RU", "----RU"),
     ("Images/Needed", "++++RU", "----RU"),
     ("Images/References", "++++RU", "----RU"),
+    ("Images/Names", "++++RU", "----RU"),
     // Last: it demotes its caller.
     ("Membership/StepOut", "++++RU", "----RU"),
 ];

@@ -34,7 +34,6 @@ struct OtherBoard {
 fn failed(who: &str, status: &Status) -> Error {
     match status.code() {
         Code::NotFound => Error::NotFound(status.message().to_owned()),
-        // One of an earlier release is no source either.
         _ => Error::Temporary(format!("{who}: {}", status.message())),
     }
 }
@@ -50,6 +49,8 @@ fn shared(reply: FindImageReply) -> Option<SharedImage> {
         platforms: platforms.filter_map(|text| Platform::read(text).ok()).collect(),
         is_local: reply.local,
         tagged: Timestamp::from_millisecond(reply.tagged_ms).unwrap_or_default(),
+        mark: Some(reply.mark).filter(|mark| !mark.is_empty()),
+        created: Timestamp::from_second(reply.created).ok(),
     };
     Some(image).filter(|image| !image.digest.is_empty())
 }
@@ -74,7 +75,7 @@ impl Backend {
         }
     }
 
-    /// Adds which boards are trusted, if the leader has an earlier release. A worker that gets no list of nodes knows only the managers.
+    /// Adds which boards are trusted, which a leader of protocol 1 does not report. A worker that gets no list of nodes knows only the managers.
     async fn with_trust(&self, mut boards: Vec<Board>) -> Vec<Board> {
         if boards.iter().all(|board| board.trusted.is_some()) {
             return boards;

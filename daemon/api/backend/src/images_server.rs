@@ -7,12 +7,13 @@ use exec::Error;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use images::{ContentRef, Route, SharedImage};
+use manager::Manager;
 use rpc::Caller;
 use rpc::proto::images_server::Images as Calls;
 use rpc::proto::{
     BoardsCall, BoardsReply, Content, ContentPiece, FindImageCall, FindImageReply, HasContentCall,
-    HasContentReply, NeededImagesCall, NeededImagesReply, ReadContentCall, ReferencesCall, ReferencesReply,
-    TurnCall, TurnReply,
+    HasContentReply, ImageNamesCall, ImageNamesReply, NeededImagesCall, NeededImagesReply, ReadContentCall,
+    ReferencesCall, ReferencesReply, TurnCall, TurnReply,
 };
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -26,6 +27,13 @@ const MAX_DIGEST: usize = 128;
 
 /// Answers calls about images.
 pub struct ImagesService(pub Arc<Backend>);
+
+impl ImagesService {
+    fn manager(&self) -> Result<Manager, Status> {
+        let manager = self.0.node.manager.borrow().clone();
+        manager.ok_or_else(|| Status::unavailable("this node is not a manager"))
+    }
+}
 
 fn failed(error: &Error) -> Status {
     match error {
@@ -44,6 +52,8 @@ fn found(image: SharedImage) -> FindImageReply {
         platforms: image.platforms.iter().map(ToString::to_string).collect(),
         local: image.is_local,
         tagged_ms: image.tagged.as_millisecond(),
+        mark: image.mark.unwrap_or_default(),
+        created: image.created.unwrap_or_default().as_second(),
     }
 }
 
@@ -128,8 +138,7 @@ impl Calls for ImagesService {
 
     async fn boards(&self, request: Request<BoardsCall>) -> Result<Response<BoardsReply>, Status> {
         Caller::member(&request)?;
-        let manager = self.0.node.manager.borrow().clone();
-        let manager = manager.ok_or_else(|| Status::unavailable("this node is not a manager"))?;
+        let manager = self.manager()?;
         Ok(Response::new(BoardsReply {
             boards: boards_of(&manager),
         }))
@@ -140,8 +149,7 @@ impl Calls for ImagesService {
         request: Request<ReferencesCall>,
     ) -> Result<Response<ReferencesReply>, Status> {
         Caller::member(&request)?;
-        let manager = self.0.node.manager.borrow().clone();
-        let manager = manager.ok_or_else(|| Status::unavailable("this node is not a manager"))?;
+        let manager = self.manager()?;
         let references = super::references::of_leader(&manager).await;
         let references = references.map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(Response::new(ReferencesReply {
@@ -150,13 +158,25 @@ impl Calls for ImagesService {
         }))
     }
 
+    async fn names(&self, request: Request<ImageNamesCall>) -> Result<Response<ImageNamesReply>, Status> {
+        let node = Caller::member(&request)?.node_id.as_str().into();
+        let manager = self.manager()?;
+        let change = Some(request.into_inner().change).filter(|change| !change.is_empty());
+        let change = change.map(|change| serde_json::from_slice(&change)).transpose();
+        let change = change.map_err(|error| Status::invalid_argument(error.to_string()))?;
+        let names = Box::pin(super::image_names::answer(&manager, node, change)).await;
+        Ok(Response::new(ImageNamesReply {
+            names: names.as_ref().map(rpc::encode).unwrap_or_default(),
+            refusal: names.as_ref().err().map(Into::into),
+        }))
+    }
+
     async fn needed(
         &self,
         request: Request<NeededImagesCall>,
     ) -> Result<Response<NeededImagesReply>, Status> {
         let caller = Caller::member(&request)?;
-        let manager = self.0.node.manager.borrow().clone();
-        let manager = manager.ok_or_else(|| Status::unavailable("this node is not a manager"))?;
+        let manager = self.manager()?;
         Ok(Response::new(needed_by(
             &manager,
             &caller.node_id.as_str().into(),

@@ -8,6 +8,7 @@ mod cluster_store;
 mod conditions;
 mod facts;
 mod hardware;
+mod image_names;
 mod images_client;
 mod images_server;
 mod leader;
@@ -71,8 +72,6 @@ pub struct Backend {
     image_cleanup: u8,
     /// Steps of operations that this board performs.
     steps: operations::Steps,
-    /// Images that users removed lately.
-    removed_images: server::RemovedImages,
     /// When the LED stops blinking to identify this board.
     blinking: watch::Sender<Option<Instant>>,
 }
@@ -96,13 +95,13 @@ impl Backend {
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
             steps: operations::Steps::default(),
-            removed_images: server::RemovedImages::open(&config.node.state_dir),
             blinking: watch::Sender::default(),
         });
         backups::remove_left_copy(&config.node.state_dir).await;
         backups::resume_left_paused(backend.runtime.clone()).await;
-        let neighbours = ClusterImages(Arc::downgrade(&backend));
-        backend.runtime.images().set_neighbours(Arc::new(neighbours));
+        let neighbours = Arc::new(ClusterImages(Arc::downgrade(&backend)));
+        backend.runtime.images().set_name_store(neighbours.clone());
+        backend.runtime.images().set_neighbours(neighbours);
         backend
     }
 
@@ -133,16 +132,8 @@ impl server::Backend for Backend {
         facts
     }
 
-    async fn note_removed_image(&self, image: server::backend::RemovedImage) {
-        self.removed_images.note(image).await;
-    }
-
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         self.references_of_services().await
-    }
-
-    async fn removed_images(&self) -> Vec<server::backend::RemovedImage> {
-        self.removed_images.all()
     }
 
     async fn board(&self) -> model::BoardReport {

@@ -12,7 +12,7 @@ impl Backend {
     /// Names of the images that this board is to have before a service with a replicated volume comes here.
     ///
     /// # Errors
-    /// If no manager can be asked, or the one that is asked is of an earlier release.
+    /// If no manager answers.
     pub(crate) async fn needed_images(&self) -> Result<NeededImagesReply, Error> {
         let manager = self.node.manager.borrow().clone();
         if let Some(manager) = manager {

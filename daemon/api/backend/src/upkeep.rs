@@ -37,6 +37,9 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
     tasks.spawn_optional("moved volumes", moved);
     let leftovers = leftover_volumes::follow(backend.clone(), shutdown.clone());
     tasks.spawn_optional("volumes of removed tasks", leftovers);
-    let removed = server::follow_removed_images(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("removed images", removed);
+    let names = crate::image_names::follow(backend.clone());
+    tasks.spawn_optional(
+        "image names",
+        shutdown.clone().run_until_cancelled_owned(names).map(drop),
+    );
 }

@@ -1,10 +1,12 @@
 //! Boards, as the cluster's containers need them.
 
 use crate::Error;
-use crate::images::familiar;
 use crate::volumes::NewVolume;
 use async_trait::async_trait;
-use model::{ContainerImage, Hidden, LocalImage, LocalMount, LocalState, Node, Platform, Timestamp, Volume};
+use model::{
+    ContainerImage, Hidden, LocalImage, LocalMount, LocalState, NameClaim, Node, Platform, Timestamp, Volume,
+    familiar,
+};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -32,8 +34,10 @@ pub struct BoardImage {
     pub platforms: Vec<Platform>,
     /// Ports that its config exposes: `80/tcp`.
     pub exposed: Vec<String>,
-    /// The time at which it got the name that it was found by; none of an id or a digest, and from boards of earlier releases.
+    /// The time at which it got the tag that it was found by. Nodes of protocol 1 send and read this in place of a claim.
     pub tagged: Option<Timestamp>,
+    /// Its claim to that tag.
+    pub claim: Option<NameClaim>,
 }
 
 impl BoardImage {
@@ -48,7 +52,13 @@ impl BoardImage {
             platforms: image.platforms.clone(),
             exposed: exposed_ports(&image.config),
             tagged: image.tag_times.get(&familiar(wanted)).copied(),
+            claim: Some(image.claim(&familiar(wanted))),
         }
+    }
+
+    pub(crate) fn claim(&self) -> NameClaim {
+        let by_time = || NameClaim::new(&self.image.id, self.tagged, None, false);
+        self.claim.clone().unwrap_or_else(by_time)
     }
 }
 

@@ -34,7 +34,7 @@ pub use own_client::is_own_client;
 pub use peers::Place;
 pub use registry_auth::registry_auth;
 pub use routes::backups::BACKUP_WORK;
-pub use routes::images::{RemovedImages, follow_removed_images, images_of};
+pub use routes::images::images_of;
 pub use routes::operations::OPERATIONS;
 pub use routes::version::{API_VERSION, MIN_API_VERSION};
 pub use routes::{answer, for_client, refusal, router, router_with};

@@ -1,7 +1,8 @@
 //! Images of services that no registry has confirmed.
 //!
-//! The docker command asks `GET /distribution` for a digest, and sends it with the service. It prints nothing of the first answer, but the
-//! warnings of the second. So the board that was asked remembers its [`Fallback`], and passes it to the leader with the service.
+//! The docker command asks `GET /distribution` for a digest, and sends that digest with the service. It prints only the warnings of the second
+//! response, and the service alone does not show whether a registry was asked. So the board remembers its [`Fallback`] between the two
+//! requests, and passes it to the leader with the service.
 
 use crate::backend::Fallback;
 use crate::http::{HttpError, body};

@@ -267,6 +267,10 @@ impl Session<'_> {
                 let names = all.names.into_iter().collect();
                 self.session_state.send_modify(|state| state.volume_names = names);
             }
+            from_leader::Message::ImageNamesChanged(_) => {
+                self.session_state
+                    .send_modify(|state| state.image_name_changes += 1);
+            }
             from_leader::Message::Trust(trust) => {
                 self.session_state.send_modify(|state| state.trust = Some(trust))
             }

@@ -18,6 +18,8 @@ pub struct SessionState {
     pub managers: Vec<proto::Manager>,
     /// Names of all replicated volumes; empty without a session.
     pub volume_names: BTreeSet<String>,
+    /// Counts how often leaders have told the node to read the image names.
+    pub image_name_changes: u64,
     /// True while there is a session.
     pub connected: bool,
     /// When the last session ended, or the first attempt at one failed.

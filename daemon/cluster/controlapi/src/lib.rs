@@ -13,6 +13,7 @@
 //! key_rotation                                               new keys after a card was lost
 //! founding, single_node                                      the first transaction of a cluster; docker swarm init and leave
 //! conditions                                                 what is wrong with boards, services, volumes and backups
+//! image_names                                                names that users give to images
 //! node_images                                                images that a node keeps for its services
 //! adoption                                                   containers and networks that a board has and the store has not
 //! validate, container_spec, subnets, size_limits             checks that several of them share
@@ -27,6 +28,7 @@ pub mod conditions;
 pub mod container_spec;
 pub mod events;
 pub mod founding;
+pub mod image_names;
 pub mod key_rotation;
 pub mod local_volumes;
 mod mounts;

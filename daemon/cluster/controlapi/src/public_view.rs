@@ -3,11 +3,11 @@
 //! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
 //! return secrets, and are for administrators' routes. No other method does.
 
-use crate::{ClusterView, access, conditions, key_rotation};
+use crate::{ClusterView, access, conditions, image_names, key_rotation};
 use model::errdefs::Error;
 use model::{
-    Cluster, Config, Grant, JoinTokens, KeyStatus, Network, Node, Operation, ReplicatedVolume, Secret,
-    Service, Task, backup_secret,
+    Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, Operation, ReplicatedVolume,
+    Secret, Service, Task, backup_secret,
 };
 use std::sync::Arc;
 
@@ -90,6 +90,11 @@ impl PublicView {
     /// All operations with their progress, oldest first.
     pub fn operations(&self) -> Vec<Operation> {
         self.0.operations()
+    }
+
+    /// The image names that users gave.
+    pub fn image_names(&self) -> ImageNames {
+        image_names::stored(&self.0.view)
     }
 
     /// The client certificates that have not expired.

@@ -8,14 +8,14 @@ use crate::key_rotation::Keys;
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
 use crate::{
-    access, cluster, key_rotation, local_volumes, networks, nodes, operations, releases, services,
-    standalone, volumes,
+    access, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations, releases,
+    services, standalone, volumes,
 };
 use model::errdefs::Error;
 use model::{
-    ClusterSpec, Config, ConfigSpec, NetworkAttachmentConfig, NetworkId, NetworkSpec, NodeId, NodeSpec,
-    OperationId, OperationSpec, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId, StandaloneChange,
-    Timestamp, Version, VolumeId,
+    ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec, NodeId,
+    NodeSpec, OperationId, OperationSpec, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId,
+    StandaloneChange, Timestamp, Version, VolumeId,
 };
 use plan::Reports;
 use rand::Rng;
@@ -89,6 +89,8 @@ pub enum Request {
     UseCopy(String, NodeId),
     /// Lets the tasks of a local volume or folder start without its lost copies.
     StartEmpty(String),
+    /// Changes image names for a node.
+    ImageNames(NodeId, NameChange),
 }
 
 /// A change to a standalone container.
@@ -170,6 +172,7 @@ impl Request {
             Self::CancelOperation(id) => operations::cancel(view, reports, &id, now),
             Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
+            Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
         }?;
         if commit_mode != CommitMode::MayStayUnstored {
             releases::check(view, &transaction)?;
@@ -187,7 +190,8 @@ impl Request {
             | Self::CreateNetwork(..)
             | Self::Secret(_, Edit::Create(_))
             | Self::Config(_, Edit::Create(_))
-            | Self::CreateVolume(..) => CommitMode::Claimed,
+            | Self::CreateVolume(..)
+            | Self::ImageNames(..) => CommitMode::Claimed,
             Self::CreateOperation(..)
             | Self::CancelOperation(_)
             | Self::UseCopy(..)

@@ -36,6 +36,10 @@ pub fn force_new_cluster(view: &View, me: &NodeId, address: SocketAddr) -> Optio
     for volume in view.volumes() {
         transaction.update(volume.fork());
     }
+    // This copy of the store may be out of date, and a backup has no layers. Boards offer the names of the images that they still have.
+    for name in view.image_names() {
+        transaction.remove((**name).clone());
+    }
     let member = Member {
         id,
         node: me.clone(),
@@ -76,6 +80,7 @@ mod tests {
             generation: 4,
             ..ReplicatedVolume::default()
         });
+        first.create(model::ImageName::default());
         let view = View::default().apply(1, &first).unwrap();
         let address = "10.0.0.2:2377".parse().unwrap();
         let (member, transaction) = force_new_cluster(&view, &"b".into(), address).unwrap();
@@ -96,6 +101,7 @@ mod tests {
         assert_eq!((keys.next_raft_id, keys.generation), (4, 1));
         let volume = after.volume(&"v".into()).unwrap();
         assert!(volume.forked == Some(4) && volume.generation > 5);
+        assert_eq!(after.image_names().count(), 0);
         assert!(force_new_cluster(&View::default(), &"b".into(), address).is_none());
         assert!(force_new_cluster(&view, &"stranger".into(), address).is_none());
     }

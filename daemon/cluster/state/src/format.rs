@@ -19,15 +19,18 @@ pub enum Format {
     PortRanges = 5,
     /// Adds join keys that were replaced. An earlier release would forget them, and go on using the key that it has from its card.
     ReplacedKeys = 6,
+    /// Adds image names.
+    ImageNames = 7,
 }
 
 impl Format {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
         Self::PortRanges,
         Self::ReplacedKeys,
+        Self::ImageNames,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -47,7 +50,7 @@ impl Format {
         let since = match self {
             Self::First => return true,
             Self::ReplicatedVolumes => Protocol::V1,
-            Self::Operations | Self::PortRanges | Self::ReplacedKeys => Protocol::V2,
+            Self::Operations | Self::PortRanges | Self::ReplacedKeys | Self::ImageNames => Protocol::V2,
         };
         node.protocol() >= since && !node.description.is_on_trial()
     }
@@ -87,15 +90,13 @@ impl View {
 
     /// A manager that keeps the store from taking objects of this format; none if the store can take them.
     pub fn manager_before(&self, format: Format) -> Option<&Arc<Node>> {
-        // A node that can't read such a store never gets it.
-        if self.format() >= format {
-            return None;
-        }
         let is_manager = |node: &&Arc<Node>| {
             let roles = [node.spec.role, node.membership.role];
             roles.contains(&NodeRole::Manager) || node.membership.raft_id.is_some()
         };
         let mut managers = self.nodes().filter(is_manager);
-        managers.find(|node| !format.is_read_by(node))
+        let manager = managers.find(|node| !format.is_read_by(node));
+        // A node that can't read such a store never gets it.
+        manager.filter(|_| self.format() < format)
     }
 }

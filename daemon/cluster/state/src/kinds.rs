@@ -6,8 +6,9 @@ use crate::format::Format;
 use crate::stream::TableSeed;
 use imbl::OrdMap;
 use model::{
-    Cluster, Config, ConfigId, LocalVolume, Meta, Network, NetworkId, Node, NodeId, Operation, OperationId,
-    ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version, VolumeId,
+    Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node, NodeId,
+    Operation, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version,
+    VolumeId,
 };
 use serde::de::{IgnoredAny, MapAccess};
 use serde::{Deserialize, Serialize};
@@ -73,6 +74,7 @@ macro_rules! kinds {
                 type Id = $id;
                 const FORMAT: Format = Format::$format;
 
+                #[allow(clippy::misnamed_getters, reason = "the table names the field that is the key")]
                 fn id(&self) -> &$id {
                     &self.$key
                 }
@@ -268,4 +270,6 @@ kinds! {
     Volume(ReplicatedVolume): id: VolumeId as VolumeId, volume, volumes, "volume", ReplicatedVolumes, named by spec.name;
     LocalVolume(LocalVolume): name: String as str, local_volume, local_volumes, "local volume", Operations;
     Operation(Operation): id: OperationId as OperationId, operation, operations, "operation", Operations;
+    ImageName(ImageName): name: String as str, image_name, image_names, "image name", ImageNames;
+    ImageRemoval(ImageRemoval): key: String as str, image_removal, image_removals, "removal of an image name", ImageNames;
 }

@@ -4,7 +4,7 @@ use crate::config::ImageConfig;
 use crate::layers::top_of;
 use crate::manifest::parse;
 use crate::records::{
-    self, DIGEST_LABEL, LOCAL_LABEL, PLATFORM_LABEL, PLATFORMS_LABEL, PUSHED_LABEL, TAGGED_LABEL,
+    self, DIGEST_LABEL, LOCAL_LABEL, MARK_LABEL, PLATFORM_LABEL, PLATFORMS_LABEL, PUSHED_LABEL, TAGGED_LABEL,
     USERS_IMAGE_LABEL,
 };
 use crate::{Image, Images, Reference, content};
@@ -143,7 +143,13 @@ impl Images {
         let is_users =
             name.digest.is_some() && records::is_users(record) && !records::was_pushed_as(record, digest);
         record.name = name.to_string();
-        for label in [LOCAL_LABEL, USERS_IMAGE_LABEL, TAGGED_LABEL, PUSHED_LABEL] {
+        for label in [
+            LOCAL_LABEL,
+            MARK_LABEL,
+            USERS_IMAGE_LABEL,
+            TAGGED_LABEL,
+            PUSHED_LABEL,
+        ] {
             record.labels.remove(label);
         }
         if is_users {

@@ -1,22 +1,21 @@
-//! The image of a container that is to be made: the one that is here, or else another board's, or its registry's.
+//! The image for a new container: from this board, from another board, or from its registry.
 
 use crate::fetch::Fetch;
 use crate::find::NamedImage;
 use crate::meaning::{Meaning, TIMEOUT};
 use crate::neighbours::SharedImage;
 use crate::platform::rank;
-use crate::records::{self, PLATFORM_LABEL};
+use crate::records::{self, LOCAL_LABEL, PLATFORM_LABEL};
 use crate::{Credentials, Image, Images, Reference};
 use exec::Error;
-use model::{ContainerImage, Platform};
-use registry::{Registry, digest::is_digest};
+use model::{ContainerImage, Platform, is_digest};
+use registry::Registry;
 
 impl Images {
     /// The image of a service's task, pulled unless it is here.
     ///
-    /// A digest never means another image, and no registry knows a name that a user gave. Another tag may mean another image by now: the
-    /// registry is asked, and the image that is here is used if it can't be (Docker's way in services). An id in place of the name is known
-    /// to boards alone.
+    /// Ids, digests and users' names need no registry. For any other tag the registry is asked, and the image on this board is used if the
+    /// registry does not answer, as Docker does for services.
     ///
     /// # Errors
     /// [`Error::Fatal`] if there is no such image or it does not run here; [`Error::Temporary`] if it can't be had now.
@@ -25,18 +24,25 @@ impl Images {
         name: &str,
         credentials: impl Future<Output = Result<Option<Credentials>, Error>> + Send,
     ) -> Result<Image, Error> {
-        if is_digest(name) {
+        let reference = Reference::parse(name).map_err(Error::Fatal)?;
+        let id = match is_digest(name) {
+            true => Some(name.to_owned()),
+            false => Box::pin(self.users_image(&reference)).await?,
+        };
+        if let Some(id) = id {
             let known = ContainerImage {
-                id: name.to_owned(),
+                id,
                 repo_digest: None,
             };
             return Box::pin(self.for_standalone(name, Some(&known), None, credentials)).await;
         }
-        let reference = Reference::parse(name).map_err(Error::Fatal)?;
         let transfer = self.transfers.of(&reference.to_string());
         let _alone = transfer.lock.lock().await;
-        // One that was pulled for another platform is what people wanted, not services.
-        let found = self.find(&reference, |found| found.was_pulled_for(None)).await?;
+        // Services never use an image that was pulled for another platform, nor a user's tag that no longer counts.
+        let fits = |found: &NamedImage| {
+            found.was_pulled_for(None) && (reference.digest.is_some() || !found.is_local())
+        };
+        let found = self.find(&reference, fits).await?;
         let Some(found) = found else {
             let registry = self.registry.with(credentials.await?);
             return match self.pull_missing(&registry, &reference, None).await {
@@ -47,11 +53,8 @@ impl Images {
         if reference.digest.is_some() {
             return Ok(found.image);
         }
-        if found.is_local() {
-            return Ok(self.newest_local(&reference, found).await);
-        }
         self.registry.prepare().await;
-        // Credentials come with a manager, which may be out of reach as well.
+        // Credentials come from a manager, which may be unreachable too.
         let asked = tokio::time::timeout(TIMEOUT, async {
             let registry = self.registry.with(credentials.await?);
             let newest = registry.head_soon(&reference).await?.digest;
@@ -99,8 +102,8 @@ impl Images {
         }
     }
 
-    /// The image that boards have by a name, this one among them, copied unless it is here: for a service that may come here and runs on
-    /// another board now. No registry is asked what a tag means, as it may have a newer image than the one that runs.
+    /// Copies the cluster's image of a name, for a service that runs on another board and may fail over to this one. The registry does not
+    /// resolve the tag, because it may have a newer image than the running one.
     ///
     /// # Errors
     /// As for [`Self::for_service`]; [`Error::Temporary`] if no board that is up has an image by this tag.
@@ -114,7 +117,7 @@ impl Images {
             Error::Temporary(format!("no board that is up has the image {name}"))
         })?;
         if !self.runs_here(&known) {
-            // Its registry may have another one for this board's platform.
+            // The registry may have an image for this board's platform.
             return Box::pin(self.for_service(name, async { Ok(None) })).await;
         }
         let transfer = self.transfers.of(&reference.to_string());
@@ -129,20 +132,21 @@ impl Images {
         }
     }
 
-    /// The image that users gave a name last, on whichever board: the one that is here may be a copy of an older one. That is used if the
-    /// newest can't be had.
-    async fn newest_local(&self, name: &Reference, found: NamedImage) -> Image {
-        let newest = self.in_cluster(name).await;
-        let newest = newest
-            .filter(|newest| newest.is_local && !found.has_digest(&newest.digest) && self.runs_here(newest));
-        let Some(newest) = newest.map(Meaning::from) else {
-            return found.image;
-        };
-        let copied = self.pull_digest(&self.registry, name, &newest, None).await;
-        copied.unwrap_or_else(|error| {
-            tracing::info!(image = %name, %error, "another board has a newer image by this name: the one that is here is used");
-            found.image
-        })
+    /// The id of the image to which a user gave a tag; none if neither the store nor this board has such a tag.
+    async fn users_image(&self, name: &Reference) -> Result<Option<String>, Error> {
+        if name.digest.is_some() {
+            return Ok(None);
+        }
+        let names = self.names().await;
+        if let Some(stored) = names.names.get(&name.familiar()) {
+            return Ok(Some(stored.image.clone()));
+        }
+        let own = records::get(&self.client, &name.to_string()).await?;
+        if !own.is_some_and(|record| record.labels.contains_key(LOCAL_LABEL)) {
+            return Ok(None);
+        }
+        let known = self.in_cluster_by(&names, name).await;
+        Ok(known.filter(|known| known.is_local).map(|known| known.id))
     }
 
     fn runs_here(&self, image: &SharedImage) -> bool {
@@ -150,8 +154,8 @@ impl Images {
         platforms.any(|platform| rank(platform, &self.platform).is_some())
     }
 
-    /// The image of a new standalone container: `resolved`, what its name stood for when the container was asked for; or else what it
-    /// means here, or in its registry (Docker's way with `docker run`). No registry is asked for an image that is here.
+    /// The image of a new standalone container. `resolved` is what the leader found for the name. Without it, this board's image comes
+    /// before the registry's, as with `docker run`.
     ///
     /// # Errors
     /// As for [`Self::for_service`].
@@ -176,7 +180,7 @@ impl Images {
                     return Ok(image);
                 }
                 let Some(pinned) = &resolved.repo_digest else {
-                    return self.copy_by_id(name, &resolved.id).await;
+                    return Box::pin(self.copy_by_id(name, &resolved.id)).await;
                 };
                 let pinned = Reference::parse(pinned).map_err(Error::Fatal)?;
                 let record = self.free_name(name, &pinned).await?;
@@ -188,7 +192,7 @@ impl Images {
         }
         let transfer = self.transfers.of(&record.to_string());
         let _alone = transfer.lock.lock().await;
-        // Somebody else may have pulled it meanwhile.
+        // A concurrent request may have pulled it.
         if let Some(found) = self.find(&reference, suits).await? {
             return Ok(found.image);
         }
@@ -203,53 +207,59 @@ impl Images {
         }
     }
 
-    /// Copies an image that only boards have, by its id.
+    /// Copies an image from other boards, by its id. The copy gets `name` only if that name means this image in the cluster.
     async fn copy_by_id(&self, name: &str, id: &str) -> Result<Image, Error> {
-        let missing = || Error::Fatal(format!("No such image: {name} (no board that is up has it)"));
-        let sources = self.sources().await;
-        let mut found = sources.find(id).await;
-        let is_trusted = !found.is_empty();
-        if !is_trusted {
-            found = sources.find_untrusted(id).await;
+        let named = Reference::parse(name).map_err(Error::Fatal)?;
+        let full = named.to_string();
+        // Not the lock of the record's name: an id also names the config's transfer.
+        let transfer = self.transfers.of(&full);
+        let _alone = transfer.lock.lock().await;
+        if let Some(image) = self.find_by_id(name, id).await? {
+            return Ok(image);
         }
-        let (_, found) = found.into_iter().next().ok_or_else(missing)?;
+        let sources = self.sources().await;
+        let mut found = self.in_cluster(&named).await.filter(|found| found.id == id);
+        let is_free = found.is_some() && records::get(&self.client, &full).await?.is_none();
+        if found.is_none() {
+            found = sources.find(id).await.pop();
+        }
+        if found.is_none() {
+            found = sources.find_untrusted(id).await.pop();
+        }
+        let found = found.ok_or_else(|| {
+            Error::Fatal(format!(
+                "No such image: {name} (no board that is up has it): start the board that has it, or build or load the image again"
+            ))
+        })?;
         // By its index, this board would get the image for its own platform instead.
         let is_other = |platform: &Platform| {
             !found.is_local && *platform != Platform::default() && rank(platform, &self.platform) != Some(0)
         };
         let other = Some(found.platform.clone()).filter(is_other);
         let meaning = Meaning::from(found);
-        let named = Reference::parse(name).map_err(Error::Fatal)?;
         let mut labels = meaning.labels(&named);
         labels.extend(
             other
                 .iter()
                 .map(|other| (PLATFORM_LABEL.to_owned(), other.to_string())),
         );
-        let (full, hex) = (named.to_string(), id.trim_start_matches("sha256:"));
-        let is_id = hex.starts_with(name.trim_start_matches("sha256:"));
-        // The name would get the time that the other board states, and win on all boards by it.
-        let is_free = is_trusted && !is_id && records::get(&self.client, &full).await?.is_none();
-        // As with images that have lost their names.
-        let record = if is_free { full.as_str() } else { id };
-        // Not that of the record: an id names the config's transfer as well.
-        let transfer = self.transfers.of(&full);
-        let _alone = transfer.lock.lock().await;
         let fetch = Fetch {
             client: &self.client,
             transfers: &self.transfers,
             sources: &sources,
             registry: None,
             reference: &named.at(&meaning.digest),
-            name: record,
+            name: if is_free { full.as_str() } else { id },
             platform: other.as_ref().unwrap_or(&self.platform),
         };
         Box::pin(fetch.run_expecting(Some(id), labels)).await
     }
 
-    /// The name that an image of this digest gets: the one that people used, unless another image has that here.
+    /// The name for the record of a pulled digest: the requested name, unless a user gave that name or another image has it here.
     async fn free_name(&self, name: &str, pinned: &Reference) -> Result<Reference, Error> {
+        let names = self.names().await;
         let named = Reference::parse(name).ok();
+        let named = named.filter(|named| !names.names.contains_key(&named.familiar()));
         let same_place = |named: &Reference| {
             (&named.registry, &named.repository) == (&pinned.registry, &pinned.repository)
         };
@@ -259,7 +269,7 @@ impl Images {
         }
     }
 
-    /// Pulls an image of whose name there is none here.
+    /// Pulls an image whose name this board lacks.
     async fn pull_missing(
         &self,
         registry: &Registry,
@@ -273,7 +283,7 @@ impl Images {
         pulled.await.map_err(|error| no_such(reference, error))
     }
 
-    /// The platform that somebody asks for, if it is another one than this board's.
+    /// The requested platform, if it differs from this board's.
     pub(crate) fn other_platform(&self, wanted: Option<Platform>) -> Option<Platform> {
         wanted.filter(|wanted| {
             let same = wanted.architecture.is_none() || wanted.normal() == self.platform.normal();
@@ -282,7 +292,7 @@ impl Images {
     }
 }
 
-/// The error of a container whose image nobody has.
+/// The error for an image that neither a registry nor a board has.
 fn no_such(reference: &Reference, error: Error) -> Error {
     match error {
         Error::NotFound(_) => Error::Fatal(format!(

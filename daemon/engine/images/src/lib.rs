@@ -6,7 +6,7 @@
 //!          │                        └─ fetch ── neighbours (other boards), `registry`
 //!          ├─ share (what others ask of this board), turns
 //!          ├─ push ── registry
-//!          ├─ load, save, commit, list, tag (what users ask for)
+//!          ├─ load, save, commit, list (what users ask for) ── names (in the cluster's store)
 //!          ├─ builds (what BuildKit reads of images, and what it has built)
 //!          ├─ cleanup (what nobody needs goes when the card gets full) ── room
 //!          └─ records (names) ── layers (unpacked), content (manifests, configs) ── containerd
@@ -36,6 +36,7 @@ mod list;
 mod load;
 mod manifest;
 mod meaning;
+mod names;
 mod neighbours;
 mod pace;
 mod platform;
@@ -46,7 +47,6 @@ mod retry;
 mod room;
 mod save;
 mod share;
-mod tag;
 mod tar_split;
 mod transfers;
 mod turns;
@@ -57,11 +57,10 @@ pub use cleanup::NeededImages;
 pub use commit::parse_tag;
 pub use config::{Defaults, ImageConfig, RootFs};
 pub use distribution::{Resolved, Unconfirmed};
+pub use names::NameStore;
 pub use neighbours::{ContentRef, ContentStream, Held, Neighbour, Neighbours, Route, SharedImage, Turn};
 pub use registry::{Authority, Config, Credentials, Proxy, registry_of};
 pub use room::Space;
-
-pub(crate) use registry::Reference;
 
 use bytes::Bytes;
 use containerd::Client;
@@ -69,7 +68,7 @@ use exec::events::EventLog;
 use fsutil::threads::ThreadPool;
 use futures::stream::BoxStream;
 use list::LayerSizes;
-use model::{Event, Labels, Platform, Timestamp};
+use model::{Event, Labels, Platform, Reference, Timestamp};
 use pace::RateLimiter;
 use registry::Registry;
 use share::Takers;
@@ -103,6 +102,7 @@ pub struct Images {
     transfers: Arc<Transfers>,
     /// The cluster's other boards, once the daemon knows how to reach them.
     neighbours: Arc<OnceLock<Arc<dyn Neighbours>>>,
+    names: Arc<names::Names>,
     turns: Arc<Turns>,
     /// For layers served to other boards.
     layers_given: ThreadPool,
@@ -131,6 +131,7 @@ impl Images {
             platform,
             transfers: Arc::default(),
             neighbours: Arc::default(),
+            names: Arc::default(),
             turns: Arc::default(),
             layers_given: ThreadPool::new("layer uploads", share::LAYERS),
             layers_passed_on: ThreadPool::new("layer relays", share::LAYERS_ON_THEIR_WAY),

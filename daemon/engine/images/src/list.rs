@@ -11,7 +11,7 @@ use containerd::{SNAPSHOTTER, ignore_not_found, status_error};
 use containerd_client::services::v1::Image as Record;
 use containerd_client::services::v1::snapshots::UsageRequest;
 use exec::Error;
-use model::{Labels, LocalImage, LocalLayer, Platform, Timestamp, errdefs};
+use model::{Labels, LocalImage, LocalLayer, Platform, Timestamp, errdefs, familiar, is_digest};
 use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Mutex, PoisonError};
@@ -59,6 +59,9 @@ impl Images {
             }
             if let Some(image) = all.get_mut(&id) {
                 add_name(image, &record);
+                if !is_digest(&record.name) && self.names.mark_of(&record).is_some() {
+                    image.marked_tags.insert(familiar(&record.name));
+                }
             }
         }
         let mut images: Vec<LocalImage> = all.into_values().collect();
@@ -100,7 +103,7 @@ impl Images {
         let labels: Option<Labels> = serde_json::from_value(value["config"]["Labels"].clone()).ok();
         Ok(LocalImage {
             id: id.to_owned(),
-            created: value["created"].as_str().and_then(|text| text.parse().ok()),
+            created: created(&value),
             labels: labels.unwrap_or_default(),
             platforms: vec![platform.clone()],
             platform,
@@ -125,6 +128,11 @@ impl Images {
         self.layer_sizes.insert(chain, size);
         Ok(size)
     }
+}
+
+/// The creation time in an image's config.
+pub(crate) fn created(config: &Value) -> Option<Timestamp> {
+    config["created"].as_str()?.parse().ok()
 }
 
 /// Adds the name of a record to its image, and how other boards can have it.
@@ -159,7 +167,7 @@ fn add_name(image: &mut LocalImage, record: &Record) {
         None => reference.at(&known.unwrap_or(own)),
     };
     image.digests.push(pinned.familiar());
-    if record.labels.contains_key(PRIVATE_LABEL) || pinned.is_of_this_board() {
+    if record.labels.contains_key(PRIVATE_LABEL) || registry::is_on_this_board(&pinned) {
         return;
     }
     image.shared = Some(pinned.familiar());

@@ -24,7 +24,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use exec::Error;
 use futures::stream::BoxStream;
-use model::{Platform, Timestamp};
+use model::{NameClaim, Platform, Timestamp};
 use std::sync::Arc;
 
 /// The right to ask a registry for some content: other boards wait for as long as this exists.
@@ -105,9 +105,9 @@ pub struct ContentStream {
 /// An image that a board has by some name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SharedImage {
-    /// Its id; empty if its board has an earlier release.
+    /// Its id.
     pub id: String,
-    /// The platform that this very image is for; none if its board has an earlier release.
+    /// The platform that this very image is for.
     pub platform: Platform,
     /// The digest of its manifest, or of the index that it was pulled by.
     pub digest: String,
@@ -122,4 +122,15 @@ pub struct SharedImage {
     pub is_local: bool,
     /// The time at which it got the name.
     pub tagged: Timestamp,
+    /// The mark of the name's record: see [`model::ImageNames`].
+    pub mark: Option<String>,
+    /// The creation time in its config.
+    pub created: Option<Timestamp>,
+}
+
+impl SharedImage {
+    pub(crate) fn claim(&self) -> NameClaim {
+        let given_at = self.is_local.then_some(self.tagged);
+        NameClaim::new(&self.id, given_at, self.created, self.mark.is_some())
+    }
 }

@@ -12,8 +12,8 @@ use model::{Platform, errdefs};
 use registry::Registry;
 
 impl Images {
-    /// Pulls an image, with a user's credentials: the digest that its registry has it by, and the pull itself, which ends with true if
-    /// the name had another image before.
+    /// Resolves a name with a user's credentials, and returns the registry's digest and the pull. The pull yields true if this board's
+    /// image of that name has changed.
     ///
     /// # Errors
     /// [`errdefs::Error::NotFound`] if there is none; others if the registry can't be asked.
@@ -33,12 +33,18 @@ impl Images {
         let (images, digest) = (self.clone(), wanted.digest.clone());
         let pulling = async move {
             let pulled = images.pull_if_new(&registry, &reference, &wanted, platform);
-            pulled.await.map_err(unavailable)
+            let (id, is_new) = pulled.await.map_err(unavailable)?;
+            // As with Docker, a pull takes the name from a user's image.
+            let (name, stored) = (reference.familiar(), images.names().await);
+            if stored.names.get(&name).is_some_and(|stored| stored.image != id) {
+                images.remove_names(vec![name]).await?;
+            }
+            Ok(is_new)
         };
         Ok((digest, Box::pin(pulling)))
     }
 
-    /// The image that other boards have by a name that none has here.
+    /// The cluster's image of a name, unless this board has a record of that name.
     async fn of_neighbours(&self, name: &Reference) -> Option<Meaning> {
         match records::get(&self.client, &name.to_string()).await {
             Ok(None) => self.in_cluster(name).await.map(Meaning::from),
@@ -46,13 +52,14 @@ impl Images {
         }
     }
 
+    /// Returns the image's id, and true if this board had another image by that name.
     async fn pull_if_new(
         &self,
         registry: &Registry,
         reference: &Reference,
         wanted: &Meaning,
         platform: Option<Platform>,
-    ) -> Result<bool, Error> {
+    ) -> Result<(String, bool), Error> {
         let transfer = self.transfers.of(&reference.to_string());
         let _alone = transfer.lock.lock().await;
         let record = records::get(&self.client, &reference.to_string()).await?;
@@ -70,11 +77,12 @@ impl Images {
             None => self.pull_digest(registry, reference, wanted, platform).await?.id,
         };
         self.publish("pull", &after, &reference.familiar());
-        Ok(before.as_ref() != Some(&after))
+        let is_new = before.as_ref() != Some(&after);
+        Ok((after, is_new))
     }
 
-    /// Gives a name its image: the one that is here by another name, or else other boards' or its registry's. An image that has the name
-    /// keeps it until the new one is whole. The caller has the name's transfer for itself.
+    /// Records `name` for a digest, and fetches the image unless it is here under another name. The previous image keeps the name until the
+    /// new image is complete. The caller holds the lock of the name's transfer.
     pub(crate) async fn pull_digest(
         &self,
         registry: &Registry,

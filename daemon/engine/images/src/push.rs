@@ -154,16 +154,8 @@ impl Push<'_> {
     /// The image with this id, held by the lease.
     async fn source(&self, id: &str) -> Result<Source, Error> {
         let name = self.to.to_string();
-        let mut found = None;
-        for record in records::list(self.client).await? {
-            let is_named = record.name == name;
-            let has_id = records::id_of(self.client, &record)
-                .await
-                .is_ok_and(|own| own == id);
-            if has_id && (is_named || found.is_none()) {
-                found = Some(record);
-            }
-        }
+        let all = records::of_image(self.client, id).await?.into_iter();
+        let found = all.min_by_key(|record| record.name != name);
         let missing = || Error::NotFound(format!("tag does not exist: {}", self.to.familiar()));
         let record = found.ok_or_else(missing)?;
         let digest = record.target.clone().unwrap_or_default().digest;

@@ -1,4 +1,4 @@
-//! Names of images: containerd's records. An image is kept as long as it has one.
+//! containerd's records of images. An image is kept as long as it has a record.
 
 use crate::config::ImageConfig;
 use crate::content;
@@ -17,22 +17,31 @@ use prost_types::FieldMask;
 use registry::digest::digest_of;
 use std::collections::HashMap;
 
-/// On the record of an image that got its name here, not from a registry.
+/// Set if a user gave the name.
 pub(crate) const LOCAL_LABEL: &str = "bramble.local";
-/// On the record of a name with a digest: users made or loaded the image, so only boards need have it.
+/// Set on a user's name once the store has it: see [`model::ImageNames`].
+pub(crate) const MARK_LABEL: &str = "bramble.stored";
+/// Set on a name with a digest if users made or loaded the image, so that no registry need have it.
 pub(crate) const USERS_IMAGE_LABEL: &str = "bramble.users-image";
-/// On the record of an image that was pulled: the registry's digest of it, for all its platforms together.
+/// Of a pulled image: the registry's digest for all its platforms.
 pub(crate) const DIGEST_LABEL: &str = "bramble.digest";
-/// On the record of an image that was pulled: the platforms that its registry has images for by that digest.
+/// Of a pulled image: the platforms that this digest covers.
 pub(crate) const PLATFORMS_LABEL: &str = "bramble.platforms";
-/// On the record of an image that was pulled for another platform than the board's.
+/// Of an image that was pulled for another platform than the board's: that platform.
 pub(crate) const PLATFORM_LABEL: &str = "bramble.platform";
-/// On the record of an image that its registry gives only to users with credentials.
+/// Set if the registry requires credentials for the image.
 pub(crate) const PRIVATE_LABEL: &str = "bramble.private";
-/// On the record of an image that was pushed by this name: the digest that its registry knows it by since then.
+/// Of an image that was pushed by this name: its digest in the registry.
 pub(crate) const PUSHED_LABEL: &str = "bramble.pushed";
-/// On the record of an image of a user's own that came from another board, or was pushed: the time at which it got its name.
+/// The time at which the image got the name, if that is not the time of the record.
 pub(crate) const TAGGED_LABEL: &str = "bramble.tagged";
+
+/// The labels of a name that a user gave.
+pub(crate) fn users_labels(given_at: Option<Timestamp>) -> HashMap<String, String> {
+    let mut labels = HashMap::from([(LOCAL_LABEL.to_owned(), "true".to_owned())]);
+    labels.extend(given_at.map(|at| (TAGGED_LABEL.to_owned(), at.to_string())));
+    labels
+}
 
 /// The record of a name, if there is one.
 pub(crate) async fn get(client: &Client, name: &str) -> Result<Option<Record>, Error> {
@@ -50,10 +59,21 @@ pub(crate) async fn list(client: &Client) -> Result<Vec<Record>, Error> {
     Ok(listed.map_err(status_error("images"))?.into_inner().images)
 }
 
+/// The records of the image with this id.
+pub(crate) async fn of_image(client: &Client, id: &str) -> Result<Vec<Record>, Error> {
+    let mut found = Vec::new();
+    for record in list(client).await? {
+        if id_of(client, &record).await.is_ok_and(|own| own == id) {
+            found.push(record);
+        }
+    }
+    Ok(found)
+}
+
 /// The id of a record's image: the digest of its config.
 ///
 /// # Errors
-/// [`Error::NotFound`] if only half of the image is here, of a pull that was cut off.
+/// [`Error::NotFound`] if an interrupted pull has left the image incomplete.
 pub(crate) async fn id_of(client: &Client, record: &Record) -> Result<String, Error> {
     let target = record.target.as_ref().map_or("", |target| target.digest.as_str());
     match Manifest::parse(&content::read(client, target).await?)? {
@@ -99,7 +119,7 @@ pub(crate) fn was_pushed_as(record: &Record, digest: &str) -> bool {
         .is_some_and(|pushed| pushed == digest)
 }
 
-/// Creates a record, in the place of one of the same name.
+/// Creates or replaces a record.
 pub(crate) async fn put(
     client: &Client,
     name: &str,
@@ -144,7 +164,7 @@ pub(crate) async fn label(
         }),
         image: Some(Record {
             name: record.name.clone(),
-            // Stays as it is, but containerd does not take a record without one.
+            // Unchanged, but containerd refuses a record without a target.
             target: record.target.clone(),
             labels,
             ..Record::default()
@@ -155,7 +175,7 @@ pub(crate) async fn label(
     Ok(())
 }
 
-/// Removes a record. What it alone kept is gone when this returns.
+/// Removes a record. Content that only this record kept is collected before this returns.
 pub(crate) async fn remove(client: &Client, name: &str) -> Result<(), Error> {
     let request = DeleteImageRequest {
         name: name.to_owned(),

@@ -9,7 +9,7 @@ mod takers;
 pub(crate) use takers::Takers;
 
 use crate::find::NamedImage;
-use crate::list::platforms_of;
+use crate::list::{created, platforms_of};
 use crate::neighbours::{ContentRef, ContentStream, Held, Route, SharedImage, Turn};
 use crate::records::{self, DIGEST_LABEL};
 use crate::transfers::Arrival;
@@ -21,7 +21,8 @@ use exec::Error;
 use fsutil::threads::{Permit, run_blocking};
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
-use registry::{MAX_MANIFEST, digest::is_digest};
+use model::is_digest;
+use registry::MAX_MANIFEST;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,27 +61,17 @@ impl Images {
     }
 
     async fn records_of(&self, wanted: &str, digest: Option<&str>) -> Result<Vec<Record>, Error> {
-        if !is_digest(wanted) && digest.is_none() {
-            let record = records::get(&self.client, wanted).await?;
-            return Ok(record.into_iter().collect());
-        }
-        let mut found = Vec::new();
-        for record in records::list(&self.client).await? {
-            let fits = match digest {
-                Some(digest) => records::has_digest(&record, digest),
-                None => records::id_of(&self.client, &record)
-                    .await
-                    .is_ok_and(|id| id == wanted),
-            };
-            if fits {
-                found.push(record);
+        match digest {
+            Some(digest) => {
+                let mut found = records::list(&self.client).await?;
+                found.retain(|record| records::has_digest(record, digest));
+                // A pulled record proves that a registry has the digest.
+                found.sort_by_key(records::is_users);
+                Ok(found)
             }
+            None if is_digest(wanted) => records::of_image(&self.client, wanted).await,
+            None => Ok(records::get(&self.client, wanted).await?.into_iter().collect()),
         }
-        if digest.is_some() {
-            // If a registry gave it to this board, it has the digest from there.
-            found.sort_by_key(records::is_users);
-        }
-        Ok(found)
     }
 
     async fn describe_shared(
@@ -114,6 +105,8 @@ impl Images {
             platforms,
             is_local: records::is_users(record) && !was_pushed,
             tagged: records::tagged(record).unwrap_or_default(),
+            mark: self.names.mark_of(record),
+            created: created(&manifest::parse(&self.config(&found.image.id).await?)?),
         })
     }
 

@@ -35,7 +35,7 @@ async fn look(backend: &Backend, attempts: &mut PullAttempts) {
         *attempts = PullAttempts::default();
         return;
     }
-    // Managers of an earlier release, or none that answers: what is here stays.
+    // Without an answer from a manager, nothing changes.
     let Ok(Ok(needed)) = tokio::time::timeout(TIMEOUT, backend.needed_images()).await else {
         return;
     };

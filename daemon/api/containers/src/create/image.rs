@@ -1,25 +1,24 @@
-//! The image of a new container: which one its name means, and which boards can run it therefore.
+//! The image of a new container: which image its name means, and which boards can run that image.
 //!
-//! An image that a manager or a trusted worker has is the one that is meant, and no registry is asked for it. It runs on all boards: they copy it from each
-//! other. Of several that users gave the same name on different boards, the newest is meant.
+//! A name that a user gave means the image in the store. For any other name, an image on a manager or a trusted worker comes before the
+//! registry's. Boards copy images from each other, so the container may run on any board.
 
 use super::AskedBoard;
 use super::new_container::NewContainer;
 use super::ports::publish_all;
-use crate::images::familiar;
 use crate::{BoardImage, Containers, Error};
 use futures::future::join_all;
-use model::{Hidden, NameClaim, Node, NodeState, Platform};
+use model::{Hidden, NodeState, Platform, familiar};
 use std::time::Duration;
 
-/// For a board to say whether it has an image. Also for the leader's own: nobody could create containers while its containerd hangs.
+/// For a board to report an image. It applies to the leader too, whose hanging containerd would block every creation.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Containers {
     /// Chooses the image, and keeps the container to boards that it runs on.
     ///
     /// # Errors
-    /// 404 if neither a board nor the registry has it: then the docker command pulls it, and tells its user what is wrong with it.
+    /// 404 if neither a board nor the registry has it: the docker command then pulls the image and shows why that fails.
     pub(super) async fn choose_image(
         &self,
         new: &mut NewContainer,
@@ -27,7 +26,7 @@ impl Containers {
         asked: Option<&AskedBoard>,
         auth: Option<Hidden<String>>,
     ) -> Result<(), Error> {
-        let known = asked.and_then(|asked| Some((asked.node.as_str(), asked.image.clone()?)));
+        let known = asked.and_then(|asked| asked.image.clone());
         if self.choose_known_image(new, name, known).await? {
             return Ok(());
         }
@@ -52,20 +51,28 @@ impl Containers {
         &self,
         new: &mut NewContainer,
         name: &str,
-        asked: Option<(&str, BoardImage)>,
+        asked: Option<BoardImage>,
     ) -> Result<bool, Error> {
+        let (names, short) = (self.cluster.view().await?.image_names(), familiar(name));
+        let stored = names.names.get(&short);
+        let counts = |image: &BoardImage| names.admits(&short, &image.claim());
         let platform = new.standalone.platform.clone();
-        let suits =
-            |(node, image): (String, BoardImage)| Some((node, for_platform(image, platform.as_ref())?));
-        let asked = asked.and_then(|(node, image)| suits((node.to_owned(), image)));
-        let image = match asked {
-            Some((_, image)) if image.image.repo_digest.is_some() => image,
+        let suits = |image: BoardImage| for_platform(image, platform.as_ref());
+        let image = match asked.filter(counts).and_then(suits) {
+            Some(image) if image.image.repo_digest.is_some() => image,
             asked => {
-                let nodes = self.cluster.members().await?;
-                let all = self.holders(&nodes, name).await.into_iter();
-                let all: Vec<_> = all.filter_map(suits).chain(asked).collect();
-                match newest(&all) {
-                    Some(image) => image.clone(),
+                let mut all = self.holders(stored.map_or(name, |stored| &stored.image)).await?;
+                all.retain(counts);
+                // Not 404: the docker command would pull the name, and so take it from the user's image.
+                if stored.is_some() && all.is_empty() && asked.is_none() {
+                    return Err(Error::Conflict(format!(
+                        "no board that is up has the image {short}: start the board that has it, build or load the image again, or \
+                         remove the name with docker rmi {short}"
+                    )));
+                }
+                let all = all.into_iter().filter_map(suits).chain(asked);
+                match all.max_by_key(BoardImage::claim) {
+                    Some(image) => image,
                     None => return Ok(false),
                 }
             }
@@ -80,18 +87,18 @@ impl Containers {
         Ok(true)
     }
 
-    /// Trusted boards that have an image by this name or id, and that image.
-    async fn holders(&self, nodes: &[Node], name: &str) -> Vec<(String, BoardImage)> {
+    /// The images that trusted boards have by a name or an id.
+    async fn holders(&self, name: &str) -> Result<Vec<BoardImage>, Error> {
+        let nodes = self.cluster.members().await?;
         let asked = nodes.iter().map(async |node| {
             let is_asked = node.status.state != NodeState::Down && node.is_trusted();
             if !is_asked && !self.cluster.is_me(node) {
                 return None;
             }
             let board = self.boards.of(node);
-            let image = tokio::time::timeout(TIMEOUT, board.image(name)).await.ok()?;
-            Some((node.id.to_string(), image.ok()?))
+            tokio::time::timeout(TIMEOUT, board.image(name)).await.ok()?.ok()
         });
-        join_all(asked).await.into_iter().flatten().collect()
+        Ok(join_all(asked).await.into_iter().flatten().collect())
     }
 }
 
@@ -110,12 +117,6 @@ fn for_platform(mut image: BoardImage, wanted: Option<&Platform>) -> Option<Boar
     registry_has.then_some(image)
 }
 
-/// The image that got its name last, as boards choose it for services, too.
-fn newest(all: &[(String, BoardImage)]) -> Option<&BoardImage> {
-    let all = all.iter().map(|(_, image)| image);
-    all.max_by_key(|image| NameClaim::new(image.tagged, &image.image.id))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -130,8 +131,7 @@ mod tests {
             },
             platform: platform("linux/arm64"),
             platforms: vec![platform("linux/arm64"), platform("linux/arm/v7")],
-            exposed: Vec::new(),
-            tagged: None,
+            ..BoardImage::default()
         }
     }
 
@@ -148,18 +148,5 @@ mod tests {
             ("", Some("a@sha256:b"))
         );
         assert_eq!(of(Some("a@sha256:b"), "linux/s390x"), None);
-    }
-
-    #[test]
-    fn the_image_that_got_its_name_last_is_meant() {
-        let image = |id: &str, second| {
-            let mut image = found(None);
-            image.image.id = id.to_owned();
-            image.tagged = Some(model::Timestamp::from_second(second).unwrap());
-            (id.to_owned(), image)
-        };
-        let all = [image("b", 2), image("c", 3), image("a", 3)];
-        assert_eq!(newest(&all), Some(&all[1].1));
-        assert_eq!(newest(&[]), None);
     }
 }

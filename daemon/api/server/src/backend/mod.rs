@@ -22,26 +22,12 @@ use exec::local::LocalRuntime;
 use hardware::Hardware;
 use model::{BoardReport, Condition, Event, Hidden, LogLine, LogOptions, LogSelector, Timestamp};
 use operations::Operations;
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use updates::Updates;
 use volumes::Volumes;
 
 /// Credentials for a registry: `X-Registry-Auth` as the docker command sends it.
 pub type RegistryAuth = Hidden<String>;
-
-/// An image that users removed from all boards that were up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct RemovedImage {
-    /// The name by which they did: one with a tag, as people write it; or the image's id.
-    pub name: String,
-    /// The image's id: a board that joins may have another image by that name. Empty if a board of an earlier release has noted it.
-    #[serde(default)]
-    pub id: String,
-    /// The time at which it was removed.
-    pub at: Timestamp,
-}
 
 /// Everything that the Engine API needs from the rest of the daemon. The store is read and changed through [`containers::Cluster`].
 #[async_trait]
@@ -60,10 +46,6 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     fn accepts_certificate(&self, certificate: &str) -> Option<bool>;
     /// An image as a registry has it; `auth` is shown to the registry.
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error>;
-    /// Notes that users remove an image.
-    async fn note_removed_image(&self, image: RemovedImage);
-    /// Images that users removed lately.
-    async fn removed_images(&self) -> Vec<RemovedImage>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error>;
 

@@ -6,6 +6,7 @@ use super::Call;
 use super::failover::Retry;
 use crate::backend::{RegistryAuth, Stream};
 use crate::routes::backups::BACKUP_WORK;
+use crate::routes::images::{ListedImage, PrunedImages};
 use crate::routes::operations::{LOCAL_VOLUMES, OPERATIONS, STEPS};
 use crate::routes::volumes::REPLICATED_VOLUMES;
 use axum::http::Method;
@@ -216,6 +217,30 @@ pub fn wait_until_removed(id: &str) -> Call<IgnoredAny> {
 /// The image that a node has under a name or an id.
 pub fn image(name: &str) -> Call<BoardImage> {
     Call::new(Method::GET, "/bramble/images/{*name}").arg(name).json()
+}
+
+/// A node's images, with its own records of their names.
+pub(crate) fn images() -> Call<Vec<ListedImage>> {
+    Call::new(Method::GET, "/images/json").list(MAX_LIST)
+}
+
+/// Checks that no container of a node keeps an image from being removed.
+pub fn check_image_removal(name: &str, force: bool) -> Call<BoardImage> {
+    let call = Call::new(Method::GET, "/bramble/images/{*name}").arg(name);
+    call.query("remove", 1).query("force", force).json()
+}
+
+/// Removes an image from a node. The reply has the lines of `docker rmi`.
+pub fn remove_image(name: &str, force: bool) -> Call<Vec<Value>> {
+    let call = Call::new(Method::DELETE, "/images/{*name}").arg(name);
+    call.query("force", force).json()
+}
+
+/// Removes a node's unused images that pass Docker's filters.
+pub(crate) fn prune_images(filters: &str) -> Call<PrunedImages> {
+    Call::new(Method::POST, "/images/prune")
+        .query("filters", filters)
+        .json()
 }
 
 /// The reply to [`volumes`] and [`volume_usage`].

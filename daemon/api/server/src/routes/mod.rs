@@ -116,10 +116,6 @@ fn board() -> Router<ApiState> {
         .route("/bramble/board", get(system::board))
         .route(model::CONDITIONS_ROUTE, get(system::conditions))
         .route("/bramble/images/{*name}", get(images::on_this_board))
-        .route(
-            "/bramble/removed-images",
-            get(images::removed_images).post(images::note_removed_image),
-        )
         .route("/metrics", get(system::metrics))
         .route("/auth", post(registry::auth))
         .route("/distribution/{*name}", get(registry::distribution))

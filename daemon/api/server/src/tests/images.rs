@@ -129,16 +129,67 @@ async fn a_pull_or_a_push_ends_with_its_client() {
 }
 
 #[tokio::test]
-async fn an_image_is_noted_as_removed_once_it_is() {
+async fn a_stored_name_decides_over_the_records_of_boards() {
+    // The other board has a record of far:1 for sha256:ff.
+    let backend = with_names(&[("far:1", "sha256:aabb"), ("lost:1", "sha256:99")]);
+    let (_, shown) = asked(backend.clone(), "GET", "/images/far:1/json").await;
+    assert!(shown.contains(r#""Id":"sha256:aabb""#), "{shown}");
+    let (_, listed) = asked(backend.clone(), "GET", "/images/json").await;
+    assert!(listed.contains(r#"["far:1","nginx:1.10"]"#), "{listed}");
+    assert_eq!(listed.matches("far:1").count(), 1, "{listed}");
+    // Every board answers, and none has the image of lost:1.
+    asked(backend.clone(), "POST", "/images/prune").await;
+    assert_eq!(stored(&backend), ["far:1"]);
+}
+
+fn with_names(names: &[(&str, &str)]) -> Arc<MockBackend> {
+    let names = names.iter().map(|(name, image)| model::ImageName {
+        name: (*name).to_owned(),
+        image: (*image).to_owned(),
+        ..model::ImageName::default()
+    });
     let backend = Arc::new(MockBackend::default());
-    // A container needs the first one, and the board with the second one does not answer.
-    for (image, status, notes) in [("busy:1", 409, 0), ("ee", 503, 0), ("far:1", 200, 1)] {
+    *backend.runtime.image_names.lock().unwrap() = model::ImageNames {
+        epoch: "epoch".to_owned(),
+        is_trusted: true,
+        names: names.map(|one| (one.name.clone(), one)).collect(),
+        ..model::ImageNames::default()
+    };
+    backend
+}
+
+fn stored(backend: &MockBackend) -> Vec<String> {
+    backend
+        .runtime
+        .image_names
+        .lock()
+        .unwrap()
+        .names
+        .keys()
+        .cloned()
+        .collect()
+}
+
+#[tokio::test]
+async fn a_name_leaves_the_store_once_its_removal_has_succeeded() {
+    let backend = with_names(&[
+        ("busy:1", "sha256:ee"),
+        ("far:1", "sha256:ff"),
+        ("lost:1", "sha256:99"),
+    ]);
+    // A container needs busy:1, the board with ee does not answer, and no board has lost:1.
+    for (image, has_quorum, status, left) in [
+        ("far:1", false, 503, 3),
+        ("busy:1", true, 409, 3),
+        ("ee", true, 503, 3),
+        ("far:1", true, 200, 2),
+        ("lost:1", true, 200, 1),
+    ] {
+        backend.runtime.lacks_quorum.store(!has_quorum, Ordering::Relaxed);
         let (code, said) = asked(backend.clone(), "DELETE", &format!("/images/{image}")).await;
-        let noted = backend.removed.lock().unwrap().len();
-        assert_eq!((code, noted), (status, notes), "{image}: {said}");
+        assert_eq!((code, stored(&backend).len()), (status, left), "{image}: {said}");
     }
-    let noted = backend.removed.lock().unwrap()[0].clone();
-    assert_eq!((noted.name.as_str(), noted.id.as_str()), ("far:1", "sha256:ff"));
+    assert_eq!(stored(&backend), ["busy:1"]);
 }
 
 #[tokio::test]

@@ -46,8 +46,6 @@ pub(crate) struct MockBackend {
     pub standalone: bool,
     /// Counts the questions for the other board's images.
     pub images_listed: AtomicUsize,
-    /// Images that are noted as removed.
-    pub removed: Mutex<Vec<RemovedImage>>,
 }
 
 #[async_trait]
@@ -123,14 +121,8 @@ impl Backend for MockBackend {
             ..Distribution::default()
         })
     }
-    async fn note_removed_image(&self, image: RemovedImage) {
-        self.removed.lock().unwrap().push(image);
-    }
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         Ok(spec::ServiceReferences::default())
-    }
-    async fn removed_images(&self) -> Vec<RemovedImage> {
-        self.removed.lock().unwrap().clone()
     }
     async fn logs(&self, _: LogSelector, _: LogOptions) -> Result<Stream<LogLine>, Error> {
         let line = LogLine {

@@ -10,8 +10,8 @@ use exec::local::{
 };
 use futures::future::BoxFuture;
 use model::*;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 /// The one container.
 fn container() -> LocalContainer {
@@ -29,6 +29,10 @@ fn container() -> LocalContainer {
 
 #[derive(Default)]
 pub(crate) struct MockRuntime {
+    /// The image names in the store.
+    pub image_names: Mutex<ImageNames>,
+    /// True if those names can't be changed.
+    pub lacks_quorum: AtomicBool,
     /// True of a board whose containerd does not answer.
     pub containerd_hangs: AtomicBool,
     /// Counts the restarts of the container. Each restart changes its PID.
@@ -199,6 +203,20 @@ impl LocalImages for MockRuntime {
             tags: vec!["nginx:1.10".into()],
             ..LocalImage::default()
         }])
+    }
+    async fn image_names(&self) -> Arc<ImageNames> {
+        Arc::new(self.image_names.lock().unwrap().clone())
+    }
+    async fn remove_image_names(&self, names: Vec<String>) -> Result<(), Error> {
+        if self.lacks_quorum.load(Ordering::Relaxed) {
+            return Err(Error::Unavailable("no quorum".into()));
+        }
+        self.image_names
+            .lock()
+            .unwrap()
+            .names
+            .retain(|name, _| !names.contains(name));
+        Ok(())
     }
     async fn tag(&self, _: &LocalImage, _: &str) -> Result<(), Error> {
         Ok(())

@@ -7,9 +7,10 @@ use super::sessions::{Out, QUEUE};
 use super::{assignment_messages, file_contents, network_sync, volumes};
 use crate::reported_state::heartbeat_period;
 use crate::{Manager, ManagerContext};
-use model::{Hidden, Node, NodeId, TaskId, TaskState, VolumeAssignment};
+use controlapi::image_names::{self, Access};
+use model::{Hidden, ImageName, Node, NodeId, TaskId, TaskState, VolumeAssignment};
 use rpc::proto::{self, FromLeader, from_leader};
-use state::View;
+use state::{Kind as _, Table, View};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -136,6 +137,7 @@ struct SentState {
     /// Copies of replicated volumes, and whether the list was confirmed.
     volumes: Option<(Vec<VolumeAssignment>, bool)>,
     volume_names: Option<Vec<String>>,
+    image_names: Option<(Table<ImageName>, Access)>,
     /// True once it is confirmed that this manager leads.
     is_confirmed: bool,
 }
@@ -177,6 +179,7 @@ impl SentState {
             messages.push(from_leader::Message::Standing(standing));
         }
         messages.extend(self.update_join_key(view, node));
+        messages.extend(self.update_image_names(view, node));
         let role = proto::Role {
             // It has a number until it is out of the quorum: to close its store before would lose its vote.
             manager: node.membership.raft_id.is_some(),
@@ -208,6 +211,16 @@ impl SentState {
             key: update.key.reveal().clone(),
             replaced: update.replaced,
         }))
+    }
+
+    /// Tells the node to read the image names: at the start of its session, and when the names or its access to them have changed.
+    fn update_image_names(&mut self, view: &View, node: &Node) -> Option<from_leader::Message> {
+        let (names, access) = (ImageName::table(view), image_names::access(view, node));
+        let sent = self.image_names.replace((names.clone(), access));
+        let is_known = sent.is_some_and(|sent| sent.0.ptr_eq(names) && sent.1 == access);
+        (!is_known).then_some(from_leader::Message::ImageNamesChanged(
+            proto::ImageNamesChanged {},
+        ))
     }
 
     /// The node's copies of replicated volumes, if they differ from those that were sent last.

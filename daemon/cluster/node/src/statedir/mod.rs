@@ -10,7 +10,7 @@
 //! | `replicated/` | copies of replicated volumes, and their names | the crate `replication` |
 //! | `disk-id.json`, `transfers/` | the id by which managers tell this card from a new one; journals of moves of volumes | the crate `volumes` |
 //! | `containerd.json` | whether the board uses the machine's containerd or its own | the crate `containerd` |
-//! | `removed-images.json` | images that users removed lately | the crate `api` |
+//! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `backend` |
 //! | `joining/` | a membership that is to take the place of another | [`replacement`] |
 //! | `set-aside/` | memberships that were given up | [`set_aside`] |
 //! | `join-key.json` | the join key that was taken off the card, or that replaced it | [`join_key`] |

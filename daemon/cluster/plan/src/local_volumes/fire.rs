@@ -52,6 +52,12 @@ pub fn after_fire(
     // It lists the volumes of the lost card.
     node.description.volumes = None;
     changes.update(node);
+    if let Some(mut cluster) = view.cluster().map(|cluster| (**cluster).clone())
+        && let Some(keys) = &mut cluster.keys
+    {
+        keys.restore_id = Some(rng.next_u64());
+        changes.update(cluster);
+    }
     // Among them is the backup that saved this store.
     for operation in view.operations() {
         changes.remove((**operation).clone());

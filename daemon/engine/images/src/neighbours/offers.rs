@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 pub struct Held {
     /// True if all of it is there.
     pub is_whole: bool,
-    /// Bytes that are there of content that is still coming; 0 for other content. Boards of earlier releases don't tell.
+    /// Bytes that are there of content that is still coming; 0 for other content.
     pub arrived: u64,
     /// True if another board takes it from there, and there is no room for one more.
     pub is_taken: bool,

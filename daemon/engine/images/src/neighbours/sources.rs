@@ -107,17 +107,17 @@ impl Sources {
         turn
     }
 
-    /// The images that trusted boards have by a name or an id, each with its board's host name.
-    pub async fn find(&self, wanted: &str) -> Vec<(String, SharedImage)> {
+    /// The images that trusted boards have by a name or an id.
+    pub async fn find(&self, wanted: &str) -> Vec<SharedImage> {
         self.find_on(true, wanted).await
     }
 
     /// What the other boards claim to have by an id. Nothing in it is verified.
-    pub async fn find_untrusted(&self, id: &str) -> Vec<(String, SharedImage)> {
+    pub async fn find_untrusted(&self, id: &str) -> Vec<SharedImage> {
         self.find_on(false, id).await
     }
 
-    async fn find_on(&self, trusted: bool, wanted: &str) -> Vec<(String, SharedImage)> {
+    async fn find_on(&self, trusted: bool, wanted: &str) -> Vec<SharedImage> {
         let boards = self
             .boards()
             .into_iter()
@@ -129,7 +129,7 @@ impl Sources {
         let mut all = Vec::new();
         for (board, found) in join_all(asked).await {
             match found {
-                Ok(Ok(found)) => all.extend(found.map(|image| (board.name().to_owned(), image))),
+                Ok(Ok(found)) => all.extend(found),
                 _ => self.leave_out(&board),
             }
         }

@@ -7,7 +7,8 @@ use exec::local::{Commit, LocalEvents as _, LocalImages, Stream};
 use futures::future::BoxFuture;
 use images::{Credentials, NeededImages};
 use model::errdefs::Error;
-use model::{ContainerImage, Hidden, LocalContainer, LocalImage, Platform, PushStep};
+use model::{ContainerImage, Hidden, ImageNames, LocalContainer, LocalImage, Platform, PushStep};
+use std::sync::Arc;
 
 /// Parses `X-Registry-Auth`; none if it holds no credentials.
 ///
@@ -22,6 +23,14 @@ pub fn credentials(auth: Option<&Hidden<String>>) -> Result<Option<Credentials>,
 impl LocalImages for Local {
     async fn images(&self) -> Result<Vec<LocalImage>, Error> {
         self.engine.images.list().await
+    }
+
+    async fn image_names(&self) -> Arc<ImageNames> {
+        self.engine.images.names().await
+    }
+
+    async fn remove_image_names(&self, names: Vec<String>) -> Result<(), Error> {
+        self.engine.images.remove_names(names).await
     }
 
     async fn tag(&self, image: &LocalImage, name: &str) -> Result<(), Error> {

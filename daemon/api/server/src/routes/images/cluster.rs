@@ -1,15 +1,15 @@
-//! Images of all boards, for any board that is asked. Boards of earlier releases take part: they are asked what their users could ask.
-//! A board that is off keeps what it has. Workers that are not trusted are told to remove images, but their names and objections don't count.
+//! The images of all boards, under the names that the store has for them.
+//!
+//! Untrusted workers are told to remove images, but their names and objections don't count.
 
 use super::is_dangling;
 use crate::Error;
-use crate::engine_client::{ask_others, ask_those};
 use crate::http::Query;
+use crate::peers::calls;
 use crate::state::ApiState;
-use containers::images::{self, familiar, repository};
-use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Protocol, Timestamp};
+use containers::images;
+use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Protocol, Timestamp, familiar};
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::Value;
 use spec::ServiceReferences;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,42 +24,34 @@ const REMOVE_TIMEOUT: Duration = Duration::from_secs(60);
 #[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Listed {
+pub(crate) struct ListedImage {
     id: String,
     created: i64,
     labels: Labels,
     repo_tags: Vec<String>,
     repo_digests: Vec<String>,
     size: u64,
-    /// -1 on boards of earlier releases.
     containers: i64,
-    /// The time at which each tag became its. Boards of earlier releases don't tell it.
     bramble_tag_times: BTreeMap<String, Timestamp>,
-    /// The names that users gave it, not a registry. Boards of earlier releases don't tell them.
-    bramble_users_tags: Option<BTreeSet<String>>,
-    /// The platform that it is for. Boards of earlier releases don't tell it either.
+    bramble_users_tags: BTreeSet<String>,
+    bramble_marked_tags: BTreeSet<String>,
     bramble_platform: String,
 }
 
-impl From<Listed> for LocalImage {
-    fn from(listed: Listed) -> Self {
+impl From<ListedImage> for LocalImage {
+    fn from(listed: ListedImage) -> Self {
         let created = Timestamp::from_second(listed.created).ok();
-        let users_tags = listed.bramble_users_tags.unwrap_or_else(|| {
-            let digests = &listed.repo_digests;
-            let is_pulled = |tag: &str| digests.iter().any(|digest| repository(digest) == repository(tag));
-            let tags = listed.repo_tags.iter().filter(|tag| !is_pulled(tag));
-            tags.cloned().collect()
-        });
         Self {
             id: listed.id,
             tags: listed.repo_tags,
             digests: listed.repo_digests,
             tag_times: listed.bramble_tag_times,
-            users_tags,
+            users_tags: listed.bramble_users_tags,
+            marked_tags: listed.bramble_marked_tags,
             created: created.filter(|_| listed.created != 0),
             labels: listed.labels,
             platform: Platform::read(&listed.bramble_platform).unwrap_or_default(),
-            // Only the size of all of them is known.
+            // Only the total size is known.
             layers: vec![LocalLayer {
                 size: listed.size,
                 ..LocalLayer::default()
@@ -74,45 +66,60 @@ impl From<Listed> for LocalImage {
 #[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Pruned {
-    images_deleted: Vec<Value>,
-    space_reclaimed: u64,
+pub(crate) struct PrunedImages {
+    pub images_deleted: Vec<Value>,
+    pub space_reclaimed: u64,
 }
 
-/// An image that somebody asks for.
+/// The images of other boards.
+type Others = Vec<(Node, Vec<LocalImage>)>;
+
+/// The result of a lookup.
 pub(super) struct Found {
     pub image: LocalImage,
-    /// A board that has it, if this one has not.
+    /// A board that has the image, if this board lacks it.
     pub node: Option<Node>,
 }
 
 /// The images of all boards at one moment.
 pub(super) struct ClusterImages {
     own: Vec<LocalImage>,
-    others: Vec<(Node, Vec<LocalImage>)>,
+    others: Others,
 }
 
 impl ClusterImages {
-    /// Asks all boards; only this one if another one has `forwarded` the request.
+    /// Asks all trusted boards; only this board for a `forwarded` request.
     ///
     /// # Errors
-    /// If this board's own images can't be told.
+    /// If this board's containerd does not answer.
     pub async fn read(state: &ApiState, forwarded: bool) -> Result<Self, Error> {
-        let own = state.runtime.images().await?;
-        let others = match forwarded {
+        let mut own = state.runtime.images().await?;
+        let mut others = match forwarded {
             true => Vec::new(),
-            false => others(state).await,
+            false => images_on(state, Node::is_trusted).await,
         };
+        apply_names(state, &mut own, &mut others).await;
         Ok(Self { own, others })
     }
 
-    /// One list of them, newest first.
+    /// True if every trusted board has answered.
+    pub async fn has_all(&self, state: &ApiState) -> bool {
+        let has_answered = |node: &Node| self.others.iter().any(|(other, _)| other.id == node.id);
+        let is_covered = |node: &Node| !node.is_trusted() || state.backend.is_me(node) || has_answered(node);
+        state
+            .backend
+            .members()
+            .await
+            .is_ok_and(|nodes| nodes.iter().all(is_covered))
+    }
+
+    /// All images, newest first.
     pub fn list(&self) -> Vec<LocalImage> {
         let others = self.others.iter().map(|(_, images)| images.clone());
         merge(self.own.clone(), others)
     }
 
-    /// Finds an image by its id, the beginning of its id, or a name.
+    /// Finds an image by its id, a prefix of its id, or a name.
     ///
     /// # Errors
     /// 404 if there is none.
@@ -131,24 +138,36 @@ impl ClusterImages {
     }
 }
 
-/// Finds an image of this board without asking the others; none if they have to be asked: a user gave it the name, and may have given that to a
-/// newer image on another board.
+/// Applies the stored names to lists of images. Call it after listing: a record that is newer than the names would look removed.
+pub(super) async fn apply_names(state: &ApiState, own: &mut [LocalImage], others: &mut Others) {
+    let names = state.runtime.image_names().await;
+    names.apply(own);
+    for (_, images) in others {
+        names.apply(images);
+    }
+}
+
+/// This board's images, under their stored names.
+pub(super) async fn own_images(state: &ApiState) -> Result<Vec<LocalImage>, Error> {
+    Ok(ClusterImages::read(state, true).await?.own)
+}
+
+/// Finds an image of this board. Returns none for a user's tag that the store lacks: another board may have a greater claim to it.
 fn find_settled(own: &[LocalImage], wanted: &str) -> Option<LocalImage> {
-    let here = images::find(own.to_vec(), wanted).ok()?;
-    Some(here).filter(|image| !image.users_tags.contains(&familiar(wanted)))
+    let (image, tag) = (images::find(own.to_vec(), wanted).ok()?, familiar(wanted));
+    (!image.users_tags.contains(&tag) || image.marked_tags.contains(&tag)).then_some(image)
 }
 
-/// All images of the cluster, newest first; only this board's if another one has `forwarded` the request.
-pub(super) async fn list(state: &ApiState, forwarded: bool) -> Result<Vec<LocalImage>, Error> {
-    Ok(ClusterImages::read(state, forwarded).await?.list())
+/// All images of the cluster, newest first.
+pub(super) async fn list(state: &ApiState) -> Result<Vec<LocalImage>, Error> {
+    Ok(ClusterImages::read(state, false).await?.list())
 }
 
-/// Ids of images that a prune may remove, as far as other boards are concerned. With `only_dangling` those that users see without a tag, also
-/// because another board has a newer image by their tag. An image that no registry has stays while a container of another board uses it: if
-/// that board is lost, its services can start only where a copy is.
+/// The ids of images that a prune may remove, as far as other boards are concerned. An image that no registry has stays while a container of
+/// another board uses it: if that board is lost, its services can start only where a copy is.
 pub(super) fn prunable(
     own: &[LocalImage],
-    others: Vec<(Node, Vec<LocalImage>)>,
+    others: Others,
     only_dangling: bool,
     references: &ServiceReferences,
 ) -> BTreeSet<String> {
@@ -173,29 +192,19 @@ fn is_referenced(image: &LocalImage, references: &ServiceReferences) -> bool {
     })
 }
 
-/// The same as [`ClusterImages::find`], for one image: other boards are asked only if they may have another one.
+/// Like [`ClusterImages::find`], but asks other boards only if this board can't decide.
 ///
 /// # Errors
-/// 404 if there is none.
+/// 404 if there is no such image.
 pub(super) async fn find(state: &ApiState, wanted: &str, forwarded: bool) -> Result<Found, Error> {
-    let own = state.runtime.images().await?;
-    if let Some(image) = find_settled(&own, wanted) {
+    if !forwarded && let Some(image) = find_settled(&own_images(state).await?, wanted) {
         return Ok(Found { image, node: None });
     }
-    let others = match forwarded {
-        true => Vec::new(),
-        false => others(state).await,
-    };
-    ClusterImages { own, others }.find(wanted)
+    ClusterImages::read(state, forwarded).await?.find(wanted)
 }
 
-/// The other trusted boards that answer, with their images.
-async fn others(state: &ApiState) -> Vec<(Node, Vec<LocalImage>)> {
-    images_on(state, Node::is_trusted).await
-}
-
-/// All other boards that answer, with their images. Of workers that are not trusted only the use by containers is kept.
-pub(super) async fn others_for_prune(state: &ApiState) -> Vec<(Node, Vec<LocalImage>)> {
+/// The images of all other boards that answer. Of untrusted workers, only the use by containers is kept.
+pub(super) async fn others_for_prune(state: &ApiState) -> Others {
     let mut all = images_on(state, |_| true).await;
     let untrusted = all.iter_mut().filter(|(node, _)| !node.is_trusted());
     for image in untrusted.flat_map(|(_, images)| images) {
@@ -208,85 +217,90 @@ pub(super) async fn others_for_prune(state: &ApiState) -> Vec<(Node, Vec<LocalIm
     all
 }
 
-async fn images_on(state: &ApiState, is_asked: fn(&Node) -> bool) -> Vec<(Node, Vec<LocalImage>)> {
-    let answers =
-        ask_those::<Vec<Listed>>(&*state.backend, is_asked, "GET", "/images/json", LIST_TIMEOUT).await;
-    let answers = answers.into_iter();
-    let listed = answers.filter_map(|(node, answer)| Some((node, answer.ok()?)));
+async fn images_on(state: &ApiState, is_asked: fn(&Node) -> bool) -> Others {
+    let answers = state
+        .peers()
+        .call_all(is_asked, calls::images(), LIST_TIMEOUT)
+        .await;
+    let listed = answers
+        .into_iter()
+        .filter_map(|(node, answer)| Some((node, answer.ok()?)));
     listed
         .map(|(node, images)| (node, images.into_iter().map(LocalImage::from).collect()))
         .collect()
 }
 
-/// Asks the other trusted boards whether they can let an image go. Those of earlier releases don't object.
-///
-/// # Errors
-/// 409 if a container of another board needs it.
-pub(super) async fn check_removal(state: &ApiState, wanted: &str, force: bool) -> Result<(), Error> {
-    let path = format!("/bramble/images/{wanted}?remove=1&force={force}");
-    let answers =
-        ask_those::<IgnoredAny>(&*state.backend, Node::is_trusted, "GET", &path, LIST_TIMEOUT).await;
-    let refusal = answers.into_iter().find_map(|(node, answer)| match answer {
-        Err(Error::Conflict(text)) => Some(format!("{text} on {}", node.description.hostname)),
-        _ => None,
-    });
-    refusal.map_or(Ok(()), |text| Err(Error::Conflict(text)))
+/// The error for a trusted board's objection to a removal.
+fn objection(node: &Node, error: &Error) -> Result<(), Error> {
+    match error.kind() {
+        Error::Conflict(text) if node.is_trusted() => Err(Error::Conflict(format!(
+            "{text} on {}",
+            node.description.hostname
+        ))),
+        // The board lacks the image, or does not answer.
+        _ => Ok(()),
+    }
 }
 
-/// Has all other boards remove an image, by its whole id or by a name: their lines of the answer.
+/// Asks the other trusted boards whether they can remove an image.
 ///
 /// # Errors
-/// 409 if a container of another board needs it.
+/// 409 if a container of another board needs the image.
+pub(super) async fn check_removal(state: &ApiState, wanted: &str, force: bool) -> Result<(), Error> {
+    let call = calls::check_image_removal(wanted, force);
+    for (node, answer) in state.peers().call_all(Node::is_trusted, call, LIST_TIMEOUT).await {
+        if let Err(error) = answer {
+            objection(&node, &error)?;
+        }
+    }
+    Ok(())
+}
+
+/// Has all other boards remove an image by its full id or a name, and returns the lines of their answers.
+///
+/// # Errors
+/// 409 if a container of another board needs the image.
 pub(super) async fn remove_elsewhere(
     state: &ApiState,
     wanted: &str,
     force: bool,
 ) -> Result<Vec<Value>, Error> {
-    let path = format!("/images/{wanted}?force={force}");
-    let mut removed = Vec::new();
-    for (node, answer) in ask_others::<Vec<Value>>(&*state.backend, "DELETE", &path, REMOVE_TIMEOUT).await {
+    let (call, mut removed) = (calls::remove_image(wanted, force), Vec::new());
+    for (node, answer) in state
+        .peers()
+        .call_all(|_: &Node| true, call, REMOVE_TIMEOUT)
+        .await
+    {
         match answer {
             Ok(lines) => removed.extend(lines),
-            Err(Error::Conflict(text)) if node.is_trusted() => {
-                let board = node.description.hostname;
-                return Err(Error::Conflict(format!("{text} on {board}")));
-            }
-            // It has no such image, or keeps it as a board does that is off.
-            Err(_) => {}
+            Err(error) => objection(&node, &error)?,
         }
     }
     Ok(removed)
 }
 
-/// Has all other boards remove images that they don't use: their lines of the answer, and the bytes that are free now. A board of an
-/// earlier release is left out if it has an image that a service refers to.
+/// Has all other boards prune their images. A node of protocol 1 is skipped if it has an image of a service, which it would not keep.
 pub(super) async fn prune_elsewhere(
     state: &ApiState,
     query: &Query,
     references: &ServiceReferences,
-) -> (Vec<Value>, u64) {
-    let is_earlier = |node: &Node| node.protocol() < Protocol::V2;
-    let earlier = ask_those::<Vec<Listed>>(&*state.backend, is_earlier, "GET", "/images/json", LIST_TIMEOUT);
-    let harmless = earlier.await.into_iter().filter_map(|(node, listed)| {
-        let mut images = listed.ok()?.into_iter().map(LocalImage::from);
-        (!images.any(|image| is_referenced(&image, references))).then_some(node.id)
-    });
-    let harmless: Vec<_> = harmless.collect();
-    let is_asked = |node: &Node| !is_earlier(node) || harmless.contains(&node.id);
-    let path = form_urlencoded::Serializer::new("/images/prune?".to_owned())
-        .append_pair("filters", query.text("filters").unwrap_or("{}"))
-        .finish();
-    let answers = ask_those::<Pruned>(&*state.backend, is_asked, "POST", &path, REMOVE_TIMEOUT).await;
-    let (mut removed, mut bytes) = (Vec::new(), 0);
-    for pruned in answers.into_iter().filter_map(|(_, answer)| answer.ok()) {
-        removed.extend(pruned.images_deleted);
-        bytes += pruned.space_reclaimed;
+) -> Vec<(Node, PrunedImages)> {
+    fn is_outdated(node: &Node) -> bool {
+        node.protocol() < Protocol::V2
     }
-    (removed, bytes)
+    let mut harmless = images_on(state, is_outdated).await;
+    harmless.retain(|(_, images)| !images.iter().any(|image| is_referenced(image, references)));
+    let is_asked = |node: &Node| !is_outdated(node) || harmless.iter().any(|(other, _)| other.id == node.id);
+    let call = calls::prune_images(query.text("filters").unwrap_or("{}"));
+    let answers = state.peers().call_all(is_asked, call, REMOVE_TIMEOUT).await;
+    let pruned = answers
+        .into_iter()
+        .filter_map(|(node, answer)| Some((node, answer.ok()?)));
+    pruned.collect()
 }
 
-/// Makes one list of several boards' images. A name that several have belongs to the one that new containers get: the one that a registry
-/// gave this board, or else the one that got the name last.
+/// Merges the images of several boards. A tag that several images have goes to the one that new containers get: the image that this board
+/// pulled, or else the one with the greatest claim.
 fn merge(own: Vec<LocalImage>, others: impl Iterator<Item = Vec<LocalImage>>) -> Vec<LocalImage> {
     let mut owners: BTreeMap<String, (bool, NameClaim)> = BTreeMap::new();
     let mut all: Vec<LocalImage> = Vec::new();
@@ -294,8 +308,7 @@ fn merge(own: Vec<LocalImage>, others: impl Iterator<Item = Vec<LocalImage>>) ->
     for (is_here, image) in own.chain(others.flatten().map(|image| (false, image))) {
         for tag in &image.tags {
             let is_pulled = is_here && !image.users_tags.contains(tag);
-            let tagged = image.tag_times.get(tag).copied();
-            let claim = (is_pulled, NameClaim::new(tagged, &image.id));
+            let claim = (is_pulled, image.claim(tag));
             let owner = owners.entry(tag.clone()).or_default();
             if claim > *owner {
                 *owner = claim;
@@ -364,9 +377,9 @@ mod tests {
     fn containers_of_all_boards_count() {
         let told = |containers: i64| {
             let listed = serde_json::json!({ "Id": "a", "Containers": containers });
-            LocalImage::from(serde_json::from_value::<Listed>(listed).unwrap())
+            LocalImage::from(serde_json::from_value::<ListedImage>(listed).unwrap())
         };
-        // The second one has an earlier release.
+        // -1 stands for an unknown number.
         let others = [2, -1, 1].map(|containers| vec![told(containers)]);
         assert_eq!(merge(Vec::new(), others.into_iter())[0].containers, 3);
     }

@@ -1,16 +1,16 @@
 //! `docker images`.
 
-use super::{cluster, is_dangling};
+use super::{cluster, is_dangling, repository};
 use crate::Error;
-use crate::forwarded::Forwarded;
 use crate::http::{HttpError, Query};
+use crate::peers::Forwarded;
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::{Extension, Json};
-use containers::images::{self, familiar, repository};
+use containers::images;
 use jiff::ZonedDateTime;
-use model::{LocalContainer, LocalImage, Timestamp};
+use model::{LocalContainer, LocalImage, Timestamp, familiar};
 use serde_json::{Value, json};
 use spec::Filters;
 
@@ -39,7 +39,11 @@ pub(super) async fn list(
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
     let filters = query.filters(&KNOWN)?;
-    let mut all = cluster::list(&state, forwarded.is_some()).await?;
+    let mut all = match forwarded {
+        // The calling node applies the stored names.
+        Some(_) => state.runtime.images().await?,
+        None => cluster::list(&state).await?,
+    };
     if client_version >= HAS_CONTAINERS {
         count_containers(&mut all, &state.runtime.containers().await?);
     }
@@ -71,9 +75,10 @@ pub(super) async fn list(
     let line = |image: LocalImage| {
         let mut line = line_for(client_version, &image);
         if forwarded.is_some() {
-            // By these the other board knows which image a name means.
+            // The records' claims to their names.
             line["BrambleTagTimes"] = json!(image.tag_times);
             line["BrambleUsersTags"] = json!(image.users_tags);
+            line["BrambleMarkedTags"] = json!(image.marked_tags);
             line["BramblePlatform"] = image.platform.to_string().into();
         }
         line

@@ -1,29 +1,23 @@
-//! `/images`: those of all boards, from any board. A request that another board has forwarded is about this board's own.
+//! `/images`: the images of all boards, from any board. A forwarded request is about the images of this board only.
 
 mod archive;
 mod cluster;
 mod inspect;
 mod list;
-mod missed_removals;
 mod platforms;
 mod pull;
 mod push;
-mod removal_notes;
 mod remove;
-mod removed;
 
+pub(crate) use cluster::{ListedImage, PrunedImages};
 pub(crate) use list::{summary, users};
-pub use missed_removals::follow as follow_removed_images;
 pub(crate) use pull::platform;
-pub use removal_notes::RemovedImages;
-pub(crate) use removed::{list as removed_images, note as note_removed_image};
 
 use crate::Error;
 use crate::backend::Backend;
 use crate::builds::NoBuilds;
-use crate::engine_client::pass;
-use crate::forwarded::Forwarded;
 use crate::http::{HttpError, Query};
+use crate::peers::{Forwarded, proxy};
 use crate::state::ApiState;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
@@ -31,11 +25,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
 use axum::{Json, Router};
 use containers::BoardImage;
-use model::LocalImage;
+use model::{LocalImage, Reference};
 use spec::ImageChanges;
 use std::sync::Arc;
 
-/// All routes. An image's name may hold slashes, so what comes after it is split off here.
+/// All routes. An image name may contain slashes, so the verb after it is split off by hand.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route("/images/json", get(list::list))
@@ -50,23 +44,23 @@ pub(crate) fn routes() -> Router<ApiState> {
 /// All images of the cluster, newest first.
 ///
 /// # Errors
-/// If this board's own can't be told.
+/// If this board's containerd does not answer.
 pub(crate) async fn of_cluster(state: &ApiState) -> Result<Vec<LocalImage>, Error> {
-    cluster::list(state, false).await
+    cluster::list(state).await
 }
 
 /// Images of all boards, as `docker images` shows them. `backend` knows the boards.
 ///
 /// # Errors
-/// If this board's own can't be told.
+/// If this board's containerd does not answer.
 pub async fn images_of(backend: Arc<dyn Backend>) -> Result<Vec<LocalImage>, Error> {
     of_cluster(&ApiState::new(backend, Arc::new(NoBuilds))).await
 }
 
-/// The changes to an image's config that a query asks for: `--change` of `docker import` and `docker commit`.
+/// The changes to an image's config in a query: `--change` of `docker import` and `docker commit`.
 ///
 /// # Errors
-/// 400 for one that is not understood.
+/// 400 for an invalid change.
 pub(crate) fn changes(query: &Query) -> Result<ImageChanges, Error> {
     ImageChanges::read(query.values("changes"))
 }
@@ -91,7 +85,12 @@ async fn one(
 }
 
 /// A request that only a board with the image can answer: `json`, `history` and `tag`.
-async fn at_its_board(state: &ApiState, request: Request, name: &str, verb: &str) -> Result<Response, Error> {
+async fn at_its_board(
+    state: &ApiState,
+    mut request: Request,
+    name: &str,
+    verb: &str,
+) -> Result<Response, Error> {
     let (query, forwarded) = (Query::read(request.uri().query()), Forwarded::is(&request));
     let found = cluster::find(state, name, forwarded).await?;
     platforms::check(&found.image, name, &query, "platform")?;
@@ -99,7 +98,8 @@ async fn at_its_board(state: &ApiState, request: Request, name: &str, verb: &str
         let query = request.uri().query().map(|query| format!("?{query}"));
         let query = query.unwrap_or_default();
         let path = format!("/images/{}/{verb}{query}", found.image.id);
-        return pass(&*state.backend, node, request, &path).await;
+        *request.uri_mut() = path.parse().map_err(Error::internal)?;
+        return proxy::to_node(state, node, request).await;
     }
     match verb {
         "json" => Ok(Json(inspect::inspect(&found.image)).into_response()),
@@ -119,17 +119,19 @@ async fn tag(state: &ApiState, image: &LocalImage, query: &Query) -> Result<Resp
     Ok(StatusCode::CREATED.into_response())
 }
 
-/// `GET /bramble/images/{name}`: the image of this name on this very board, for the others. With `remove=1` it is an error if the
-/// image can't be removed.
+/// `GET /bramble/images/{name}`: this board's image of a name or an id, for other nodes. With `remove=1`, fails if a container needs the image.
 pub(crate) async fn on_this_board(
     State(state): State<ApiState>,
     Path(name): Path<String>,
     query: Query,
 ) -> Result<Json<BoardImage>, HttpError> {
-    let image = find(&state, &name).await?;
-    if query.flag("remove") {
-        remove::check(&state, &image, &name, query.flag("force")).await?;
+    if !query.flag("remove") {
+        // The caller has the stored names.
+        let image = containers::images::find(state.runtime.images().await?, &name)?;
+        return Ok(Json(BoardImage::new(&image, &name)));
     }
+    let image = find(&state, &name).await?;
+    remove::check(&state, &image, &name, query.flag("force")).await?;
     Ok(Json(BoardImage::new(&image, &name)))
 }
 
@@ -137,12 +139,17 @@ async fn search() -> HttpError {
     Error::Unimplemented("boards don't search registries: look at the registry's web page".to_owned()).into()
 }
 
-/// Finds an image of this very board by its id, the beginning of its id, or a name.
+/// Finds an image of this board by its id, a prefix of its id, or a name.
 ///
 /// # Errors
 /// 404 if there is none.
 pub(crate) async fn find(state: &ApiState, wanted: &str) -> Result<LocalImage, Error> {
-    containers::images::find(state.runtime.images().await?, wanted)
+    containers::images::find(cluster::own_images(state).await?, wanted)
+}
+
+/// The short form of a name's repository.
+fn repository(name: &str) -> String {
+    Reference::lenient(name).familiar_name()
 }
 
 /// True for an image without a tag, such as one that was pulled by its digest for a service.

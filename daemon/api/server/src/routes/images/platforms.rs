@@ -24,7 +24,7 @@ pub(super) fn read(text: &str) -> Result<Platform, Error> {
 pub(super) fn check(image: &LocalImage, name: &str, query: &Query, key: &str) -> Result<(), Error> {
     let asked = query.values(key).filter(|text| !text.is_empty());
     let asked: Vec<Platform> = asked.map(read).collect::<Result<_, _>>()?;
-    // Boards of earlier releases don't tell it.
+    // An image's config need not name a platform.
     let is_known = image.platform != Platform::default();
     if asked.is_empty() || !is_known || asked.iter().any(|wanted| image.platform.satisfies(wanted)) {
         return Ok(());

@@ -1,33 +1,31 @@
 //! `docker rmi` and `docker image prune`.
 
 use super::list::{dangling, meant, users};
-use super::{cluster, platforms, removed, short};
+use super::{cluster, platforms, repository, short};
 use crate::Error;
-use crate::forwarded::Forwarded;
 use crate::http::{HttpError, Query};
+use crate::peers::Forwarded;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use containers::images::{self, repository};
 use jiff::ZonedDateTime;
-use model::{LocalContainer, LocalImage, LocalState};
+use model::{ImageNames, LocalContainer, LocalImage, LocalState, familiar};
 use serde_json::{Value, json};
 use spec::ServiceReferences;
 use std::collections::BTreeSet;
-use tokio::time::Instant;
 
 /// The steps to remove an image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Plan {
-    /// Names to take away; the image's id among them if it may be recorded by that.
+    /// The records to remove: names, and possibly the image's id.
     names: Vec<String>,
-    /// True if nothing holds it any more then.
+    /// True if nothing holds the image afterwards.
     gone: bool,
 }
 
 impl Plan {
-    /// Takes all names away from an image. One that was made without a name is recorded by its id as well, which goes only with it.
+    /// Removes all names of an image. An image that was made without a name also has a record of its id, which goes only with the image.
     fn of_all(image: &LocalImage, gone: bool) -> Self {
         let mut names: Vec<String> = image.tags.iter().chain(&image.digests).cloned().collect();
         if gone || names.is_empty() {
@@ -37,27 +35,36 @@ impl Plan {
     }
 }
 
-/// `DELETE /images/{name}`: on all boards. If a container needs the image, the board that was asked keeps it as well.
+/// `DELETE /images/{name}`: removes an image from all boards, or from none if a container needs it.
 pub(super) async fn remove(
     state: &ApiState,
     wanted: &str,
     query: &Query,
     forwarded: bool,
 ) -> Result<Response, Error> {
-    let (force, begun) = (query.flag("force"), Instant::now());
-    let found = cluster::find(state, wanted, forwarded).await?.image;
+    let force = query.flag("force");
+    let found = match cluster::find(state, wanted, forwarded).await {
+        Err(error @ Error::NotFound(_)) if !forwarded => return remove_name_only(state, wanted, error).await,
+        found => found?.image,
+    };
     platforms::check(&found, wanted, query, "platforms")?;
-    // The beginning of an id may fit another image elsewhere.
+    // A prefix of an id may match another image on another board.
     let name = meant(&found, wanted).unwrap_or(&found.id);
     let mut own = None;
-    if let Ok(image) = images::find(state.runtime.images().await?, name) {
+    if let Ok(image) = super::find(state, name).await {
         let containers = state.runtime.containers().await?;
         own = Some((plan(&image, wanted, force, &containers)?, image));
+    }
+    let goes =
+        |tag: &&String| !forwarded && found.users_tags.contains(*tag) && (*name == found.id || *tag == name);
+    let users_names: Vec<String> = found.tags.iter().filter(goes).cloned().collect();
+    if !users_names.is_empty() {
+        // Boards find the image by its stored names, so those go last. Without a quorum, fail before anything is removed.
+        state.runtime.remove_image_names(Vec::new()).await?;
     }
     let elsewhere = if forwarded {
         Vec::new()
     } else {
-        // Either all boards remove it, or none.
         cluster::check_removal(state, name, force).await?;
         cluster::remove_elsewhere(state, name, force).await?
     };
@@ -74,14 +81,23 @@ pub(super) async fn remove(
         let text = format!("the board with the image {wanted} does not answer: try again");
         return Err(Error::Unavailable(text));
     }
-    if !forwarded {
-        // Not before: a board that refuses would remove it later.
-        removed::note_everywhere(state, name, &found.id, begun).await;
+    if !users_names.is_empty() {
+        state.runtime.remove_image_names(users_names).await?;
     }
     Ok(Json(removed).into_response())
 }
 
-/// Checks that this board can let an image go.
+/// Removes a stored name whose image is on no board that is up. Fails with `not_found` if the store lacks the name too.
+async fn remove_name_only(state: &ApiState, wanted: &str, not_found: Error) -> Result<Response, Error> {
+    let (name, stored) = (familiar(wanted), state.runtime.image_names().await);
+    if !stored.is_trusted || !stored.names.contains_key(&name) {
+        return Err(not_found);
+    }
+    state.runtime.remove_image_names(vec![name.clone()]).await?;
+    Ok(Json(json!([{ "Untagged": name }])).into_response())
+}
+
+/// Checks that this board can remove an image.
 ///
 /// # Errors
 /// 409 if a container needs it.
@@ -95,15 +111,6 @@ pub(super) async fn check(
     plan(image, wanted, force, &containers).map(drop)
 }
 
-/// Removes an image of this board by a name or its id, unless a container needs it.
-pub(super) async fn remove_if_unused(state: &ApiState, image: &LocalImage, name: &str) -> Result<(), Error> {
-    let containers = state.runtime.containers().await?;
-    if let Ok(plan) = plan(image, name, false, &containers) {
-        carry_out(state, image, &plan).await?;
-    }
-    Ok(())
-}
-
 async fn carry_out(state: &ApiState, image: &LocalImage, plan: &Plan) -> Result<Vec<Value>, Error> {
     let before = state.runtime.images().await?;
     let mut removed = Vec::new();
@@ -115,7 +122,7 @@ async fn carry_out(state: &ApiState, image: &LocalImage, plan: &Plan) -> Result<
     }
     if plan.gone {
         removed.push(json!({ "Deleted": image.id }));
-        // Layers that other images have as well stay.
+        // Layers that other images share stay.
         let others = before.iter().filter(|other| other.id != image.id);
         let kept: BTreeSet<&String> = others
             .flat_map(|other| &other.layers)
@@ -131,7 +138,7 @@ async fn carry_out(state: &ApiState, image: &LocalImage, plan: &Plan) -> Result<
     Ok(removed)
 }
 
-/// Docker's rules: a name goes alone while there are others; what a container uses goes by force or not at all.
+/// Docker's rules: while an image has other names, only the name is removed. An image that a container uses needs force, or stays.
 fn plan(image: &LocalImage, wanted: &str, force: bool, containers: &[LocalContainer]) -> Result<Plan, Error> {
     let id = short(&image.id);
     let lives =
@@ -167,7 +174,7 @@ fn plan(image: &LocalImage, wanted: &str, force: bool, containers: &[LocalContai
         )));
     }
     let names = image.tags.iter().chain(&image.digests);
-    let repositories: BTreeSet<&str> = names.map(|name| repository(name)).collect();
+    let repositories: BTreeSet<String> = names.map(|name| repository(name)).collect();
     if repositories.len() > 1 && !force {
         return Err(Error::Conflict(format!(
             "conflict: unable to delete {id} (must be forced) - image is referenced in multiple repositories"
@@ -182,9 +189,8 @@ fn plan(image: &LocalImage, wanted: &str, force: bool, containers: &[LocalContai
     Ok(Plan::of_all(image, stopped.is_none()))
 }
 
-/// `POST /images/prune`: images without a name, or (`dangling=false`) all that no container uses, but for the one that builds
-/// and those that services refer to.
-/// Each board looks at its own, and keeps what other boards may need of it.
+/// `POST /images/prune`: removes images without a tag, or with `dangling=false` all unused ones. BuildKit's image and the images of services
+/// stay. Each board prunes its own images, and keeps those that other boards may need.
 pub(super) async fn prune(
     State(state): State<ApiState>,
     forwarded: Option<Extension<Forwarded>>,
@@ -195,11 +201,18 @@ pub(super) async fn prune(
     pinned.retain(|name| name.contains('@'));
     let ids = state.runtime.image_ids(pinned).await?;
     references.images.extend(ids);
+    let stored = state.runtime.image_names().await;
     let (mut removed, mut bytes) = prune_own(&state, &query, &references).await?;
     if forwarded.is_none() {
-        let (elsewhere, more) = cluster::prune_elsewhere(&state, &query, &references).await;
-        removed.extend(elsewhere);
-        bytes += more;
+        let mut trusted = removed.clone();
+        for (node, pruned) in cluster::prune_elsewhere(&state, &query, &references).await {
+            if node.is_trusted() {
+                trusted.extend_from_slice(&pruned.images_deleted);
+            }
+            removed.extend(pruned.images_deleted);
+            bytes += pruned.space_reclaimed;
+        }
+        prune_names(&state, &stored, &trusted).await?;
         state.runtime.publish_pruned("image", bytes);
     }
     let removed = if removed.is_empty() {
@@ -208,6 +221,24 @@ pub(super) async fn prune(
         removed.into()
     };
     Ok(Json(json!({ "ImagesDeleted": removed, "SpaceReclaimed": bytes })))
+}
+
+/// Removes the stored names that no board has an image for after a prune. A board that does not answer may have one, so then only names
+/// go that the prune has untagged (`lines`).
+async fn prune_names(state: &ApiState, before: &ImageNames, lines: &[Value]) -> Result<(), Error> {
+    if before.names.is_empty() || !before.is_trusted {
+        return Ok(());
+    }
+    let after = cluster::ClusterImages::read(state, false).await?;
+    let is_complete = after.has_all(state).await;
+    let left: BTreeSet<String> = after.list().into_iter().flat_map(|image| image.tags).collect();
+    let untagged: BTreeSet<&str> = lines
+        .iter()
+        .filter_map(|line| line["Untagged"].as_str())
+        .collect();
+    let goes = |name: &&String| !left.contains(*name) && (is_complete || untagged.contains(name.as_str()));
+    let names = before.names.keys().filter(goes).cloned().collect();
+    state.runtime.remove_image_names(names).await
 }
 
 async fn prune_own(
@@ -221,9 +252,10 @@ async fn prune_own(
         filters.time("until", &ZonedDateTime::now())?,
     );
     // Other boards are asked first, as that takes time: an image that gets a tag or a container meanwhile stays.
-    let others = cluster::others_for_prune(state).await;
+    let mut others = cluster::others_for_prune(state).await;
     let containers = state.runtime.containers().await?;
-    let own = state.runtime.images().await?;
+    let mut own = state.runtime.images().await?;
+    cluster::apply_names(state, &mut own, &mut others).await;
     let prunable = cluster::prunable(&own, others, only_dangling, references);
     let (mut removed, mut bytes) = (Vec::new(), 0);
     for image in own {

@@ -5,9 +5,9 @@ mod cleanup;
 mod relay;
 
 use super::{APPENDED, Registry, archive, images, pull, start_boards};
+use crate::Images;
 use crate::neighbours::Neighbour;
 use crate::turns::Turns;
-use crate::{Images, records};
 use boards::{Board, Others, Slow, Unpacking, Unreadable, Untrusted};
 use containerd::lease;
 use containerd::testing::Containerd;
@@ -110,24 +110,6 @@ async fn a_layer_that_can_not_be_packed_again_is_for_all_boards_too() {
     first.client.leases().delete(collect).await.unwrap();
     second.set_neighbours(others([board(&first)]));
     assert_eq!(pull(&second, name).await, id);
-}
-
-/// A clock that is ahead must not keep a name at the image that its board has.
-#[tokio::test]
-async fn a_name_means_the_image_that_got_it_last_whatever_clocks_say() {
-    let (_engines, [ahead, other]) = start_boards::<2>().await;
-    ahead.set_neighbours(others([board(&other)]));
-    other.set_neighbours(others([board(&ahead)]));
-    let name = "localhost/mine:1";
-    import(&ahead, name, "one").await;
-    let record = records::get(&ahead.client, name).await.unwrap().unwrap();
-    let tomorrow = model::Timestamp::now() + jiff::SignedDuration::from_hours(24);
-    let labels = [(records::TAGGED_LABEL.to_owned(), tomorrow.to_string())].into();
-    records::label(&ahead.client, &record, labels).await.unwrap();
-    let newest = import(&other, name, "two").await;
-    for images in [&ahead, &other] {
-        assert_eq!(pull(images, name).await, newest);
-    }
 }
 
 /// Makes an image and pushes it.
