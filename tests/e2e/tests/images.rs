@@ -1,7 +1,7 @@
 //! One set of images: what one board has runs on all of them, and a registry is asked only for what none has, once.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, manager_and_worker, settled, until};
+use bramble_e2e::{TIMEOUT, contains, docker, manager_and_worker, refused, settled, until};
 use lab::{Board, Lab};
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,8 @@ fn what_one_board_has_runs_on_all() -> Result<()> {
     let lab = Lab::up("one-set", 3)?;
     brought_by_hand(&lab)?;
     shown_everywhere(&lab)?;
-    removed_while_off(&lab, || pushed(&lab))?;
+    removed_while_off(&lab)?;
+    pushed(&lab)?;
     let registry = Registry::start(lab.board(1))?;
     fetched_once(&lab, &registry)?;
     docker(lab.board(3), "pull -q nginx:1.10")?;
@@ -115,19 +116,48 @@ fn shown_everywhere(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// An image that is removed while a board with a copy is off. That board asks for such images only a while after its start: `meanwhile`
-/// something else is done.
-fn removed_while_off(lab: &Lab, meanwhile: impl FnOnce() -> Result<()>) -> Result<()> {
+/// Names that are removed or moved while a board with the old images is off. The board returns with a clock that is ahead.
+fn removed_while_off(lab: &Lab) -> Result<()> {
+    let (one, away) = (lab.board(1), lab.board(3));
     import(lab.board(2), "left")?;
     let copy = "run --rm -e constraint:node==board-3 left:1 /bin/sleep 0";
-    docker(lab.board(3), copy)?;
-    lab.board(3).power_off()?;
-    docker(lab.board(1), "rmi left:1")?;
-    lab.board(3).start()?;
+    docker(away, copy)?;
+    for name in ["moved", "replaced"] {
+        import(away, name)?;
+    }
+    away.power_off()?;
+    for name in ["moved", "replaced"] {
+        import(one, name)?;
+    }
+    docker(one, "rmi left:1 replaced:1")?;
+    away.set_clock("+10m")?;
+    away.start()?;
     lab.ready()?;
-    meanwhile()?;
-    let names = "image ls --format {{.Repository}}";
-    until(lab, lab.board(3), names, |said| !said.contains("left")).map(drop)
+    let id = "image inspect --format {{.Id}} moved:1";
+    let moved = docker(one, id)?;
+    for board in lab.boards() {
+        let names = docker(board, "image ls --format {{.Repository}}")?;
+        let is_back = names.contains("left") || names.contains("replaced");
+        ensure!(!is_back, "a removed name is back on {}:\n{names}", board.name());
+        ensure!(docker(board, id)? == moved, "{} has the old image", board.name());
+    }
+    // The clock of the board that gave a name does not keep others from moving it.
+    docker(away, "tag made:1 moved:1")?;
+    docker(one, "tag own:1 moved:1")?;
+    let own = docker(one, "image inspect --format {{.Id}} own:1")?;
+    ensure!(docker(away, id)? == own, "the name has not moved on board-3");
+    away.set_clock("+0")
+}
+
+/// On a worker whose only manager is off.
+pub fn naming_needs_a_leader_and_pulling_does_not(worker: &Board) -> Result<()> {
+    docker(worker, "pull -q busybox")?;
+    let said = refused(worker, "tag busybox unnamed:1")?;
+    contains(&said, "more than half of the managers")?;
+    contains(&said, "docker tag ")?;
+    let names = docker(worker, "image ls --format {{.Repository}}")?;
+    ensure!(names.contains("busybox") && !names.contains("unnamed"), "{names}");
+    Ok(())
 }
 
 /// Pushes another board's image to the lab's registry. Once no board has it, it is pulled from there, and has the same id.

@@ -51,7 +51,9 @@ pub fn a_prune_without_a_leader_removes_nothing(lab: &Lab, manager: &Board, work
     docker(worker, "volume create maybe")?;
     manager.stop()?;
     let said = refused(worker, "volume prune -f --filter all=1");
+    let named = crate::images::naming_needs_a_leader_and_pulling_does_not(worker);
     manager.start()?;
+    named?;
     contains(&said?, "can't tell which images and volumes")?;
     lab.ready()?;
     contains(&docker(worker, "volume ls -q")?, "maybe")

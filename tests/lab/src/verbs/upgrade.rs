@@ -3,6 +3,7 @@
 mod cards;
 mod data;
 mod found;
+mod image_names;
 mod inventory;
 mod mixed;
 mod recorded;
@@ -22,6 +23,7 @@ use super::{build::Build, setup::Setup, story::StepReport};
 use cards::Cards;
 use data::Data;
 use found::{BOARDS, WEB};
+use image_names::ImageNames;
 use inventory::Inventory;
 
 /// The release whose clusters must go on with today's daemon.
@@ -83,10 +85,12 @@ impl Upgrade {
         let data = story.step("it makes twins of a volume, and backups", &log, || {
             Data::make(&lab)
         })?;
+        let names = story.step("it names images", &log, || ImageNames::make(&lab))?;
         let (before, cards) = story.step("what the cluster has is noted", &log, || {
             Ok((Inventory::of(&lab)?, Cards::copy(&lab, &cards)?))
         })?;
         board_by_board(&lab, &before, &mut story).context("after an update board by board")?;
+        story.step("image names are in the store", &log, || names.check(&lab))?;
         story.step("twins stay apart, and every backup restores", &log, || {
             data.check(&lab)
         })?;
@@ -101,6 +105,7 @@ impl Upgrade {
                     lab.ready()?;
                     before.is_kept(&lab)?;
                     data.is_in_place(&lab)?;
+                    names.check(&lab)?;
                     found::works(&lab)
                 },
             )
@@ -127,6 +132,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
     story.step("a follower is updated; an old leader leads it", &log, || {
         update(lab, second)?;
         lead(lab, &[first, last])?;
+        image_names::move_between_versions(lab)?;
         mixed::work(lab, "old-leads", 8091)
     })?;
     story.step(
@@ -135,6 +141,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         || {
             update(lab, first)?;
             lead(lab, &[first, second])?;
+            image_names::move_between_versions(lab)?;
             mixed::work(lab, "new-leads", 8092)
         },
     )?;
