@@ -89,7 +89,7 @@ mod tests {
     use crate::services::{self, SpecSource};
     use crate::size_limits::Sizes;
     use model::errdefs::Error;
-    use model::{Node, PortConfig, Service, ServiceSpec, Timestamp, unfold_ports};
+    use model::{Node, PortConfig, Protocol, Service, ServiceSpec, Timestamp, unfold_ports};
     use rand::SeedableRng as _;
     use serde_json::json;
     use state::{Transaction, View};
