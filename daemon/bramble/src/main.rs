@@ -210,7 +210,8 @@ fn run(sources: &Sources) -> anyhow::Result<Next> {
 
 fn log(filter: &str) -> anyhow::Result<()> {
     // openraft's log is for its developers; the store logs what users need.
-    let filter = tracing_subscriber::EnvFilter::try_new(format!("{filter},openraft=off"))
+    let directives = format!("{},openraft=off", node::settings::current_log_filter(filter));
+    let filter = tracing_subscriber::EnvFilter::try_new(directives)
         .with_context(|| format!("log = \"{filter}\" is not a valid log filter"))?;
     tracing_subscriber::fmt()
         .with_env_filter(filter)

@@ -4,8 +4,10 @@
 //! parsed leniently, as the board is unattended: valid settings apply, and errors become [`crate::Config::problems`].
 
 mod authorities;
+mod log_filter;
 
 pub use authorities::RegistryAuthority;
+pub use log_filter::current_log_filter;
 
 use crate::Advertise;
 use crate::statedir::join_key::KeptJoinKey;
