@@ -10,7 +10,7 @@ export CARGO_TARGET_DIR=$repository/target/cross/build
 quick_daemon=(--package bramble --features tokio/test-util)
 # Cargo.toml has these optimized for large stores, backups and simulations, which takes minutes.
 if [[ -z ${CARGO_PROFILE_DEV_OPT_LEVEL:-} ]]; then
-    for library in redb rustic_core zstd-sys bramble-{plan,draft,allocator,state,ipam}; do
+    for library in redb rustic_core zstd-sys bramble-{plan,state}; do
         quick_daemon+=(--config "profile.dev.package.$library.opt-level=0")
     done
 fi
