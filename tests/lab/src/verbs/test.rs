@@ -156,6 +156,16 @@ impl Test {
 
     /// Compiles all else, and sends the tests among it to be run.
     fn compile_the_rest(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
+        // Each build leaves a processor idle at times, and they share no files.
+        thread::scope(|scope| {
+            scope.spawn(|| self.compile_for_boards(aside, report, tests));
+            self.compile_last_release(aside, report, tests);
+        });
+        // Last: its many small jobs keep both processors busy while the image boots on one.
+        self.compile_for_this_machine(aside, report, tests);
+    }
+
+    fn compile_last_release(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
         if self.wants(Part::Upgrade) {
             report.part(Part::Upgrade, || {
                 if upgrade::build_released(|command| aside.show(command))? {
@@ -164,11 +174,6 @@ impl Test {
                 Ok(())
             });
         }
-        // Each leaves a processor idle at times, and they share no files.
-        thread::scope(|scope| {
-            scope.spawn(|| self.compile_for_boards(aside, report, tests));
-            self.compile_for_this_machine(aside, report, tests);
-        });
     }
 
     /// Compiles the aarch64 binary, and makes an image with it.
