@@ -83,7 +83,7 @@ impl ListOptions {
                 .map_err(|_| Error::Invalid(format!("invalid filter 'exited={code}'")))?;
         }
         for port in filters.values("publish").chain(filters.values("expose")) {
-            ports(port).ok_or_else(|| Error::Invalid(format!("invalid port range: {port}")))?;
+            PortSpan::parse(port).ok_or_else(|| Error::Invalid(format!("invalid port range: {port}")))?;
         }
         let limit = match limit {
             None => None,
