@@ -1,7 +1,6 @@
 //! Names that users give and remove, and this board's records of them. The store decides, and the records follow: see [`ImageNames`].
 
 use crate::commit::parse_tag;
-use crate::errors::failed;
 use crate::records::{self, LOCAL_LABEL, MARK_LABEL};
 use crate::{Images, Reference};
 use async_trait::async_trait;
@@ -92,7 +91,7 @@ impl Images {
     /// [`errdefs::Error::Unavailable`] without a quorum.
     pub async fn tag(&self, image: &LocalImage, to: &str) -> Result<(), errdefs::Error> {
         let name = parse_tag(to)?;
-        let records = records::of_image(&self.client, &image.id).await.map_err(failed)?;
+        let records = records::of_image(&self.client, &image.id).await?;
         let target = records.into_iter().find_map(|record| record.target);
         let target =
             target.ok_or_else(|| errdefs::Error::NotFound(format!("No such image: {}", image.id)))?;
@@ -151,10 +150,10 @@ impl Images {
             ("untag", reference.to_string())
         };
         let has_other_names = name != image.id && image.marked_tags.iter().any(|other| other != name);
-        if has_other_names && let Some(record) = records::get(&self.client, &full).await.map_err(failed)? {
-            keep_image_of(&self.client, &record).await.map_err(failed)?;
+        if has_other_names && let Some(record) = records::get(&self.client, &full).await? {
+            keep_image_of(&self.client, &record).await?;
         }
-        records::remove(&self.client, &full).await.map_err(failed)?;
+        records::remove(&self.client, &full).await?;
         self.publish(action, &image.id, name);
         Ok(())
     }
@@ -166,7 +165,7 @@ impl Images {
     /// If the leader or containerd does not answer.
     pub async fn reconcile_names(&self, removals: Vec<ImageRemoval>) -> Result<bool, errdefs::Error> {
         // Records first: a record that is newer than the names would look removed.
-        let own = self.users_records().await.map_err(failed)?;
+        let own = self.users_records().await?;
         let before = self.names.exchange(None).await?;
         let is_marked = |record: &Record| {
             record
@@ -190,9 +189,7 @@ impl Images {
         for (record, own) in &own {
             let is_marked = is_marked(record);
             if names.epoch == before.epoch && (is_marked || adopts) {
-                self.reconcile(record, own, is_marked, &names)
-                    .await
-                    .map_err(failed)?;
+                self.reconcile(record, own, is_marked, &names).await?;
             }
         }
         Ok(adopts)
