@@ -20,12 +20,13 @@ pub struct Held {
 }
 
 impl Held {
-    /// The states of several contents, as a board tells them in lists. One of an earlier release tells only which it has whole.
+    /// Joins the parallel lists of a board's reply.
     pub fn of_lists(is_whole: &[bool], arrived: &[u64], is_taken: &[bool]) -> Vec<Self> {
-        let all = is_whole.iter().enumerate().map(|(at, is_whole)| Self {
-            is_whole: *is_whole,
-            arrived: arrived.get(at).copied().unwrap_or(0),
-            is_taken: is_taken.get(at).copied().unwrap_or(false),
+        let all = is_whole.iter().zip(arrived).zip(is_taken);
+        let all = all.map(|((&is_whole, &arrived), &is_taken)| Self {
+            is_whole,
+            arrived,
+            is_taken,
         });
         all.collect()
     }
@@ -163,11 +164,9 @@ mod tests {
     }
 
     #[test]
-    fn a_board_of_an_earlier_release_may_answer_with_less() {
-        let earlier = Held::of_lists(&[false, true], &[], &[]);
-        assert_eq!(earlier, [NONE, WHOLE]);
-        assert_eq!(choices(&[vec![], earlier], &[0, 0], true).len(), 1);
-        let newer = Held::of_lists(&[false, true], &[7, 0], &[false, true]);
-        assert_eq!(newer, [arriving(7), taken(WHOLE)]);
+    fn a_reply_may_be_shorter_than_the_request() {
+        assert_eq!(choices(&[vec![], vec![NONE, WHOLE]], &[0, 0], true).len(), 1);
+        let held = Held::of_lists(&[false, true], &[7, 0], &[false, true]);
+        assert_eq!(held, [arriving(7), taken(WHOLE)]);
     }
 }
