@@ -99,8 +99,9 @@ impl Calls for ImagesService {
         let route = if call.relay { Route::Relay } else { Route::Direct };
         let content = images.read_content(&content, call.from, route).await;
         let content = content.map_err(|error| failed(&error))?;
-        let content = content
-            .ok_or_else(|| Status::resource_exhausted("this board gives as much to others as it can"))?;
+        let content = content.ok_or_else(|| {
+            Status::resource_exhausted("this board has reached its limit of concurrent layer uploads")
+        })?;
         let first = ContentPiece {
             size: content.size,
             ..ContentPiece::default()
@@ -118,7 +119,7 @@ impl Calls for ImagesService {
         Caller::member(&request)?;
         let digest = request.into_inner().digest;
         if digest.len() > MAX_DIGEST {
-            return Err(Status::invalid_argument("this is no digest"));
+            return Err(Status::invalid_argument("invalid digest"));
         }
         let (out, replies) = mpsc::channel(1);
         let images = self.0.runtime.images().clone();

@@ -93,7 +93,7 @@ impl Images {
             }
             let name = named.first().map_or(id.as_str(), |record| record.name.as_str());
             let name = Reference::parse(name).map_or_else(|_| id.clone(), |name| name.familiar());
-            tracing::info!(image = %name, %id, "removed an image that nobody needs: the card is nearly full");
+            tracing::info!(image = %name, %id, "removed an unused image: the card is nearly full");
             self.publish("delete", &id, &name);
         }
         Ok(())

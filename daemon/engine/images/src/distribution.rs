@@ -109,7 +109,7 @@ impl Images {
         let resolved = timeout(MANIFEST_TIMEOUT, self.resolve_head(&registry, reference, head)).await;
         let slow = || {
             Error::Temporary(format!(
-                "registry: {} does not send the manifest",
+                "registry: fetching the manifest from {} timed out",
                 reference.registry
             ))
         };

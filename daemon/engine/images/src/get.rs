@@ -70,7 +70,7 @@ impl Images {
             Err(_) => Err(Error::Temporary("the registry does not answer".to_owned())),
         };
         newer.or_else(|error| {
-            tracing::info!(image = %reference, %error, "the image that is here is used");
+            tracing::info!(image = %reference, %error, "using the local image");
             Ok(found.image)
         })
     }
@@ -114,7 +114,7 @@ impl Images {
         }
         let known = self.in_cluster(&reference).await.ok_or_else(|| {
             let name = reference.familiar();
-            Error::Temporary(format!("no board that is up has the image {name}"))
+            Error::Temporary(format!("no running board has the image {name}"))
         })?;
         if !self.runs_here(&known) {
             // The registry may have an image for this board's platform.
@@ -228,7 +228,7 @@ impl Images {
         }
         let found = found.ok_or_else(|| {
             Error::Fatal(format!(
-                "No such image: {name} (no board that is up has it): start the board that has it, or build or load the image again"
+                "No such image: {name} (no running board has it): start the board that has it, or build or load the image again"
             ))
         })?;
         // By its index, this board would get the image for its own platform instead.
@@ -296,7 +296,7 @@ impl Images {
 fn no_such(reference: &Reference, error: Error) -> Error {
     match error {
         Error::NotFound(_) => Error::Fatal(format!(
-            "No such image: {} (neither its registry nor a board that is up has it)",
+            "No such image: {} (neither its registry nor a running board has it)",
             reference.familiar()
         )),
         error => error,

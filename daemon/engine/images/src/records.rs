@@ -79,7 +79,7 @@ pub(crate) async fn id_of(client: &Client, record: &Record) -> Result<String, Er
     match Manifest::parse(&content::read(client, target).await?)? {
         Manifest::Image(manifest) => Ok(manifest.config().digest().to_string()),
         Manifest::Index(_) => Err(Error::Fatal(format!(
-            "{} is no image of one platform",
+            "{} is not a single-platform image",
             record.name
         ))),
     }

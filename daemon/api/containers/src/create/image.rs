@@ -66,7 +66,7 @@ impl Containers {
                 // Not 404: the docker command would pull the name, and so take it from the user's image.
                 if stored.is_some() && all.is_empty() && asked.is_none() {
                     return Err(Error::Conflict(format!(
-                        "no board that is up has the image {short}: start the board that has it, build or load the image again, or \
+                        "no running board has the image {short}: start the board that has it, build or load the image again, or \
                          remove the name with docker rmi {short}"
                     )));
                 }

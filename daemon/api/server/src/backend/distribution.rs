@@ -43,7 +43,7 @@ impl Fallback {
     pub fn warning_of(name: &str, error: &Error) -> String {
         match error {
             Error::NotFound(_) => {
-                format!("The registry does not give {name}, so a newer image may exist ({error})")
+                format!("The registry does not have {name}, so a newer image may exist ({error})")
             }
             _ => format!("The registry was not reached for {name}, so a newer image may exist ({error})"),
         }

@@ -169,7 +169,7 @@ async fn containers_are_answered_by_the_board_itself() {
         "POST /images/create?fromSrc=-&changes=RUN+x -> 400 invalid change",
         "POST /images/create?fromSrc=- x -> 200 sha256:dd",
         "POST /images/create?fromSrc=-&platform=linux/arm/v6 x -> 200 v6",
-        "POST /images/create -> 400 name an image",
+        "POST /images/create -> 400 specify an image",
         concat!(
             r#"POST /commit?container=c12&repo=a/b&tag=1&author=me&changes=USER+x {"Cmd":["b"],"Hostname":"c","Env":null}"#,
             r#" -> 201 Some(\"a/b:1\") by me: {\"Cmd\":[\"b\"],\"User\":\"x\"}"#

@@ -39,7 +39,7 @@ pub(super) async fn save(
     forwarded: bool,
 ) -> Result<Response, Error> {
     if names.is_empty() || names.len() > MAX_NAMES {
-        return Err(Error::Invalid(format!("name 1 to {MAX_NAMES} images to save")));
+        return Err(Error::Invalid(format!("specify 1 to {MAX_NAMES} images to save")));
     }
     let images = ClusterImages::read(state, forwarded).await?;
     let all = images.list();

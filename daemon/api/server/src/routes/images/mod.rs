@@ -136,7 +136,8 @@ pub(crate) async fn on_this_board(
 }
 
 async fn search() -> HttpError {
-    Error::Unimplemented("boards don't search registries: look at the registry's web page".to_owned()).into()
+    Error::Unimplemented("searching registries is not supported: use the registry's website".to_owned())
+        .into()
 }
 
 /// Finds an image of this board by its id, a prefix of its id, or a name.

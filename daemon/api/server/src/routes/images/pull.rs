@@ -31,10 +31,11 @@ pub(super) async fn create(State(state): State<ApiState>, request: Request) -> R
             import(state, &query, request).await
         }
         (None, Some(_)) => Err(Error::Unimplemented(
-            "boards don't fetch archives from addresses: docker import reads files and its standard input"
-                .to_owned(),
+            "importing from a URL is not supported: pass docker import a file or standard input".to_owned(),
         )),
-        (None, None) => Err(Error::Invalid("name an image: fromImage or fromSrc".to_owned())),
+        (None, None) => Err(Error::Invalid(
+            "specify an image: fromImage or fromSrc".to_owned(),
+        )),
     };
     Ok(answer?)
 }

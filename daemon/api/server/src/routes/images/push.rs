@@ -119,7 +119,7 @@ impl Push {
     /// Sends a line. Without a client there is nothing more to do.
     async fn say(&self, said: &Value) -> Result<(), Error> {
         let sent = self.out.send(Ok(line(said))).await;
-        sent.map_err(|_| Error::Unavailable("the client is gone".to_owned()))
+        sent.map_err(|_| Error::Unavailable("the client disconnected".to_owned()))
     }
 }
 
