@@ -2,6 +2,7 @@
 
 use crate::template::{TemplateBoard, fields, render};
 use model::{Node, Service, ServiceSpec, Task};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// Stands for the number of any slot in the name of a volume. No name has this character.
@@ -12,7 +13,8 @@ const MARKER_SLOT: u64 = 918_273_645;
 const EXACT_SLOTS: u64 = 32;
 
 /// The images and volumes in the specs of services, and in the specs that a rollback would restore.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct ServiceReferences {
     /// Names of images, as the specs have them.
     pub images: BTreeSet<String>,

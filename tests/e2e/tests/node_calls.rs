@@ -6,6 +6,8 @@ use bramble_e2e::{TIMEOUT, bramble, contains, docker, until};
 use futures::StreamExt as _;
 use lab::{Board, Lab, must_become, patience};
 use pki::{Clock, Expected, Identity, JoinKey, Side, Trust};
+use rpc::api_proxy::Head;
+use rpc::proto::door_client::DoorClient;
 use rpc::proto::membership_client::MembershipClient;
 use rpc::proto::sessions_client::SessionsClient;
 use rpc::proto::{FromNode, Hello, JoinCall, from_leader, from_node};
@@ -29,7 +31,7 @@ const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-const TABLE: [(&str, &str, &str); 23] = [
+const TABLE: [(&str, &str, &str); 21] = [
     ("Raft/Call", "+DDDRU", "-DD-RU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -50,8 +52,6 @@ const TABLE: [(&str, &str, &str); 23] = [
     ("Images/Turn", "++++RU", "++++RU"),
     ("Images/Boards", "++++RU", "----RU"),
     ("Images/Needed", "++++RU", "----RU"),
-    ("Images/References", "++++RU", "----RU"),
-    ("Images/Names", "++++RU", "----RU"),
     // Last: it demotes its caller.
     ("Membership/StepOut", "++++RU", "----RU"),
 ];
@@ -231,6 +231,7 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
         is_refused(&channels[1][4].channel)
     })?;
     check_table(client, [leader, worker], &channels)?;
+    untrusted_workers_reach_only_the_requests_for_members(client, &channels[0])?;
 
     let key = bramble(leader, &["swarm", "join-key", "-q"]).ok()?;
     leader.api("POST", "/bramble/keys/rotate", None)?.ok()?;
@@ -294,6 +295,52 @@ fn distant_releases_get_an_explanation(client: &Client, leader: &Board, member: 
         nodes.lines().any(is_marked) && !nodes.contains("distant"),
         "{nodes}"
     );
+    Ok(())
+}
+
+/// `members` are connections to the leader, in the order of [`CALLERS`].
+fn untrusted_workers_reach_only_the_requests_for_members(
+    client: &Client,
+    members: &[rpc::Dialed],
+) -> Result<()> {
+    let (trusted, untrusted, removed) = (1, 2, 4);
+    for (caller, uri, for_members, expected) in [
+        (untrusted, "/members/references", true, Ok(200)),
+        (
+            untrusted,
+            "/members/references",
+            false,
+            Err(Code::PermissionDenied),
+        ),
+        (untrusted, "/nodes", true, Ok(403)),
+        (untrusted, "/nodes", false, Err(Code::PermissionDenied)),
+        (trusted, "/nodes", false, Ok(200)),
+        (removed, "/members/references", true, Err(Code::NotFound)),
+    ] {
+        let head = Head {
+            method: Some("GET".to_owned()),
+            uri: Some(uri.to_owned()),
+            for_members,
+            ..Head::default()
+        };
+        let mut door = DoorClient::new(members[caller].channel.clone());
+        let first = client.wait(async {
+            let answer = door.pass(futures::stream::iter([head.into_piece()])).await?;
+            answer.into_inner().message().await
+        })?;
+        let status = |first| {
+            Head::from_piece(first)
+                .ok()
+                .and_then(|head| head.status)
+                .unwrap_or_default()
+        };
+        let found = first.map(status).map_err(|status| status.code());
+        ensure!(
+            found == expected,
+            "{} asks for {uri}, for members: {for_members}: {found:?}",
+            CALLERS[caller]
+        );
+    }
     Ok(())
 }
 

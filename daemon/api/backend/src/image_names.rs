@@ -5,12 +5,10 @@ use super::images_client::ClusterImages;
 use async_trait::async_trait;
 use controlapi::Request;
 use images::NameStore;
-use manager::Manager;
-use model::{Backoff, ImageNames, ImageRemoval, NameChange, NodeId, Protocol, Timestamp};
+use model::{Backoff, ImageNames, ImageRemoval, NameChange, NodeId, Timestamp};
 use node::LocalNodeState;
-use rpc::proto::ImageNamesCall;
-use rpc::proto::images_client::ImagesClient;
 use server::Error;
+use server::peers::calls;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,29 +16,30 @@ use tokio::time::{sleep, timeout};
 
 /// For the leader's answer, including a failover.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// Between two attempts at a change.
-const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// Between two attempts to reconcile.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
 /// Protocol 1 noted removed images in this file of the state folder, and ignored entries after this many hours.
 const OLD_REMOVALS: (&str, i64) = ("removed-images.json", 30 * 24);
 
-/// Answers a node on the leader: applies its change, if there is one, and returns the names.
-///
-/// # Errors
-/// 503 unless the manager leads a quorum; others if the change is refused.
-pub(super) async fn answer(
-    manager: &Manager,
-    node: NodeId,
-    change: Option<NameChange>,
-) -> Result<ImageNames, Error> {
-    if let Some(change) = change {
-        manager.submit(Request::ImageNames(node.clone(), change)).await?;
+impl Backend {
+    /// Applies a node's change, if there is one, and returns the names.
+    ///
+    /// # Errors
+    /// 503 unless this node leads a quorum; others if the change is refused.
+    pub(super) async fn image_names_as_leader(
+        &self,
+        node: NodeId,
+        change: Option<NameChange>,
+    ) -> Result<ImageNames, Error> {
+        let manager = self.manager()?;
+        if let Some(change) = change {
+            Box::pin(manager.submit(Request::ImageNames(node.clone(), change))).await?;
+        }
+        Ok(controlapi::image_names::for_node(
+            &manager.merged().await?.view,
+            &node,
+        ))
     }
-    Ok(controlapi::image_names::for_node(
-        &manager.merged().await?.view,
-        &node,
-    ))
 }
 
 #[async_trait]
@@ -52,17 +51,9 @@ impl NameStore for ClusterImages {
         if matches!(state, LocalNodeState::Inactive | LocalNodeState::Pending) {
             return Ok(ImageNames::default());
         }
-        // Changes are idempotent, so they can be retried as long as there is a leader.
-        let asked = async {
-            loop {
-                let retries = change.is_some() && backend.node.wait_for_leader().await.is_some();
-                match backend.ask_for_names(change.as_ref()).await {
-                    Err(Error::Unavailable(_)) if retries => sleep(RETRY_INTERVAL).await,
-                    answer => return answer,
-                }
-            }
-        };
-        let answer = timeout(TIMEOUT, Box::pin(asked)).await;
+        let mut call = calls::image_names(change.as_ref());
+        let here = |_| backend.image_names_as_leader(backend.node.id().into(), change.clone());
+        let answer = timeout(TIMEOUT, backend.peers().call_leader_or(&mut call, here)).await;
         answer
             .unwrap_or_else(|_| Err(backend.no_leader()))
             .map_err(|error| match error {
@@ -72,46 +63,6 @@ impl NameStore for ClusterImages {
                 )),
                 error => error,
             })
-    }
-}
-
-impl Backend {
-    /// Asks the leader once. Untrusted workers need the names too, so this is no request to the Engine API.
-    async fn ask_for_names(&self, change: Option<&NameChange>) -> Result<ImageNames, Error> {
-        let leader = self.node.leader().ok_or_else(|| self.no_leader())?;
-        if leader == self.node.id() {
-            return answer(&self.manager()?, leader.into(), change.cloned()).await;
-        }
-        // A connection to a board that has lost its power still looks open.
-        let failover = async {
-            while self.node.leader().as_ref() == Some(&leader) {
-                sleep(RETRY_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            names = self.call_for_names(&leader, change) => names,
-            () = failover => Err(self.no_leader()),
-        }
-    }
-
-    async fn call_for_names(&self, leader: &str, change: Option<&NameChange>) -> Result<ImageNames, Error> {
-        let channel = self.channel("The leader", leader).await?;
-        let call = ImageNamesCall {
-            change: change.map(rpc::encode).unwrap_or_default(),
-        };
-        let reply = match ImagesClient::new(channel.clone()).names(call).await {
-            Ok(reply) => reply.into_inner(),
-            Err(status) => {
-                return match rpc::ask_protocol(channel).await {
-                    Ok(protocol) if protocol < Protocol::V2 => Ok(ImageNames::default()),
-                    _ => Err(Error::Unavailable(format!("The leader: {}", status.message()))),
-                };
-            }
-        };
-        match reply.refusal {
-            Some(refusal) => Err(refusal.into()),
-            None => serde_json::from_slice(&reply.names).map_err(Error::internal),
-        }
     }
 }
 

@@ -12,8 +12,7 @@ use rpc::Caller;
 use rpc::proto::images_server::Images as Calls;
 use rpc::proto::{
     BoardsCall, BoardsReply, Content, ContentPiece, FindImageCall, FindImageReply, HasContentCall,
-    HasContentReply, ImageNamesCall, ImageNamesReply, NeededImagesCall, NeededImagesReply, ReadContentCall,
-    ReferencesCall, ReferencesReply, TurnCall, TurnReply,
+    HasContentReply, NeededImagesCall, NeededImagesReply, ReadContentCall, TurnCall, TurnReply,
 };
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -142,33 +141,6 @@ impl Calls for ImagesService {
         let manager = self.manager()?;
         Ok(Response::new(BoardsReply {
             boards: boards_of(&manager),
-        }))
-    }
-
-    async fn references(
-        &self,
-        request: Request<ReferencesCall>,
-    ) -> Result<Response<ReferencesReply>, Status> {
-        Caller::member(&request)?;
-        let manager = self.manager()?;
-        let references = super::references::of_leader(&manager).await;
-        let references = references.map_err(|error| Status::unavailable(error.to_string()))?;
-        Ok(Response::new(ReferencesReply {
-            images: references.images.into_iter().collect(),
-            volumes: references.volumes.into_iter().collect(),
-        }))
-    }
-
-    async fn names(&self, request: Request<ImageNamesCall>) -> Result<Response<ImageNamesReply>, Status> {
-        let node = Caller::member(&request)?.node_id.as_str().into();
-        let manager = self.manager()?;
-        let change = Some(request.into_inner().change).filter(|change| !change.is_empty());
-        let change = change.map(|change| serde_json::from_slice(&change)).transpose();
-        let change = change.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let names = Box::pin(super::image_names::answer(&manager, node, change)).await;
-        Ok(Response::new(ImageNamesReply {
-            names: names.as_ref().map(rpc::encode).unwrap_or_default(),
-            refusal: names.as_ref().err().map(Into::into),
         }))
     }
 

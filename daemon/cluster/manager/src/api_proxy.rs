@@ -1,10 +1,13 @@
-//! Requests to the Engine API that another board passes on: a follower's, which the leader answers with its own API, and those
-//! for this very board. Workers that the cluster trusts are answered like followers, and reach other boards by way of a manager.
+//! The receiving end of the HTTP tunnel between nodes, and its guard.
+//!
+//! Managers and trusted workers reach the Engine API; a worker reaches other nodes through a manager. Other members may only make the few
+//! requests that are answered outside of the Engine API ([`EngineApi::answer_member`]).
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
+use model::NodeId;
 use rpc::api_proxy::{self, Head};
 use rpc::proto::door_server::Door;
 use rpc::proto::{Piece, ReadyCall, ReadyReply};
@@ -20,6 +23,9 @@ pub type Body = BoxStream<'static, Result<Bytes, String>>;
 pub trait EngineApi: Send + Sync + 'static {
     /// Answers one request.
     async fn answer(&self, request: http::Request<Body>) -> http::Response<Body>;
+
+    /// Answers one of the requests that every member may make. `caller` may be a worker that the cluster does not trust.
+    async fn answer_member(&self, caller: NodeId, request: http::Request<Body>) -> http::Response<Body>;
 
     /// Lets another node answer one request, for a worker that may not ask it.
     async fn relay(&self, node: &str, request: http::Request<Body>) -> http::Response<Body>;
@@ -64,11 +70,16 @@ impl Door for Service {
     }
 
     async fn pass(&self, request: Request<Streaming<Piece>>) -> Result<Response<Self::PassStream>, Status> {
-        self.current.admit(&request)?;
+        let (member, admitted) = (rpc::Caller::member(&request)?, self.current.admit(&request));
         let caller = rpc::Caller::of(&request)?;
         let mut pieces = request.into_inner();
+        let head = Head::from_piece(pieces.message().await?);
+        let for_members = head.as_ref().is_ok_and(|head| head.for_members);
+        if !for_members {
+            admitted?;
+        }
         let malformed = |error: api_proxy::Malformed| Status::invalid_argument(error.to_string());
-        let mut head = Head::from_piece(pieces.message().await?).map_err(malformed)?;
+        let mut head = head.map_err(malformed)?;
         let to = head.to.take();
         let head = head.into_request().map_err(malformed)?;
         // Whoever answers reads as much of it as it takes.
@@ -81,6 +92,11 @@ impl Door for Service {
             .body(body)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let answer = match to {
+            _ if for_members => {
+                self.engine_api
+                    .answer_member(member.node_id.as_str().into(), request)
+                    .await
+            }
             Some(node) => self.engine_api.relay(&node, request).await,
             None => self.engine_api.answer(request).await,
         };

@@ -19,6 +19,8 @@ pub struct Head {
     pub headers: Vec<(String, String)>,
     /// Of a worker's request: the node that is to answer, by its id, if it is not the manager that is asked.
     pub to: Option<String>,
+    /// Of a request: it is not for the Engine API, but one of those that every member may make.
+    pub for_members: bool,
 }
 
 /// Pieces that make no request or answer.

@@ -18,7 +18,7 @@ use rpc::api_proxy::{self, Head};
 use rpc::proto::ReadyCall;
 use rpc::proto::door_client::DoorClient;
 use server::backend::Stream;
-use server::peers::{PeerClient, Peers, Target, Unanswered};
+use server::peers::{PeerClient, Peers, Target, Unanswered, calls};
 use server::{Error, Place};
 use std::fmt::Display;
 use std::time::Duration;
@@ -50,10 +50,11 @@ impl Peers for Backend {
         {
             return Err(Unanswered::NoEffect(Error::Forbidden(node.backup_refusal())));
         }
-        let hop = self.first_hop(node).await.map_err(Unanswered::NoEffect)?;
         let path = request.uri().path().to_owned();
+        let hop = self.first_hop(node, path.starts_with(calls::FOR_MEMBERS)).await;
+        let hop = hop.map_err(Unanswered::NoEffect)?;
         match v1::Translation::needed(&hop, &path).await? {
-            Some(translation) => translation.send(hop, request).await,
+            Some(translation) => Box::pin(translation.send(self, hop, request)).await,
             None => hop.send(request).await,
         }
     }
@@ -66,12 +67,14 @@ struct Hop<'a> {
     receiver: &'a str,
     /// The id of the final receiver, if the leader is to relay the request.
     relay_to: Option<String>,
+    /// True for a request that every member may make.
+    for_members: bool,
 }
 
 /// Why the leader takes no requests from this node.
 pub(super) enum Unready {
     /// This node is a worker that the cluster does not trust.
-    Untrusted,
+    Untrusted(Channel),
     /// No leader is known, or it does not confirm that it leads.
     Silent(Error),
 }
@@ -79,7 +82,7 @@ pub(super) enum Unready {
 impl From<Unready> for Error {
     fn from(unready: Unready) -> Self {
         match unready {
-            Unready::Untrusted => crate::leader::NoManager::Worker.into(),
+            Unready::Untrusted(_) => crate::leader::NoManager::Worker.into(),
             Unready::Silent(error) => error,
         }
     }
@@ -92,16 +95,21 @@ impl Backend {
     }
 
     /// Connects to a node; to the leader if there is none, or if this node is a worker.
-    async fn first_hop<'a>(&self, node: Option<&'a Node>) -> Result<Hop<'a>, Error> {
+    async fn first_hop<'a>(&self, node: Option<&'a Node>, for_members: bool) -> Result<Hop<'a>, Error> {
         let receiver = node.map_or(LEADER, |node| node.description.hostname.as_str());
-        let (channel, relay_to) = match node {
-            Some(node) if !self.is_worker() => (self.channel(receiver, node.id.as_str()).await?, None),
-            _ => (self.leader_channel().await?, node.map(|node| node.id.to_string())),
+        let direct = node.filter(|_| !self.is_worker());
+        let channel = match direct {
+            Some(node) => self.channel(receiver, node.id.as_str()).await?,
+            None => match self.leader_channel().await {
+                Err(Unready::Untrusted(channel)) if for_members => channel,
+                channel => channel?,
+            },
         };
         Ok(Hop {
             channel,
             receiver,
-            relay_to,
+            relay_to: node.filter(|_| direct.is_none()).map(|node| node.id.to_string()),
+            for_members,
         })
     }
 
@@ -114,7 +122,9 @@ impl Backend {
             let mut door = DoorClient::new(channel.clone());
             match tokio::time::timeout(READY_TIMEOUT, door.ready(ReadyCall {})).await {
                 Ok(Ok(_)) => Ok(channel),
-                Ok(Err(status)) if status.code() == tonic::Code::PermissionDenied => Err(Unready::Untrusted),
+                Ok(Err(status)) if status.code() == tonic::Code::PermissionDenied => {
+                    Err(Unready::Untrusted(channel))
+                }
                 Ok(Err(status)) => Err(Unready::Silent(unavailable(LEADER, status.message()))),
                 Err(_) => Err(Unready::Silent(unavailable(LEADER, "timed out"))),
             }
@@ -124,11 +134,11 @@ impl Backend {
 
     /// True if this node is a worker whose requests the leader refuses.
     pub(super) async fn is_untrusted(&self) -> bool {
-        self.is_worker() && matches!(self.leader_channel().await, Err(Unready::Untrusted))
+        self.is_worker() && matches!(self.leader_channel().await, Err(Unready::Untrusted(_)))
     }
 
     /// The pooled connection to a node. `name` is for messages.
-    pub(super) async fn channel(&self, name: &str, node: &str) -> Result<Channel, Error> {
+    async fn channel(&self, name: &str, node: &str) -> Result<Channel, Error> {
         let addresses = candidates::of_node(&self.node, node);
         let channel = self.node.connections.requests.get(node, &addresses).await;
         channel.map_err(|error| unavailable(name, error))
@@ -140,6 +150,7 @@ impl Hop<'_> {
         let (parts, body) = request.into_parts();
         let head = Head {
             to: self.relay_to.clone(),
+            for_members: self.for_members,
             ..Head::request(&parts.method, &parts.uri, &parts.headers)
         };
         let (failed, mut failure) = tokio::sync::mpsc::channel(1);

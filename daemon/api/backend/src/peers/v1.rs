@@ -1,13 +1,13 @@
 //! Requests to and from nodes of [`Protocol::V1`]. This module, and `Containers` in the proto file, go when that version is dropped.
 //!
-//! Such nodes speak the same HTTP tunnel, but have three requests about containers as gRPC calls instead of routes. This node translates
-//! the three requests if the next hop has that version, and answers the gRPC calls.
+//! Such nodes speak the same HTTP tunnel, but have three requests about containers as gRPC calls, and lack the requests for every member.
+//! This node translates these requests if the next hop has that version, and answers the gRPC calls.
 
 use super::{Hop, Request, Response, unavailable};
 use crate::Backend;
 use containers::{BoardContainer, Cluster as _, ContainerCreateConfig, Containers, CreatedContainer};
 use manager::CurrentManager;
-use model::{Hidden, LocalMount, LocalState, Protocol, ServiceId};
+use model::{Hidden, ImageNames, LocalMount, LocalState, Protocol, ServiceId};
 use rpc::proto::containers_client::ContainersClient;
 use rpc::proto::{
     ContainerStatusCall, ContainerStatusReply, CreateContainerCall, CreateContainerReply,
@@ -15,17 +15,20 @@ use rpc::proto::{
 };
 use serde::Serialize;
 use server::http::{body, query};
-use server::peers::{IdempotencyKey, Unanswered, calls};
+use server::peers::{IdempotencyKey, Target, Unanswered, calls};
 use server::{Error, Place};
+use spec::ServiceReferences;
 use std::sync::Arc;
 use tonic::{Code, Status};
 
-/// A request that is a gRPC call in version 1.
+/// A request that version 1 has in another form.
 #[derive(Clone, Copy)]
 pub(super) enum Translation {
     Create,
     Discard,
     Status,
+    References,
+    ImageNames,
 }
 
 impl Translation {
@@ -35,6 +38,8 @@ impl Translation {
             calls::CREATE_CONTAINER => Self::Create,
             calls::DISCARD_CONTAINERS => Self::Discard,
             calls::CONTAINER_STATUS => Self::Status,
+            calls::REFERENCES => Self::References,
+            calls::IMAGE_NAMES => Self::ImageNames,
             _ => return Ok(None),
         };
         let protocol = rpc::ask_protocol(hop.channel.clone()).await;
@@ -44,10 +49,18 @@ impl Translation {
     }
 
     /// Makes the call, and returns the answer that the route would have given.
-    pub async fn send(self, hop: Hop<'_>, request: Request) -> Result<Response, Unanswered> {
+    pub async fn send(
+        self,
+        backend: &Backend,
+        hop: Hop<'_>,
+        request: Request,
+    ) -> Result<Response, Unanswered> {
         let (parts, content) = request.into_parts();
         let mut client = ContainersClient::new(hop.channel);
         let answer = match self {
+            // The store of such a leader has no names.
+            Self::ImageNames => Ok(answer(None, &ImageNames::default())),
+            Self::References => Ok(references(backend).await.unwrap_or_else(server::refusal)),
             Self::Create => {
                 let config = body::whole_json(content, body::MAX_BODY).await;
                 let mut config: ContainerCreateConfig = config.map_err(Unanswered::NoEffect)?;
@@ -96,6 +109,14 @@ impl Translation {
             },
         )
     }
+}
+
+/// Derives the references from the leader's services, which an untrusted worker can't read.
+async fn references(backend: &Backend) -> Result<Response, Error> {
+    let services = backend.peers().call(Target::Leader, calls::services()).await?;
+    let nodes = backend.peers().call(Target::Leader, calls::nodes()).await?;
+    let nodes: Vec<_> = nodes.iter().collect();
+    Ok(answer(None, &ServiceReferences::of(&services, &nodes)))
 }
 
 fn answer(refusal: Option<Refusal>, reply: &impl Serialize) -> Response {

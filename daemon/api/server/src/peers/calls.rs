@@ -14,12 +14,13 @@ use bytes::Bytes;
 use containers::volumes::{NewVolume, ReplicatedVolumeState};
 use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
 use model::{
-    BoardReport, CONDITIONS_ROUTE, Cluster, Condition, LocalVolume, Node, Operation, Service, ServiceId,
-    StepRequest, Timestamp, Volume,
+    BoardReport, CONDITIONS_ROUTE, Cluster, Condition, ImageNames, LocalVolume, NameChange, Node, Operation,
+    Service, ServiceId, StepRequest, Timestamp, Volume,
 };
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
+use spec::ServiceReferences;
 
 /// Longest list of the cluster's objects, in bytes.
 const MAX_LIST: usize = 64 << 20;
@@ -32,6 +33,29 @@ pub const CREATE_CONTAINER: &str = "/bramble/containers/create";
 pub const DISCARD_CONTAINERS: &str = "/bramble/containers/discard";
 /// The route of [`container_status`].
 pub const CONTAINER_STATUS: &str = "/bramble/board/container-status";
+/// The prefix of the requests that every member may make to the leader. They are no routes of the Engine API, so clients can't make them.
+pub const FOR_MEMBERS: &str = "/members/";
+/// The path of [`references`].
+pub const REFERENCES: &str = "/members/references";
+/// The path of [`image_names`].
+pub const IMAGE_NAMES: &str = "/members/image-names";
+
+// === To the leader, from any member ===
+
+/// The images and volumes that services refer to.
+pub fn references() -> Call<ServiceReferences> {
+    Call::new(Method::GET, REFERENCES).json()
+}
+
+/// The image names that users gave, after a change if there is one. An untrusted worker's change has no effect.
+pub fn image_names(change: Option<&NameChange>) -> Call<ImageNames> {
+    let method = if change.is_some() {
+        Method::PUT
+    } else {
+        Method::GET
+    };
+    Call::new(method, IMAGE_NAMES).body(&change).json()
+}
 
 // === To the leader ===
 

@@ -35,7 +35,10 @@ impl PeerClient<'_> {
     }
 
     /// Like [`Self::call`] to the leader, but runs `here` if this node leads or is elected in the meantime.
-    pub(crate) async fn call_leader_or<T: Serialize, F: Future<Output = Result<T, Error>>>(
+    ///
+    /// # Errors
+    /// The leader's error; 503 if no leader answers.
+    pub async fn call_leader_or<T: Serialize, F: Future<Output = Result<T, Error>>>(
         self,
         call: &mut Call<T>,
         here: impl Fn(IdempotencyKey) -> F,

@@ -5,13 +5,11 @@
 //!
 //! Requests to a particular node are not retried, as no other node can take over.
 
-use super::{Forwarded, IdempotencyKey, PeerClient, Place, Target, Unanswered};
-use crate::Error;
+use super::{Forwarded, IdempotencyKey, PeerClient, Place, Target, Unanswered, calls};
 use crate::http::body::once;
 use crate::refusal::refused;
-use crate::state::ApiState;
+use crate::{Backend, Error};
 use axum::http::{HeaderValue, Method, Request, StatusCode};
-use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use model::Backoff;
@@ -71,6 +69,8 @@ impl PeerClient<'_> {
         here: impl Fn(Request<Bytes>) -> F,
     ) -> Result<Response, Error> {
         let (mut backoff, mut deadline) = (BACKOFF, retry.deadline());
+        // To an untrusted worker the leader is nobody, except for these requests.
+        let for_members = request.uri().path().starts_with(calls::FOR_MEMBERS);
         let error = loop {
             let place = self.0.place().await;
             key.attempts += 1;
@@ -78,8 +78,8 @@ impl PeerClient<'_> {
             key.write(attempt.headers_mut());
             let answer = match &place {
                 Place::Here => self.unless_deposed(here(attempt).await).await,
-                Place::Elsewhere => self.ask_remote_leader(attempt).await,
-                Place::Nobody(error) => Err(Unanswered::NoEffect(error.clone())),
+                Place::Nobody(error) if !for_members => Err(Unanswered::NoEffect(error.clone())),
+                Place::Elsewhere | Place::Nobody(_) => self.ask_remote_leader(attempt).await,
             };
             let (error, may_retry) = match (answer, retry) {
                 (Ok(answer), Retry::Persistent) if is_unavailable(&answer) => (does_not_lead(), true),
@@ -150,19 +150,19 @@ pub(crate) fn is_for_leader(request: &axum::extract::Request) -> bool {
     Forwarded::is(request) && request.headers().contains_key(ASKS_AGAIN)
 }
 
-/// The receiver's side of [`PeerClient::ask_leader`]: answers the request, or tells the sender that this node does not lead.
-pub(super) async fn answer_as_leader(
-    state: &ApiState,
+/// The receiver's side of a request to the leader: answers the request, or tells the sender that this node does not lead.
+pub async fn answer_as_leader<F: Future<Output = Response>>(
+    backend: &dyn Backend,
     request: axum::extract::Request,
-    next: Next,
+    handler: impl FnOnce(axum::extract::Request) -> F,
 ) -> Response {
     let is_safe = request.method().is_safe();
-    let (led, mut answer) = match state.backend.place().await {
-        Place::Here => (true, next.run(request).await),
+    let (led, mut answer) = match backend.place().await {
+        Place::Here => (true, handler(request).await),
         Place::Elsewhere => (false, refused(request, &does_not_lead()).await),
         Place::Nobody(error) => (false, refused(request, &error).await),
     };
-    if !led || (is_unavailable(&answer) && state.backend.place().await != Place::Here) {
+    if !led || (is_unavailable(&answer) && backend.place().await != Place::Here) {
         let effect = if led && !is_safe {
             EFFECT_UNKNOWN
         } else {

@@ -16,6 +16,7 @@ pub(crate) mod proxy;
 
 pub use call::Call;
 pub use client::PeerClient;
+pub use failover::answer_as_leader;
 pub(crate) use failover::is_for_leader;
 pub use key::IdempotencyKey;
 

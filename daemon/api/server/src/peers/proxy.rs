@@ -37,7 +37,7 @@ pub(crate) async fn forward_to_leader(
     next: Next,
 ) -> Response {
     if is_for_leader(&request) {
-        return answer_as_leader(&state, request, next).await;
+        return answer_as_leader(&*state.backend, request, |request| next.run(request)).await;
     }
     let answer = Box::pin(to_leader(&state, request, next)).await;
     answer.unwrap_or_else(|error| HttpError(error).into_response())
