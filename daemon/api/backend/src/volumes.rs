@@ -37,8 +37,7 @@ impl Backend {
             done
         };
         let done = tokio::task::spawn_blocking(work).await;
-        done.map_err(|error| Error::Internal(error.to_string()))?
-            .map_err(refused)
+        done.map_err(Error::internal)?.map_err(refused)
     }
 }
 

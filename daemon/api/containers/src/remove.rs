@@ -34,9 +34,7 @@ impl Containers {
         let this = self.clone();
         // Runs to completion even if the client disconnects, or the container would be killed but not removed.
         let removed = tokio::spawn(async move { this.remove_one(&container, force, volumes).await });
-        removed
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?
+        removed.await.map_err(Error::internal)?
     }
 
     async fn remove_one(

@@ -151,7 +151,7 @@ impl Access {
             drop(working);
             record
         });
-        let record = record.await.map_err(|error| Error::Internal(error.to_string()))?;
+        let record = record.await.map_err(Error::internal)?;
         let record = record.map_err(Error::Invalid).map_err(at("new"))?;
         let set = |spec: &mut ClusterSpec| {
             let labels = spec.labels.get_or_insert_default();
@@ -197,7 +197,7 @@ impl Access {
             drop(checking);
             known.map(|(role, credential)| (role, credential.to_owned()))
         });
-        let known = check.await.map_err(|error| Error::Internal(error.to_string()))?;
+        let known = check.await.map_err(Error::internal)?;
         known.ok_or_else(|| {
             tracing::warn!(%from, "wrong password for the web page");
             wrong()

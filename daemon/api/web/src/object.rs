@@ -40,7 +40,7 @@ pub(crate) async fn change<S: DeserializeOwned + Serialize>(
 
 /// A specification as a request has it.
 pub(crate) fn to_json(spec: &impl Serialize) -> Result<Value, Error> {
-    serde_json::to_value(spec).map_err(|error| Error::Internal(error.to_string()))
+    serde_json::to_value(spec).map_err(Error::internal)
 }
 
 #[cfg(test)]

@@ -407,10 +407,8 @@ async fn shell_in(
     let (engine, shells) = (page.engine.with_role(role), page.shells.clone());
     // Spawned, so that it completes if the browser disconnects: an abandoned shell can only be ended once it has started.
     let opening = tokio::spawn(async move { shells.open(engine, board, &path, size).await });
-    let shell = opening
-        .await
-        .map_err(|error| Error::Internal(error.to_string()))??;
-    let name = HeaderValue::try_from(&shell.name).map_err(|error| Error::Internal(error.to_string()))?;
+    let shell = opening.await.map_err(Error::internal)??;
+    let name = HeaderValue::try_from(&shell.name).map_err(Error::internal)?;
     let text = HeaderValue::from_static("text/plain; charset=utf-8");
     let signed_out = async move {
         while page.access.role(&headers).await.is_ok() {

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::task::{JoinError, spawn_blocking};
+use tokio::task::spawn_blocking;
 
 /// Minutes that each step may take on one board.
 const STEP_MINUTES: u64 = 30;
@@ -106,12 +106,12 @@ impl Updates {
             let received = updates.write_bundle(size, bundle).await;
             if received.is_err() {
                 let removing = spawn_blocking(move || updates.forget());
-                removing.await.map_err(unfinished)?;
+                removing.await.map_err(Error::internal)?;
             }
             drop(turn);
             received
         });
-        receiving.await.map_err(unfinished)?
+        receiving.await.map_err(Error::internal)?
     }
 
     async fn write_bundle(&self, size: u64, bundle: Body) -> Result<(), Error> {
@@ -144,7 +144,9 @@ impl Updates {
         work: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
         let updates = self.clone();
-        spawn_blocking(move || work(&updates)).await.map_err(unfinished)?
+        spawn_blocking(move || work(&updates))
+            .await
+            .map_err(Error::internal)?
     }
 
     /// Needs twice the size, because this board also receives its own copy to install.
@@ -192,7 +194,7 @@ impl Updates {
             updates.begin(rollout, turn);
             Ok(())
         });
-        starting.await.map_err(unfinished)?
+        starting.await.map_err(Error::internal)?
     }
 
     /// Exclusive use of the folder.
@@ -287,11 +289,6 @@ impl Follower for Updates {
             tracing::warn!(%error, "cannot save the update's state: it will not resume after this board reboots");
         }
     }
-}
-
-/// The error for work that a shutdown or a panic interrupted.
-fn unfinished(error: JoinError) -> Error {
-    Error::Internal(error.to_string())
 }
 
 /// Waits for a client of the Engine API, on a thread that may block.

@@ -64,7 +64,7 @@ impl Users {
             };
             living.filter(uses).collect()
         });
-        using.await.map_err(|error| Error::Internal(error.to_string()))
+        using.await.map_err(Error::internal)
     }
 
     /// Ids of containers that are paused for a backup now, or that one has left paused.

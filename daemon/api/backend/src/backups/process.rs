@@ -59,7 +59,7 @@ impl Process {
             }
             last
         });
-        let mut job = serde_json::to_vec(job).map_err(|error| Error::Internal(error.to_string()))?;
+        let mut job = serde_json::to_vec(job).map_err(Error::internal)?;
         job.push(b'\n');
         job_in.write_all(&job).await.map_err(failed)?;
         Ok(Self {
@@ -109,7 +109,7 @@ impl Process {
 pub(super) async fn output(job: &Job) -> Result<Stream<Bytes>, Error> {
     let mut process = Process::start(job).await?;
     let first = process.read().await;
-    let first = first.map_err(|error| Error::Internal(error.to_string()))?;
+    let first = first.map_err(Error::internal)?;
     if first.is_empty() {
         process.end().await.map_err(Error::Invalid)?;
         return Ok(Box::pin(futures::stream::empty()));

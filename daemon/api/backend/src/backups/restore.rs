@@ -50,7 +50,7 @@ impl Backend {
             let held = operation.map_or(Ok(()), |id| there.hold_for_restore(&id, &wanted));
             held.and_then(|()| there.begin_restore(&wanted, replace))
         });
-        let folder = folder.await.map_err(|error| Error::Internal(error.to_string()))?;
+        let folder = folder.await.map_err(Error::internal)?;
         let folder = folder.map_err(|error| Error::Conflict(error.to_string()))?;
         let job = repository.job(Work::Restore {
             snapshot: request.snapshot.clone(),

@@ -49,7 +49,7 @@ impl Backend {
         let volumes = self.runtime.volumes().clone();
         let mut volumes = run_blocking(move || volumes.with_files())
             .await
-            .map_err(|error| Error::Internal(error.to_string()))?;
+            .map_err(Error::internal)?;
         if !request.volumes.is_empty() {
             volumes.retain(|(name, _)| request.volumes.contains(name));
         }

@@ -108,8 +108,7 @@ impl Backend {
                     .await
             }
             None => {
-                let request = BackupRequest::deserialize(request)
-                    .map_err(|error| Error::Internal(error.to_string()))?;
+                let request = BackupRequest::deserialize(request).map_err(Error::internal)?;
                 let answer = Box::pin(self.work_on_backups(request)).await;
                 answer.map(|answer| body::lines(answer, calls::MAX_LINE))
             }
@@ -156,9 +155,7 @@ impl Reading<'_> {
             // The list of lost files once more, for clients of earlier releases.
             (Some(_), _) if self.has_result && matches!(self.step, BackupStep::Restore { .. }) => {}
             (Some(error), _) => return Err(Error::Invalid(error)),
-            (None, Some(result)) => self
-                .add_result(id, result)
-                .map_err(|error| Error::Internal(error.to_string()))?,
+            (None, Some(result)) => self.add_result(id, result).map_err(Error::internal)?,
             (None, None) => {
                 let Bytes { current, total } = line.progress_detail.unwrap_or_default();
                 let subject = if id.is_empty() {

@@ -9,10 +9,6 @@ use http::Method;
 use model::{Backup, Cluster, Contents, LocalVolume, Node, TrustedWorkers};
 use serde_json::{Value, json};
 
-pub(super) fn is_cause_of(error: &anyhow::Error) -> bool {
-    client::is_unknown_route(error)
-}
-
 /// The local volumes of these names, as the boards report them.
 pub(super) async fn local_volumes(
     api_client: &ApiClient,

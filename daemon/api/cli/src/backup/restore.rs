@@ -83,7 +83,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
     let all = snapshots(&api_client, &settings).await?;
     let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
     let volumes: Vec<LocalVolume> = match api_client.json(Method::GET, "/bramble/local-volumes", None).await {
-        Err(error) if older_leader::is_cause_of(&error) => {
+        Err(error) if client::is_unknown_route(&error) => {
             older_leader::local_volumes(&api_client, &nodes, [source, name]).await?
         }
         listed => listed?,
@@ -141,7 +141,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
 /// Returns false if files are lost.
 async fn perform(api_client: &ApiClient, settings: &Settings, spec: Restore) -> anyhow::Result<bool> {
     match carry_out(api_client, &OperationSpec::Restore(spec.clone())).await {
-        Err(error) if older_leader::is_cause_of(&error) => {}
+        Err(error) if client::is_unknown_route(&error) => {}
         ended => return Ok(ended?.status.error.is_none()),
     }
     let more = json!({

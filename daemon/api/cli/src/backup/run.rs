@@ -20,7 +20,7 @@ pub(super) async fn run(api_client: &ApiClient, backup: &Backup) -> anyhow::Resu
         nightly: backup.scheduled,
     };
     match carry_out(api_client, &OperationSpec::Backup(spec.clone())).await {
-        Err(error) if older_leader::is_cause_of(&error) => {
+        Err(error) if client::is_unknown_route(&error) => {
             older_leader::back_up(api_client, &settings, &spec).await
         }
         ended => ended.map(drop),

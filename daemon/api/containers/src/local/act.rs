@@ -22,7 +22,7 @@ impl LocalContainers {
     pub async fn act(&self, container: LocalContainer, action: Action) -> Result<(), Error> {
         let runtime = self.runtime.clone();
         let done = tokio::spawn(async move { runtime.act(&container, action).await });
-        done.await.map_err(|error| Error::Internal(error.to_string()))?
+        done.await.map_err(Error::internal)?
     }
 
     /// Sends a signal to a container that lives; SIGKILL if `signal` is empty.

@@ -34,6 +34,6 @@ impl LocalContainers {
             }
             made
         });
-        made.await.map_err(|error| Error::Internal(error.to_string()))?
+        made.await.map_err(Error::internal)?
     }
 }

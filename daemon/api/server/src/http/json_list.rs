@@ -89,7 +89,7 @@ pub async fn read_list<T: DeserializeOwned>(mut body: Stream<Bytes>, most: usize
             }
             if !item.trim_ascii().is_empty() {
                 let parsed = serde_json::from_slice(&item);
-                list.push(parsed.map_err(|error| Error::Internal(error.to_string()))?);
+                list.push(parsed.map_err(Error::internal)?);
             }
             item.clear();
         }

@@ -97,15 +97,11 @@ async fn create(engine: &Engine, name: &str, request: &CreateRequest) -> Result<
     struct Created {
         id: String,
     }
-    let request = serde_json::to_value(request).map_err(unreadable)?;
+    let request = serde_json::to_value(request).map_err(Error::internal)?;
     let path = format!("/containers/create?name={name}");
     let created = engine.ask(Method::POST, &path, Some(request)).await?;
-    let created: Created = serde_json::from_slice(&created).map_err(unreadable)?;
+    let created: Created = serde_json::from_slice(&created).map_err(Error::internal)?;
     Ok(created.id)
-}
-
-fn unreadable(error: serde_json::Error) -> Error {
-    Error::Internal(error.to_string())
 }
 
 /// The replacement of one container by another.
@@ -148,7 +144,7 @@ impl Replacement<'_> {
             tokio::time::sleep(LOOK_INTERVAL).await;
             let path = format!("/containers/{}/json", self.new);
             let now = self.ask(Method::GET, &path, None).await?;
-            let now: Container = serde_json::from_slice(&now).map_err(unreadable)?;
+            let now: Container = serde_json::from_slice(&now).map_err(Error::internal)?;
             if !now.state.running || now.state.restarting || now.restart_count > 0 {
                 return Err(Error::Conflict(format!(
                     "with the new one, the container stopped with exit code {}",

@@ -122,9 +122,7 @@ impl Stacks {
             drop(place);
             said
         });
-        running
-            .await
-            .map_err(|error| Error::Internal(error.to_string()))?
+        running.await.map_err(Error::internal)?
     }
 }
 
