@@ -346,7 +346,7 @@ mod tests {
         std::fs::write(&left, "").unwrap();
         let refused = write_whole(&output, write, pending::<()>()).await.unwrap_err();
         assert!(
-            refused.to_string().contains("app.conf.part is there"),
+            refused.to_string().contains("app.conf.part already exists"),
             "{refused}"
         );
     }

@@ -123,7 +123,7 @@ mod tests {
         assert_eq!((step.kind.as_str(), step.name.as_str()), ("service", "shop_web"));
         assert_eq!(
             step.details,
-            ["nginx:1.27", "2 copies", "port 80", "the board's folder /srv"]
+            ["nginx:1.27", "2 replicas", "port 80", "the board's folder /srv"]
         );
         assert_eq!(
             Step::new("networks", false, &json!({ "Name": "n" })).kind,
