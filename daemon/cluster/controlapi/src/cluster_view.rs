@@ -5,7 +5,7 @@ use model::{
     Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation, OperationSpec, Progress,
     Reachability, ReplicatedVolume, StepEvent, Task, Timestamp, VolumeId, VolumeReport,
 };
-use plan::{DataWait, Reports, with_unstored};
+use plan::{Reports, with_unstored};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use state::View;
@@ -100,11 +100,6 @@ impl ClusterView {
         all.values().cloned().collect()
     }
 
-    /// The services that wait for their data.
-    pub fn data_waits(&self) -> Vec<DataWait> {
-        plan::data_waits(&self.view, &self.reports, self.now, &mut self.rng())
-    }
-
     /// All operations with their progress, oldest first.
     pub fn operations(&self) -> Vec<Operation> {
         let all = with_unstored::<Operation>(&self.view, &self.reports.unstored);
@@ -144,17 +139,7 @@ impl ClusterView {
 
     /// The conditions of the whole cluster.
     pub fn conditions(&self) -> Vec<Condition> {
-        conditions::all(&self.condition_inputs(), &mut self.rng())
-    }
-
-    pub(crate) fn condition_inputs(&self) -> conditions::Inputs<'_> {
-        conditions::Inputs {
-            view: &self.view,
-            reports: &self.reports,
-            reported: &self.node_conditions,
-            wrong_clocks: &self.wrong_clocks,
-            now: self.now,
-        }
+        conditions::all(self, &mut self.rng())
     }
 
     /// None on a follower, where every node would seem absent.

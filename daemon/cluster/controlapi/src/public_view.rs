@@ -30,7 +30,7 @@ impl PublicView {
 
     /// All nodes, with their states and conditions.
     pub fn nodes(&self) -> Vec<Node> {
-        let conditions = conditions::of_boards(&self.0.condition_inputs());
+        let conditions = conditions::of_boards(&self.0);
         let mut nodes: Vec<Node> = self.0.view.nodes().map(|node| self.0.node(node)).collect();
         for node in &mut nodes {
             node.show_conditions(&conditions);

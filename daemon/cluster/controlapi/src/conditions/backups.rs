@@ -1,6 +1,6 @@
 //! Conditions of backups. The leader records the state of scheduled backups in the labels of the backup secret.
 
-use super::Inputs;
+use crate::ClusterView;
 use model::{
     Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp, backup_secret,
     first_names, is_being_filled,
@@ -13,16 +13,16 @@ const START_GRACE: i64 = 600;
 /// A backup that has not finished after this many seconds counts as interrupted.
 const DURATION_LIMIT: i64 = 24 * 3600;
 
-pub(super) fn conditions(inputs: &Inputs<'_>) -> impl Iterator<Item = Condition> {
-    let secret = inputs
+pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Condition> {
+    let secret = cluster
         .view
         .secrets()
         .find(|secret| secret.spec.name == backup_secret::NAME);
-    let left_out = secret.map(|_| left_out(inputs)).unwrap_or_default();
+    let left_out = secret.map(|_| left_out(cluster)).unwrap_or_default();
     let found = [
-        secret.and_then(|secret| of_schedule(inputs, secret)),
+        secret.and_then(|secret| of_schedule(cluster, secret)),
         secret.and_then(|secret| of_damage(secret)),
-        of_unsaved_volumes(inputs, secret.is_some(), &left_out),
+        of_unsaved_volumes(cluster, secret.is_some(), &left_out),
     ];
     found
         .into_iter()
@@ -36,10 +36,10 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> impl Iterator<Item = Condition>
 }
 
 /// The workers that are not trusted and have volumes to save, with those volumes.
-fn left_out(inputs: &Inputs<'_>) -> Vec<(Arc<Node>, Vec<String>)> {
-    let (view, cluster) = (inputs.view, inputs.view.cluster().map(|cluster| &**cluster));
-    let untrusted = view.nodes().filter(|node| !node.is_trusted_by(cluster));
-    let local = plan::with_unstored::<LocalVolume>(view, &inputs.reports.unstored);
+fn left_out(cluster: &ClusterView) -> Vec<(Arc<Node>, Vec<String>)> {
+    let (view, stored) = (&cluster.view, cluster.view.cluster().map(|cluster| &**cluster));
+    let untrusted = view.nodes().filter(|node| !node.is_trusted_by(stored));
+    let local = plan::with_unstored::<LocalVolume>(view, &cluster.reports.unstored);
     let all = untrusted.map(|node| {
         (
             node.clone(),
@@ -70,7 +70,7 @@ fn of_damage(secret: &Secret) -> Option<Condition> {
     )
 }
 
-fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
+fn of_schedule(cluster: &ClusterView, secret: &Secret) -> Option<Condition> {
     let label = |name: &str| secret.spec.labels.as_ref()?.get(name);
     let last: Option<Timestamp> = label(backup_secret::LAST).and_then(|last| last.parse().ok());
     if let Some(reason) = label(backup_secret::FAILED) {
@@ -90,18 +90,18 @@ fn of_schedule(inputs: &Inputs<'_>, secret: &Secret) -> Option<Condition> {
         Some(_) => (began, DURATION_LIMIT),
         None => (schedule.after(began)?, START_GRACE),
     };
-    (inputs.seconds_since(due) > limit).then(|| {
+    (cluster.seconds_since(due) > limit).then(|| {
         let overdue = Condition::new(ConditionKind::BackupOverdue, "the scheduled backup is overdue");
         overdue.since(due).advise("run bramble backup")
     })
 }
 
 fn of_unsaved_volumes(
-    inputs: &Inputs<'_>,
+    cluster: &ClusterView,
     is_set_up: bool,
     left_out: &[(Arc<Node>, Vec<String>)],
 ) -> Option<Condition> {
-    let local = plan::with_unstored::<LocalVolume>(inputs.view, &inputs.reports.unstored);
+    let local = plan::with_unstored::<LocalVolume>(&cluster.view, &cluster.reports.unstored);
     let has_files = |volume: &LocalVolume| {
         !volume.is_folder()
             && volume
@@ -111,7 +111,7 @@ fn of_unsaved_volumes(
     let local = local
         .values()
         .filter(|volume| has_files(volume) && volume.last_backup.is_none());
-    let replicated = inputs
+    let replicated = cluster
         .view
         .volumes()
         .filter(|volume| volume.last_backup.is_none() && !is_being_filled(&volume.spec.name));

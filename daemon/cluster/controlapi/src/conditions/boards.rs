@@ -1,6 +1,7 @@
 //! Conditions of boards: those that they report, and those that only the leader sees.
 
-use super::{Inputs, Unknown};
+use super::Unknown;
+use crate::ClusterView;
 use crate::nodes::successor_advice;
 use model::{Condition, ConditionKind, Node, NodeState, Protocol, Severity, Subject, Timestamp, UPDATING};
 
@@ -10,22 +11,22 @@ const RESTART_LIMIT: i64 = 15 * 60;
 const UNREACHABLE_GRACE: i64 = 30;
 
 /// The conditions of all boards.
-pub fn of_boards(inputs: &Inputs<'_>) -> Vec<Condition> {
+pub fn of_boards(cluster: &ClusterView) -> Vec<Condition> {
     let of_node = |node: &Node| {
-        let (found, subject) = (of_board(inputs, node), Subject::board(node));
+        let (found, subject) = (of_board(cluster, node), Subject::board(node));
         found.into_iter().map(move |one| one.about(subject.clone()))
     };
-    inputs.view.nodes().flat_map(|node| of_node(node)).collect()
+    cluster.view.nodes().flat_map(|node| of_node(node)).collect()
 }
 
-fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
-    let Some(report) = inputs.reports.nodes.get(&node.id) else {
+fn of_board(cluster: &ClusterView, node: &Node) -> Vec<Condition> {
+    let Some(report) = cluster.reports.nodes.get(&node.id) else {
         return Vec::new();
     };
     if report.state == NodeState::Down {
-        return of_down_board(inputs, node, report.since);
+        return of_down_board(cluster, node, report.since);
     }
-    let mut found = inputs.reported.get(&node.id).cloned().unwrap_or_default();
+    let mut found = cluster.node_conditions.get(&node.id).cloned().unwrap_or_default();
     // The heartbeat that delivered this condition disproves it.
     found.retain(|condition| condition.kind != ConditionKind::NoSession);
     // Boards of earlier releases report nothing but their ailment.
@@ -37,15 +38,15 @@ fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
             ..Condition::new(unfit.ailment.into(), &unfit.text).since(report.unfit_since)
         });
     }
-    if let Some(&since) = inputs.reports.unreachable_managers.get(&node.id)
+    if let Some(&since) = cluster.reports.unreachable_managers.get(&node.id)
         && node.membership.role == model::NodeRole::Manager
-        && inputs.seconds_since(since) >= UNREACHABLE_GRACE
+        && cluster.seconds_since(since) >= UNREACHABLE_GRACE
     {
         let message = "the leader can't reach this manager, so its vote does not count";
         let condition = Condition::new(ConditionKind::ManagerUnreachable, message).since(since);
         found.push(condition.advise("check that no firewall blocks its port 2377"));
     }
-    let services = inputs.view.services().map(|service| &**service);
+    let services = cluster.view.services().map(|service| &**service);
     if node.protocol() < Protocol::V2 && !model::ranges_fit_unfolded(services) {
         let message = "its release is too old for this many published ports: it does not serve port ranges";
         found.push(
@@ -55,14 +56,14 @@ fn of_board(inputs: &Inputs<'_>, node: &Node) -> Vec<Condition> {
     found
 }
 
-fn of_down_board(inputs: &Inputs<'_>, node: &Node, since: Timestamp) -> Vec<Condition> {
+fn of_down_board(cluster: &ClusterView, node: &Node, since: Timestamp) -> Vec<Condition> {
     let mut condition = down().since(since);
-    if node.spec.labels.contains_key(UPDATING) && inputs.seconds_since(since) < RESTART_LIMIT {
+    if node.spec.labels.contains_key(UPDATING) && cluster.seconds_since(since) < RESTART_LIMIT {
         condition = restarting().since(since);
-    } else if let Some(advice) = successor_advice(inputs.view, node) {
+    } else if let Some(advice) = successor_advice(&cluster.view, node) {
         condition = condition.advise(advice);
     }
-    let clock = inputs.wrong_clocks.contains(&node.id).then(|| {
+    let clock = cluster.wrong_clocks.contains(&node.id).then(|| {
         let clock = Condition::new(ConditionKind::Clock, "its clock may be wrong").since(since);
         clock.advise("run \"docker info\" on that board for details")
     });

@@ -1,6 +1,6 @@
 //! Conditions of local volumes and folders, and of the services that wait for them.
 
-use super::Inputs;
+use crate::ClusterView;
 use model::{
     Condition, ConditionKind, Contents, LocalCopy, LocalVolume, Operation, Service, Severity, Subject,
     SubjectKind, first_names,
@@ -9,9 +9,9 @@ use plan::{DataWait, data_waits, with_unstored};
 use rand::Rng;
 
 /// Services that wait for data: its board is lost, or the data can't move to a board that may run them.
-pub(super) fn waits(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
+pub(super) fn waits(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     let condition = |wait: DataWait| {
-        let service = inputs
+        let service = cluster
             .view
             .services()
             .find(|service| service.spec.name == wait.service);
@@ -26,14 +26,14 @@ pub(super) fn waits(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
             None => condition.with_severity(Severity::Hint),
         }
     };
-    let waits = data_waits(inputs.view, inputs.reports, inputs.now, rng);
+    let waits = data_waits(&cluster.view, &cluster.reports, cluster.now, rng);
     waits.into_iter().map(condition).collect()
 }
 
 /// Conflicting and superseded copies.
-pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
-    let volumes = with_unstored::<LocalVolume>(inputs.view, &inputs.reports.unstored);
-    let operations = with_unstored::<Operation>(inputs.view, &inputs.reports.unstored);
+pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
+    let volumes = with_unstored::<LocalVolume>(&cluster.view, &cluster.reports.unstored);
+    let operations = with_unstored::<Operation>(&cluster.view, &cluster.reports.unstored);
     let mut all = Vec::new();
     for volume in volumes.values() {
         // A volume is on two boards while it moves, and until the boards have reported the move.
@@ -44,8 +44,8 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
         let superseded = volume
             .copies
             .iter()
-            .filter_map(|copy| superseded(inputs, volume, copy));
-        let found = twins(inputs, volume).into_iter().chain(superseded);
+            .filter_map(|copy| superseded(cluster, volume, copy));
+        let found = twins(cluster, volume).into_iter().chain(superseded);
         all.extend(found.map(|one| one.about(Subject::volume(&volume.name))));
     }
     all
@@ -60,17 +60,17 @@ fn runs_on_several_boards(service: &Service) -> bool {
     service.spec.is_global() || service.spec.replicas().is_some_and(|replicas| replicas > 1)
 }
 
-fn twins(inputs: &Inputs<'_>, volume: &LocalVolume) -> Option<Condition> {
+fn twins(cluster: &ClusterView, volume: &LocalVolume) -> Option<Condition> {
     let (name, primary) = (&volume.name, volume.primary().filter(|_| !volume.is_folder())?);
     let is_twin = |copy: &&LocalCopy| {
         copy.node != primary.node
             && !copy.is_superseded
             && has_files(copy)
-            && inputs.view.node(&copy.node).is_some()
+            && cluster.view.node(&copy.node).is_some()
     };
     let twins: Vec<&LocalCopy> = volume.copies.iter().filter(is_twin).collect();
     let board = &twins.first()?.board;
-    let services = inputs.view.services();
+    let services = cluster.view.services();
     let users: Vec<_> = services
         .filter(|service| service.spec.task_template.mounts_volume(name))
         .collect();
@@ -104,8 +104,8 @@ fn twins(inputs: &Inputs<'_>, volume: &LocalVolume) -> Option<Condition> {
 }
 
 /// A copy that the cluster abandoned while its board was away, once the board is back.
-fn superseded(inputs: &Inputs<'_>, volume: &LocalVolume, copy: &LocalCopy) -> Option<Condition> {
-    if !copy.is_superseded || !has_files(copy) || inputs.is_gone(&copy.node) {
+fn superseded(cluster: &ClusterView, volume: &LocalVolume, copy: &LocalCopy) -> Option<Condition> {
+    if !copy.is_superseded || !has_files(copy) || cluster.is_gone(&copy.node) {
         return None;
     }
     let (name, board) = (&volume.name, &copy.board);

@@ -8,28 +8,11 @@ mod services;
 
 pub use boards::{of_boards, of_earlier_leader};
 
+use crate::ClusterView;
 use model::{Condition, ConditionKind, NodeId, Severity, Subject, Timestamp};
-use plan::Reports;
 use rand::Rng;
-use state::View;
-use std::collections::{BTreeMap, BTreeSet};
 
-/// All that the conditions of a cluster depend on.
-#[derive(Clone, Copy)]
-pub struct Inputs<'a> {
-    /// The store.
-    pub view: &'a View,
-    /// The states of nodes, tasks and copies of volumes.
-    pub reports: &'a Reports,
-    /// The conditions that boards report of themselves.
-    pub reported: &'a BTreeMap<NodeId, Vec<Condition>>,
-    /// Nodes that announce on the LAN that their clocks may be wrong.
-    pub wrong_clocks: &'a BTreeSet<NodeId>,
-    /// The leader's time.
-    pub now: Timestamp,
-}
-
-impl Inputs<'_> {
+impl ClusterView {
     /// The host name of a node; its id if the node was removed.
     fn board_name(&self, id: &NodeId) -> String {
         let node = self.view.node(id);
@@ -47,22 +30,22 @@ impl Inputs<'_> {
 }
 
 /// All conditions of a cluster, the most serious first.
-pub fn all(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
-    let mut all = of_boards(inputs);
-    let waits = local_volumes::waits(inputs, rng);
+pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
+    let mut all = of_boards(cluster);
+    let waits = local_volumes::waits(cluster, rng);
     // A wait for data explains why the service's task is not placed.
     let is_explained = |one: &Condition| {
         one.kind == ConditionKind::TasksFailing && waits.iter().any(|wait| wait.subject == one.subject)
     };
     all.extend(
-        services::conditions(inputs)
+        services::conditions(cluster)
             .into_iter()
             .filter(|one| !is_explained(one)),
     );
     all.extend(waits);
-    all.extend(local_volumes::conditions(inputs));
-    all.extend(replicated_volumes::conditions(inputs, rng));
-    all.extend(backups::conditions(inputs));
+    all.extend(local_volumes::conditions(cluster));
+    all.extend(replicated_volumes::conditions(cluster, rng));
+    all.extend(backups::conditions(cluster));
     Condition::sort(&mut all);
     all
 }

@@ -1,6 +1,6 @@
 //! Conditions of replicated volumes.
 
-use super::Inputs;
+use crate::ClusterView;
 use crate::volumes::{missing_copy, move_obstacle};
 use model::{
     Condition, ConditionKind, CopyState, NodeId, ReplicatedVolume, Severity, Subject, Timestamp, VolumeCopy,
@@ -8,21 +8,21 @@ use model::{
 };
 use rand::Rng;
 
-pub(super) fn conditions(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Condition> {
+pub(super) fn conditions(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     let mut all = Vec::new();
-    for volume in inputs
+    for volume in cluster
         .view
         .volumes()
         .filter(|volume| !is_being_filled(&volume.spec.name))
     {
-        let mut found = Vec::from_iter(unavailable(inputs, volume).or_else(|| degraded(inputs, volume)));
+        let mut found = Vec::from_iter(unavailable(cluster, volume).or_else(|| degraded(cluster, volume)));
         found.extend(
             volume
                 .copies
                 .iter()
-                .filter_map(|copy| of_report(inputs, volume, &copy.node)),
+                .filter_map(|copy| of_report(cluster, volume, &copy.node)),
         );
-        if let Some(obstacle) = move_obstacle(inputs.view, inputs.reports, volume, inputs.now, rng) {
+        if let Some(obstacle) = move_obstacle(&cluster.view, &cluster.reports, volume, cluster.now, rng) {
             let blocked = Condition::new(
                 ConditionKind::MoveBlocked,
                 format!("its move is blocked: {obstacle}"),
@@ -35,22 +35,28 @@ pub(super) fn conditions(inputs: &Inputs<'_>, rng: &mut impl Rng) -> Vec<Conditi
     all
 }
 
-fn report<'a>(inputs: &Inputs<'a>, volume: &ReplicatedVolume, node: &NodeId) -> Option<&'a VolumeReport> {
-    inputs.reports.volumes.get(node)?.copies.get(&volume.id)
+fn report<'a>(
+    cluster: &'a ClusterView,
+    volume: &ReplicatedVolume,
+    node: &NodeId,
+) -> Option<&'a VolumeReport> {
+    cluster.reports.volumes.get(node)?.copies.get(&volume.id)
 }
 
-fn is_usable(inputs: &Inputs<'_>, copy: &VolumeCopy) -> bool {
-    copy.state == CopyState::InStep && !inputs.is_gone(&copy.node)
+fn is_usable(cluster: &ClusterView, copy: &VolumeCopy) -> bool {
+    copy.state == CopyState::InStep && !cluster.is_gone(&copy.node)
 }
 
-fn down_since(inputs: &Inputs<'_>, node: &NodeId) -> Option<Timestamp> {
-    let report = inputs.reports.nodes.get(node);
-    report.filter(|_| inputs.is_gone(node)).map(|report| report.since)
+fn down_since(cluster: &ClusterView, node: &NodeId) -> Option<Timestamp> {
+    let report = cluster.reports.nodes.get(node);
+    report
+        .filter(|_| cluster.is_gone(node))
+        .map(|report| report.since)
 }
 
 /// A volume that was in use, and has no complete copy on a board that is up.
-fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition> {
-    if volume.epoch == 0 || volume.copies.iter().any(|copy| is_usable(inputs, copy)) {
+fn unavailable(cluster: &ClusterView, volume: &ReplicatedVolume) -> Option<Condition> {
+    if volume.epoch == 0 || volume.copies.iter().any(|copy| is_usable(cluster, copy)) {
         return None;
     }
     let complete = || {
@@ -59,12 +65,12 @@ fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Conditi
             .iter()
             .filter(|copy| copy.state == CopyState::InStep)
     };
-    let boards: Vec<String> = complete().map(|copy| inputs.board_name(&copy.node)).collect();
+    let boards: Vec<String> = complete().map(|copy| cluster.board_name(&copy.node)).collect();
     let outdated = volume
         .copies
         .iter()
-        .find(|copy| !inputs.is_gone(&copy.node) && !copy.has_nothing(report(inputs, volume, &copy.node)));
-    let way_on = match outdated.map(|copy| inputs.board_name(&copy.node)) {
+        .find(|copy| !cluster.is_gone(&copy.node) && !copy.has_nothing(report(cluster, volume, &copy.node)));
+    let way_on = match outdated.map(|copy| cluster.board_name(&copy.node)) {
         Some(board) => format!(
             "\"bramble volume accept-outdated {} --board {board}\" continues with that board's older files",
             volume.spec.name
@@ -78,7 +84,9 @@ fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Conditi
             boards.join(" or ")
         ),
     };
-    let since = complete().filter_map(|copy| down_since(inputs, &copy.node)).max();
+    let since = complete()
+        .filter_map(|copy| down_since(cluster, &copy.node))
+        .max();
     let condition = Condition::new(
         ConditionKind::VolumeUnavailable,
         "no running board has a complete copy",
@@ -87,11 +95,11 @@ fn unavailable(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Conditi
 }
 
 /// A volume with fewer complete copies than it is to have.
-fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition> {
+fn degraded(cluster: &ClusterView, volume: &ReplicatedVolume) -> Option<Condition> {
     let usable = volume
         .copies
         .iter()
-        .filter(|copy| is_usable(inputs, copy))
+        .filter(|copy| is_usable(cluster, copy))
         .count();
     let wanted = volume.spec.copies;
     if usable >= usize::from(wanted) {
@@ -103,16 +111,16 @@ fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition>
             format!("{usable} of {wanted} copies are usable: {why}"),
         )
     };
-    let Some(copy) = volume.copies.iter().find(|copy| !is_usable(inputs, copy)) else {
-        let why = missing_copy(inputs.view, inputs.reports, volume)?;
+    let Some(copy) = volume.copies.iter().find(|copy| !is_usable(cluster, copy)) else {
+        let why = missing_copy(&cluster.view, &cluster.reports, volume)?;
         return Some(
             degraded(why).advise("add a board that can hold a copy, or free space on an existing board"),
         );
     };
-    let board = inputs.board_name(&copy.node);
-    if inputs.is_gone(&copy.node) {
+    let board = cluster.board_name(&copy.node);
+    if cluster.is_gone(&copy.node) {
         let condition =
-            degraded(format!("{board} is down")).since(copy.since.or(down_since(inputs, &copy.node)));
+            degraded(format!("{board} is down")).since(copy.since.or(down_since(cluster, &copy.node)));
         return Some(condition.advise(format!(
             "switch {board} on, or wait until a third board gets the copy"
         )));
@@ -130,10 +138,10 @@ fn degraded(inputs: &Inputs<'_>, volume: &ReplicatedVolume) -> Option<Condition>
     )))
 }
 
-fn of_report(inputs: &Inputs<'_>, volume: &ReplicatedVolume, node: &NodeId) -> Option<Condition> {
-    let report = report(inputs, volume, node).filter(|_| !inputs.is_gone(node))?;
+fn of_report(cluster: &ClusterView, volume: &ReplicatedVolume, node: &NodeId) -> Option<Condition> {
+    let report = report(cluster, volume, node).filter(|_| !cluster.is_gone(node))?;
     if let Some(error) = &report.error {
-        let message = format!("on {}: {error}", inputs.board_name(node));
+        let message = format!("on {}: {error}", cluster.board_name(node));
         return Some(Condition::new(ConditionKind::VolumeError, message));
     }
     report.full.then(|| {

@@ -1,6 +1,6 @@
 //! Conditions of services. A task that is merely starting is no condition: there has to be an error.
 
-use super::Inputs;
+use crate::ClusterView;
 use model::{
     Condition, ConditionKind, NodeId, Service, Severity, Subject, SubjectKind, Task, TaskState, TaskStatus,
     Timestamp, UpdateState,
@@ -25,14 +25,14 @@ enum Replica<'a> {
     Failing { error: &'a str, since: Timestamp },
 }
 
-pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
-    let services = inputs
+pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
+    let services = cluster
         .view
         .services()
         .filter(|service| service.standalone.is_none());
     let of_service = |service: &Service| {
         let subject = Subject::new(SubjectKind::Service, &service.spec.name, service.id.as_str());
-        let found = [failing_tasks(inputs, service), paused_update(service)];
+        let found = [failing_tasks(cluster, service), paused_update(service)];
         found
             .into_iter()
             .flatten()
@@ -41,8 +41,8 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
     services.flat_map(|service| of_service(service)).collect()
 }
 
-fn failing_tasks(inputs: &Inputs<'_>, service: &Service) -> Option<Condition> {
-    let replicas = replicas(inputs, service);
+fn failing_tasks(cluster: &ClusterView, service: &Service) -> Option<Condition> {
+    let replicas = replicas(cluster, service);
     let healthy = replicas
         .iter()
         .filter(|one| matches!(one, Replica::Healthy))
@@ -75,14 +75,14 @@ fn failing_tasks(inputs: &Inputs<'_>, service: &Service) -> Option<Condition> {
 }
 
 /// The replicas of a service; of a job, those of its last run.
-fn replicas<'a>(inputs: &Inputs<'a>, service: &Service) -> Vec<Replica<'a>> {
+fn replicas<'a>(cluster: &'a ClusterView, service: &Service) -> Vec<Replica<'a>> {
     let run = service.job_status.as_ref().map(|job| job.job_iteration);
     let mut places: BTreeMap<(Option<u64>, Option<&NodeId>), Vec<Seen<'a>>> = BTreeMap::new();
-    for task in inputs.view.tasks_of_service(&service.id) {
+    for task in cluster.view.tasks_of_service(&service.id) {
         if task.job_iteration != run || task.desired_state == TaskState::Remove {
             continue;
         }
-        let reported = inputs.reports.tasks.get(&task.id);
+        let reported = cluster.reports.tasks.get(&task.id);
         let status = reported.filter(|status| status.state >= task.status.state);
         let board = task.node_id.as_ref().filter(|_| service.spec.is_global());
         let place = places.entry((task.slot, board)).or_default();
@@ -93,15 +93,15 @@ fn replicas<'a>(inputs: &Inputs<'a>, service: &Service) -> Vec<Replica<'a>> {
         service.spec.is_global() && !service.spec.is_job() && !tasks.iter().any(|(task, _)| task.is_wanted())
     };
     let places = places.into_values().filter(|tasks| !is_left(tasks));
-    places.map(|tasks| replica(inputs, tasks)).collect()
+    places.map(|tasks| replica(cluster, tasks)).collect()
 }
 
-fn replica<'a>(inputs: &Inputs<'_>, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
+fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     let is_healthy = |(task, status): &Seen<'_>| match status.state {
         TaskState::Complete => task.is_job(),
         TaskState::Running => {
             let is_stable =
-                task.origin.failures < CRASH_LOOP || inputs.seconds_since(status.timestamp) >= STABLE_AFTER;
+                task.origin.failures < CRASH_LOOP || cluster.seconds_since(status.timestamp) >= STABLE_AFTER;
             task.is_wanted() && is_stable
         }
         _ => false,
@@ -120,7 +120,7 @@ fn replica<'a>(inputs: &Inputs<'_>, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
         .filter(|one| has_failed(one))
         .collect();
     // During a backoff the newest task's error only says when the next try is.
-    let backs_off = newest.origin.not_before.is_some_and(|until| until > inputs.now);
+    let backs_off = newest.origin.not_before.is_some_and(|until| until > cluster.now);
     let is_current = has_failed(status) || (newest.is_wanted() && !status.state.is_final() && !backs_off);
     let own = Some(status).filter(|_| is_current).into_iter();
     let mut errors = own

@@ -4,10 +4,11 @@ use model::{
     Ailment, CopyState, Node, NodeState, ReplicatedVolume, Secret, Service, Task, TaskState, Unfit,
     VolumeCopy, VolumeReport,
 };
-use plan::NodeReport;
+use plan::{NodeReport, Reports};
 use rand::SeedableRng as _;
 use serde_json::{Value, json};
-use state::Transaction;
+use state::{Transaction, View};
+use std::collections::{BTreeMap, BTreeSet};
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -94,11 +95,12 @@ impl Cluster {
     }
 
     fn at(&self, second: i64) -> Vec<Condition> {
-        let inputs = Inputs {
-            view: &self.view,
-            reports: &self.reports,
-            reported: &self.reported,
-            wrong_clocks: &self.wrong_clocks,
+        let inputs = ClusterView {
+            view: self.view.clone(),
+            reports: self.reports.clone().into(),
+            node_conditions: self.reported.clone(),
+            wrong_clocks: self.wrong_clocks.clone(),
+            voters: Default::default(),
             now: at(second),
         };
         all(&inputs, &mut rand::rngs::StdRng::seed_from_u64(1))
