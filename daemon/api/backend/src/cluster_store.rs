@@ -7,7 +7,7 @@ use containers::{Cluster, ClusterContainer, matches};
 use controlapi::services::ServiceRequest;
 use controlapi::{PublicView, Request};
 use manager::ClusterView;
-use model::{Node, NodeId, ServiceId, Task, VolumeDriver, container_id};
+use model::{LocalVolume, Node, NodeId, ServiceId, Task, VolumeDriver, container_id};
 use server::Error;
 use server::peers::{Target, calls};
 use std::collections::HashMap;
@@ -122,8 +122,13 @@ impl Cluster for Backend {
         self.known_replicated_volumes().await
     }
 
-    async fn local_volumes(&self) -> Vec<model::LocalVolume> {
-        self.known_local_volumes().await
+    async fn local_volumes(&self) -> Vec<LocalVolume> {
+        let Ok(manager) = self.manager() else {
+            let volumes = self.peers().call(Target::Leader, calls::local_volumes()).await;
+            return volumes.unwrap_or_default();
+        };
+        let all = manager.seen().local_volumes().into_iter();
+        all.map(Arc::unwrap_or_clone).collect()
     }
 
     async fn usual_volume_driver(&self) -> VolumeDriver {

@@ -33,7 +33,7 @@ pub use images_server::ImagesService;
 pub use peers::{ContainersService, ForwardedRequests};
 
 use async_trait::async_trait;
-use controlapi::access;
+use controlapi::access::{self, ClientCredentials};
 use exec::events::EventLog;
 use exec::local::{ContainerList as _, LocalRuntime};
 use images_client::ClusterImages;
@@ -41,7 +41,7 @@ use model::{Event, LogLine, LogOptions, LogSelector, Timestamp};
 use node::Node;
 use runtime::Runtime;
 use server::Error;
-use server::backend::{ContextRequest, Distribution, Facts, NewContext, RegistryAuth, Stream};
+use server::backend::{ContextRequest, Distribution, Facts, RegistryAuth, Stream};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -165,19 +165,14 @@ impl server::Backend for Backend {
         Some(access::stands(&view, certificate))
     }
 
-    async fn create_context(&self, request: ContextRequest) -> Result<NewContext, Error> {
+    async fn create_context(&self, request: ContextRequest) -> Result<ClientCredentials, Error> {
         let given = self
             .manager()?
             .grant_access(&request.name, request.role, request.days)
             .await
             .map_err(Error::with_grpc_prefix)?;
         tracing::info!(id = %given.grant.id, name = %given.grant.name, role = %given.grant.role, "issued a client certificate");
-        Ok(NewContext {
-            grant: given.grant,
-            root: given.root,
-            certificate: given.issued.certificate,
-            key: given.issued.key,
-        })
+        Ok(given)
     }
 
     fn volumes(&self) -> &dyn server::backend::volumes::Volumes {

@@ -1,9 +1,10 @@
 //! Client certificates for the Engine API: issuing, listing and revoking.
 
 use model::errdefs::Error;
-use model::{AccessKeys, AccessRole, Cluster, ClusterId, Grant, Timestamp};
+use model::{AccessKeys, AccessRole, Cluster, ClusterId, Grant, Hidden, Timestamp};
 use pki::Ca;
-use pki::access::{self, Issued};
+use pki::access;
+use serde::Serialize;
 use state::{Transaction, View};
 use std::time::Duration;
 
@@ -36,14 +37,17 @@ fn ca(cluster: &Cluster, access: &AccessKeys) -> Result<Ca, pki::Error> {
 }
 
 /// The credentials of a new client.
-#[derive(Debug)]
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "PascalCase")]
 pub struct ClientCredentials {
-    /// The record that is kept of it.
+    /// The cluster's record of the certificate.
     pub grant: Grant,
-    /// Its certificate and key; the key is not kept.
-    pub issued: Issued,
-    /// The root that boards' certificates are of, PEM.
+    /// The root of the boards' certificates, PEM.
     pub root: String,
+    /// The client's certificate, PEM.
+    pub certificate: String,
+    /// The client's key, PEM. The cluster does not keep it.
+    pub key: Hidden<String>,
 }
 
 /// Issues a certificate.
@@ -89,7 +93,12 @@ pub fn grant(
     };
     access.grants.insert(grant.id.clone(), grant.clone());
     let root = access.certificate.clone();
-    let credentials = ClientCredentials { grant, issued, root };
+    let credentials = ClientCredentials {
+        grant,
+        root,
+        certificate: issued.certificate,
+        key: issued.key,
+    };
     Ok((put(cluster, access, now), credentials))
 }
 

@@ -39,11 +39,13 @@ pub trait SecretOrConfig: Kind<Id: Borrow<str>> + 'static {
 
 /// The fields of a spec.
 pub struct SpecFields<'a> {
-    name: &'a str,
+    /// The name.
+    pub name: &'a str,
     data: Option<&'a str>,
     driver: Option<&'a Driver>,
     templating: Option<&'a Driver>,
-    labels: &'a Option<Labels>,
+    /// The labels.
+    pub labels: &'a Option<Labels>,
 }
 
 impl SecretOrConfig for Secret {

@@ -16,11 +16,10 @@ pub(crate) use steps::Steps;
 use super::Backend;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{LocalVolume, StepEvent, StepRequest};
+use model::{StepEvent, StepRequest};
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations;
-use server::peers::{Target, calls};
 
 #[async_trait]
 impl Operations for Backend {
@@ -30,17 +29,5 @@ impl Operations for Backend {
 
     async fn volume_changes(&self, volume: &str, has: Stream<Bytes>) -> Result<Stream<Bytes>, Error> {
         self.send_changes(volume, has).await
-    }
-}
-
-impl Backend {
-    /// All local volumes and folders, as this manager's store has them, or as the leader tells a worker. None if nobody says.
-    pub(crate) async fn known_local_volumes(&self) -> Vec<LocalVolume> {
-        let Ok(manager) = self.manager() else {
-            let volumes = self.peers().call(Target::Leader, calls::local_volumes()).await;
-            return volumes.unwrap_or_default();
-        };
-        let all = manager.seen().local_volumes().into_iter();
-        all.map(std::sync::Arc::unwrap_or_clone).collect()
     }
 }

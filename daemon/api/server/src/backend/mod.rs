@@ -12,12 +12,13 @@ pub mod volumes;
 pub use containers::Stream;
 pub use distribution::{Distribution, Fallback};
 pub use facts::{Facts, KernelLimits};
-pub use requests::{ContextRequest, InitRequest, JoinRequest, NewContext, Swarm, UnlockRequest};
+pub use requests::{ContextRequest, InitRequest, JoinRequest, Swarm, UnlockRequest};
 
 use crate::Error;
 use crate::peers::Peers;
 use async_trait::async_trait;
 use backups::Backups;
+use controlapi::access::ClientCredentials;
 use exec::local::LocalRuntime;
 use hardware::Hardware;
 use model::{BoardReport, Condition, Event, Hidden, LogLine, LogOptions, LogSelector, Timestamp};
@@ -53,7 +54,7 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     fn volumes(&self) -> &dyn Volumes;
 
     /// Issues a client certificate. Only the leader does.
-    async fn create_context(&self, request: ContextRequest) -> Result<NewContext, Error>;
+    async fn create_context(&self, request: ContextRequest) -> Result<ClientCredentials, Error>;
     /// Reads the logs of tasks. Only the leader does.
     async fn logs(&self, selector: LogSelector, options: LogOptions) -> Result<Stream<LogLine>, Error>;
     /// The cluster's retained events since a time, and a stream of new events. Only managers have them.

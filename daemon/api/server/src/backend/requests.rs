@@ -2,7 +2,7 @@
 
 use crate::Error;
 use async_trait::async_trait;
-use model::{AccessRole, Availability, ClusterSpec, Grant, Hidden};
+use model::{AccessRole, Availability, ClusterSpec, Hidden};
 use serde::{Deserialize, Serialize};
 
 /// This board's membership in a swarm.
@@ -73,20 +73,6 @@ pub struct ContextRequest {
     pub role: AccessRole,
     /// Its lifetime.
     pub days: u64,
-}
-
-/// The answer to `POST /bramble/contexts`: all that a client needs. The key is not kept.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub struct NewContext {
-    /// The record of it in the cluster.
-    pub grant: Grant,
-    /// The root of boards' certificates, PEM.
-    pub root: String,
-    /// The client's certificate, PEM.
-    pub certificate: String,
-    /// Its key, PEM.
-    pub key: Hidden<String>,
 }
 
 #[cfg(test)]

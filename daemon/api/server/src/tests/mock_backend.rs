@@ -13,6 +13,7 @@ use crate::backend::*;
 use crate::{Backend, Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
+use controlapi::access::ClientCredentials;
 use exec::local::LocalRuntime;
 use futures::StreamExt as _;
 use model::*;
@@ -112,7 +113,7 @@ impl Backend for MockBackend {
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {
         (certificate != "early").then_some(certificate != "revoked")
     }
-    async fn create_context(&self, _: ContextRequest) -> Result<NewContext, Error> {
+    async fn create_context(&self, _: ContextRequest) -> Result<ClientCredentials, Error> {
         Err(Error::Unavailable("not here".into()))
     }
     async fn resolve_image(&self, name: &str, _: Option<RegistryAuth>) -> Result<Distribution, Error> {

@@ -1,6 +1,6 @@
 //! `/bramble/contexts`: client certificates for this API, for `bramble context`. Docker has no such routes.
 
-use crate::backend::{ContextRequest, NewContext};
+use crate::backend::ContextRequest;
 use crate::http::HttpError;
 use crate::http::body::JsonBody;
 use crate::state::ApiState;
@@ -10,6 +10,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{delete, get};
 use controlapi::Request;
+use controlapi::access::ClientCredentials;
 use model::Grant;
 
 /// The routes; only the leader answers them.
@@ -26,7 +27,7 @@ async fn list(State(state): State<ApiState>) -> Result<Json<Vec<Grant>>, HttpErr
 async fn create(
     State(state): State<ApiState>,
     JsonBody(wanted): JsonBody<ContextRequest>,
-) -> Result<(StatusCode, Json<NewContext>), HttpError> {
+) -> Result<(StatusCode, Json<ClientCredentials>), HttpError> {
     let made = state.backend.create_context(wanted).await?;
     Ok((StatusCode::CREATED, Json(made)))
 }

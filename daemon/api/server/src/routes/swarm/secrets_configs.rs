@@ -10,7 +10,7 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use controlapi::secrets_configs::Edit;
+use controlapi::secrets_configs::{Edit, SecretOrConfig};
 use controlapi::{PublicView, Request};
 use model::{Config, ConfigSpec, Labels, Secret, SecretSpec};
 use serde::Serialize;
@@ -19,24 +19,12 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// What differs between secrets and configs.
-trait SecretOrConfig: Named + Serialize + Send + Sync + Sized + 'static {
-    type Spec: DeserializeOwned + Send;
-
-    fn name_in(spec: &Self::Spec) -> &str;
-    fn labels(&self) -> &Option<Labels>;
+trait Served: SecretOrConfig<Spec: DeserializeOwned + Send> + Named + Serialize + Send + Sync {
     fn all(view: &PublicView, client: &Client) -> Vec<Arc<Self>>;
     fn request(id: String, edit: Edit<Self::Spec>) -> Request;
 }
 
-impl SecretOrConfig for Secret {
-    type Spec = SecretSpec;
-
-    fn name_in(spec: &SecretSpec) -> &str {
-        &spec.name
-    }
-    fn labels(&self) -> &Option<Labels> {
-        &self.spec.labels
-    }
+impl Served for Secret {
     fn all(view: &PublicView, client: &Client) -> Vec<Arc<Self>> {
         let secrets = view.secrets().into_iter();
         secrets.map(|secret| client.visible_secret(secret)).collect()
@@ -46,15 +34,7 @@ impl SecretOrConfig for Secret {
     }
 }
 
-impl SecretOrConfig for Config {
-    type Spec = ConfigSpec;
-
-    fn name_in(spec: &ConfigSpec) -> &str {
-        &spec.name
-    }
-    fn labels(&self) -> &Option<Labels> {
-        &self.spec.labels
-    }
+impl Served for Config {
     fn all(view: &PublicView, _: &Client) -> Vec<Arc<Self>> {
         view.configs()
     }
@@ -68,7 +48,7 @@ pub(crate) fn routes() -> Router<ApiState> {
     of::<Secret>("secrets").merge(of::<Config>("configs"))
 }
 
-fn of<D: SecretOrConfig>(path: &str) -> Router<ApiState> {
+fn of<D: Served>(path: &str) -> Router<ApiState> {
     Router::new()
         .route(&format!("/{path}"), get(list::<D>))
         .route(&format!("/{path}/create"), post(create::<D>))
@@ -76,33 +56,33 @@ fn of<D: SecretOrConfig>(path: &str) -> Router<ApiState> {
         .route(&format!("/{path}/{{id}}/update"), post(update::<D>))
 }
 
-async fn list<D: SecretOrConfig>(
+async fn list<D: Served>(
     State(state): State<ApiState>,
     query: Query,
     client: Client,
 ) -> Result<JsonList<Arc<D>>, HttpError> {
     let filters = query.filters(&["id", "name", "names", "label"])?;
     let mut all = D::all(&state.backend.view().await?, &client);
-    all.retain(|secret_or_config| {
-        let name = secret_or_config.name();
-        filters.any("id", |id| secret_or_config.id().starts_with(id))
+    all.retain(|object| {
+        let name = object.name();
+        filters.any("id", |id| object.id().starts_with(id))
             && filters.any("name", |wanted| name.starts_with(wanted))
             && filters.any("names", |wanted| name == wanted)
             && filters.labels(
                 "label",
-                secret_or_config.labels().as_ref().unwrap_or(&Labels::new()),
+                D::fields(object.spec()).labels.as_ref().unwrap_or(&Labels::new()),
             )
     });
     Ok(JsonList(all))
 }
 
-async fn create<D: SecretOrConfig>(
+async fn create<D: Served>(
     State(state): State<ApiState>,
     client: Client,
     headers: HeaderMap,
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
-    client.may_have_secret(D::name_in(&spec))?;
+    client.may_have_secret(D::fields(&spec).name)?;
     let id = IdempotencyKey::of(&headers).id;
     state
         .submit_to_swarm(D::request(id.clone(), Edit::Create(spec)))
@@ -110,7 +90,7 @@ async fn create<D: SecretOrConfig>(
     Ok((StatusCode::CREATED, Json(json!({ "ID": id }))))
 }
 
-async fn inspect<D: SecretOrConfig>(
+async fn inspect<D: Served>(
     State(state): State<ApiState>,
     Path(id): Path<String>,
     client: Client,
@@ -118,7 +98,7 @@ async fn inspect<D: SecretOrConfig>(
     Ok(Json(find(D::all(&state.backend.view().await?, &client), &id)?))
 }
 
-async fn update<D: SecretOrConfig>(
+async fn update<D: Served>(
     State(state): State<ApiState>,
     Path(id): Path<String>,
     query: Query,
@@ -126,20 +106,20 @@ async fn update<D: SecretOrConfig>(
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(), HttpError> {
     let version = query.version()?;
-    let secret_or_config = find(D::all(&state.backend.view().await?, &client), &id)?;
-    client.may_have_secret(&secret_or_config.name())?;
-    let request = D::request(secret_or_config.id().to_owned(), Edit::Update(version, spec));
+    let object = find(D::all(&state.backend.view().await?, &client), &id)?;
+    client.may_have_secret(&object.name())?;
+    let request = D::request(object.id().to_owned(), Edit::Update(version, spec));
     Ok(state.submit_to_swarm(request).await?)
 }
 
-async fn remove<D: SecretOrConfig>(
+async fn remove<D: Served>(
     State(state): State<ApiState>,
     Path(id): Path<String>,
     client: Client,
 ) -> Result<StatusCode, HttpError> {
-    let secret_or_config = find(D::all(&state.backend.view().await?, &client), &id)?;
-    client.may_have_secret(&secret_or_config.name())?;
-    let request = D::request(secret_or_config.id().to_owned(), Edit::Remove);
+    let object = find(D::all(&state.backend.view().await?, &client), &id)?;
+    client.may_have_secret(&object.name())?;
+    let request = D::request(object.id().to_owned(), Edit::Remove);
     state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
