@@ -19,7 +19,7 @@ pub(crate) fn panel(last: Option<&Progress>) -> Markup {
 fn progress(progress: &Progress) -> Markup {
     html! {
         @match &progress.ended {
-            None => p data-live { "Updating to version " (progress.version) ", one board after the other. You can close this window." },
+            None => p data-live { "To version " (progress.version) ", one board after the other. You can close this window." },
             Some(Ok(())) => p.note.well { "All boards run version " (progress.version) "." },
             Some(Err(why)) => p.note.bad { (why) },
         }
