@@ -165,7 +165,7 @@ impl LabelOptions {
             "start_limit" => self.start_limit = Some(limit(value)?),
             "schedule" => self.schedule = Some(value.to_owned()),
             "page" => self.page = Some(value.parse()?),
-            _ => return Err(format!("unknown label; the valid labels are {KNOWN}")),
+            _ => return Err(format!("not known; the valid labels are {KNOWN}")),
         }
         Ok(())
     }

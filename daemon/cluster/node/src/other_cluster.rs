@@ -156,7 +156,7 @@ mod tests {
                 "home",
                 false,
                 manager("home", "m1"),
-                Some("go to shop"),
+                Some("join shop"),
             ),
             (
                 "joined by hand",

@@ -94,7 +94,7 @@ mod tests {
             panic!("one copy is kept")
         };
         assert!(
-            kept.contains("volume db,") && kept.contains("kept-v1/data"),
+            kept.contains("volume db ") && kept.contains("kept-v1/data"),
             "{kept}"
         );
         take_back(&folder).unwrap();

@@ -140,7 +140,7 @@ async fn containers_are_answered_by_the_board_itself() {
         r#"POST /containers/c1234/wait -> 200 "StatusCode":3}"#,
         "POST /containers/c1234/wait?condition=x -> 400 invalid condition",
         "POST /containers/c1234/resize?h=x&w=1 -> 400 invalid resize h",
-        "GET /containers/c1234/attach/ws -> 400 for WebSockets",
+        "GET /containers/c1234/attach/ws -> 400 requires a WebSocket",
         "POST /containers/c1234/rename?name=x -> 409 service web",
         "DELETE /containers/c1234 -> 409 docker service",
         "POST /containers/c1234/exec { -> 400 invalid JSON",

@@ -239,7 +239,7 @@ fn a_task_without_a_board_is_a_warning_while_others_run() {
     assert!(
         found
             .line("")
-            .starts_with("service db: 1 of 2 tasks run: no suitable node; ")
+            .starts_with("service db: 1 of 2 tasks are running: no suitable node; ")
     );
 }
 

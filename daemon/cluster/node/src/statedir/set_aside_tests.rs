@@ -54,7 +54,7 @@ fn a_restored_membership_replaces_the_present_one() {
     put(state, &about(1, Reason::Copy)).unwrap();
     be(state, "b");
     let error = request_restore(state, "../../etc").unwrap_err().to_string();
-    assert!(error.contains("there is 1970-01-02-copy"), "{error}");
+    assert!(error.contains("available: 1970-01-02-copy"), "{error}");
     request_restore(state, "1970-01-02-copy").unwrap();
     settle(state, about(3, Reason::Other).at).unwrap();
     for name in ["board.json", "raft/log.redb", "seal.key"] {

@@ -51,4 +51,4 @@ show addresses
 lan 1 10.1.1.0/24 10.1.2.0/24
 pass 60s
 why
-  148 s: network net is renumbered to 10.0.3.0/24: a board's LAN overlaps 10.1.1.0/24
+  93 s: network net is renumbered to 10.0.3.0/24: a board's LAN overlaps 10.1.1.0/24

@@ -201,7 +201,7 @@ fn ipv6_subnets_are_checked_like_others() {
         name: None,
         options: Some([(MTU_OPTION.to_owned(), "1279".to_owned())].into()),
     });
-    assert!(text(small).contains("IPv6 needs 1280 bytes"));
+    assert!(text(small).contains("IPv6 requires at least 1280 bytes"));
 }
 
 #[test]
@@ -283,7 +283,7 @@ fn the_mesh_s_network_goes_and_comes_by_hand() {
         ipv6_enabled: Some(true),
         ..mesh("mine")
     };
-    assert!(said(make(&without, with_ipv6).unwrap_err()).contains("can't have --ipv6"));
+    assert!(said(make(&without, with_ipv6).unwrap_err()).contains("does not support --ipv6"));
 
     let again = make(&without, mesh("mine")).unwrap();
     resolved(&again, &publishing).unwrap();

@@ -301,7 +301,10 @@ fn a_volume_is_moved_only_where_it_can_be_with_all_that_uses_it() {
     };
     assert_eq!(moved(&view, "board-3").unwrap_err(), "board board-3 not found");
     let larger = changed(&view, &|volume| volume.spec.size = 3 * GIB);
-    refused(&larger, "board-2 has no room for 3.0 GiB: it has 2.0 GiB");
+    refused(
+        &larger,
+        "board-2 has no room for 3.0 GiB: only 2.0 GiB is available",
+    );
     let drained = edited(&view, "n2", |node| {
         node.spec.availability = model::Availability::Drain
     });
