@@ -1,7 +1,7 @@
 //! Faults while services run, and the recovery from them.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, docker, leader, mdns, notice_soon, part, running, settled, until};
+use bramble_e2e::{TIMEOUT, docker, leader, mdns, notice_soon, part, running, script, settled, until};
 use lab::{Board, Lab};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -219,6 +219,10 @@ fn the_last_manager_goes_on_alone(lab: &Lab) -> Result<()> {
     let lost: Vec<usize> = (1..=3).filter(|number| *number != last).collect();
     let board = lab.board(last);
     let cluster = docker(board, "info --format {{.Swarm.Cluster.ID}}")?;
+    for named in lab.boards() {
+        let import = format!("tar c -C /etc passwd | docker import - named:{}", named.name());
+        script(named, &import)?;
+    }
     for number in &lost {
         lab.board(*number).power_off()?;
     }
@@ -238,6 +242,7 @@ fn the_last_manager_goes_on_alone(lab: &Lab) -> Result<()> {
         said.matches(" Ready ").count() == 3 && said.matches("Reachable").count() == 2
     })?;
     docker(lab.board(lost[0]), "service inspect web")?;
+    until(lab, board, "images -q named", |said| said.lines().count() == 3)?;
     // It is a quorum as any other.
     board.kill()?;
     docker(lab.board(lost[0]), "service update -d --label-add again=yes web").or_else(|_| {

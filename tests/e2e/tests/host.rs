@@ -1,7 +1,7 @@
 //! A board outside of a swarm is a Docker host, and what it has stays when it founds one, and when it leaves it.
 
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, notice_soon, refused, script, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, refused, script, until};
 use lab::Lab;
 
 const STATE: &str = "info --format {{.Swarm.LocalNodeState}}";
@@ -23,7 +23,9 @@ fn a_board_by_itself() -> Result<()> {
     assert_eq!(script(board, lines)?, "bridge local\nfound");
     let id = docker(board, "ps -q --no-trunc")?;
     let started = docker(board, "inspect --format {{.State.StartedAt}} web")?;
+    let image = script(board, "tar c -C /etc passwd | docker import - mine:1")?;
     let same = |when: &str| -> Result<()> {
+        assert_eq!(docker(board, "images -q --no-trunc mine:1")?, image, "{when}");
         assert_eq!(docker(board, "ps -q --no-trunc")?, id, "{when}");
         assert_eq!(
             docker(board, "inspect --format {{.State.StartedAt}} web")?,
@@ -77,6 +79,7 @@ fn a_board_by_itself() -> Result<()> {
         board,
         "service create -d --name api --stop-grace-period 1s busybox sleep 1000",
     )?;
+    script(other, "tar c -C /etc passwd | docker import - brought:1")?;
     let token = docker(board, "swarm join-token -q worker")?;
     docker(
         other,
@@ -86,9 +89,20 @@ fn a_board_by_itself() -> Result<()> {
         said.matches(" Ready ").count() == 2
     })?;
     notice_soon(board)?;
+    // The name counts once the worker is trusted, and stays on its board when that leaves.
+    assert_eq!(docker(board, "images -q brought:1")?, "");
+    bramble(board, &["swarm", "update", "--trusted-workers", "all"]).ok()?;
+    until(&lab, board, "images -q brought:1", |said| !said.is_empty())?;
+    docker(board, "tag brought:1 brought:2")?;
     docker(other, "swarm leave")?;
     until(&lab, board, "node ls", |said| said.contains("Down"))?;
     docker(board, "node rm board-2")?;
+    contains(&refused(board, "create brought:2 /none")?, "docker rmi brought:2")?;
+    docker(board, "rmi brought:2")?;
+    assert_eq!(
+        docker(other, "images --format {{.Tag}} brought")?.lines().count(),
+        2
+    );
 
     docker(board, "swarm leave --force")?;
     assert_eq!(docker(board, STATE)?, "inactive");
