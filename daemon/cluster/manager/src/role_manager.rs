@@ -11,7 +11,7 @@ use crate::ManagerContext;
 use model::{LastMessage, Node, NodeRole};
 use state::{Transaction, View};
 use std::time::Duration;
-use store::{CommitError, MemberInfo, MembershipError, Peer};
+use store::{CommitError, Member, MemberInfo, MembershipError};
 
 /// The delay after a failed step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -24,7 +24,7 @@ pub(crate) enum Step {
     /// Assigns a Raft ID to a node that is to become a manager.
     AssignId(Node),
     /// Adds a ready node as a learner.
-    AddLearner(Peer),
+    AddLearner(Member),
     /// Promotes a learner to voter.
     AddVoter(u64),
     /// Records the node's role.
@@ -155,7 +155,7 @@ fn promotion(node: &Node, member: Option<&MemberInfo>, raft_store: RaftStore) ->
     match (member, raft_store) {
         (Some(info), RaftStore::Damaged) => Some(Step::Remove(info.id)),
         (None, RaftStore::Damaged) => Some(Step::AssignId(node.clone())),
-        (None, RaftStore::Open(address)) => Some(Step::AddLearner(Peer {
+        (None, RaftStore::Open(address)) => Some(Step::AddLearner(Member {
             id,
             node: node.id.clone(),
             address,

@@ -9,7 +9,7 @@ use rpc::proto::raft_client::RaftClient;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use store::{Peer, Transport, TransportError, Verb};
+use store::{Member, Transport, TransportError, Verb};
 
 /// Addresses that a node may have, the likeliest first. Whoever answers there still has to prove itself.
 pub type Addresses = Arc<dyn Fn(&NodeId) -> Vec<SocketAddr> + Send + Sync>;
@@ -42,7 +42,7 @@ impl RaftTransport {
 
     async fn ask(
         &self,
-        peer: &Peer,
+        peer: &Member,
         addresses: &[SocketAddr],
         verb: Verb,
         body: Bytes,
@@ -80,7 +80,7 @@ impl RaftTransport {
 impl Transport for RaftTransport {
     async fn call(
         &self,
-        peer: &Peer,
+        peer: &Member,
         verb: Verb,
         body: Bytes,
         timeout: Duration,

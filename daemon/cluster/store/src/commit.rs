@@ -39,11 +39,8 @@ impl Store {
     /// # Errors
     /// [`CommitError`]
     pub async fn initialize(&self, first: Transaction) -> Result<Committed, CommitError> {
-        let place = ManagerNode {
-            node: self.me.node.clone(),
-            address: self.me.address.clone(),
-        };
-        let founded = self.raft.initialize(BTreeMap::from([(self.me.id, place)])).await;
+        let members = BTreeMap::from([(self.me.id, self.me.place())]);
+        let founded = self.raft.initialize(members).await;
         if let Err(RaftError::Fatal(_)) = founded {
             return Err(CommitError::Stopped);
         }

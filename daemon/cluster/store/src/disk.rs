@@ -164,11 +164,7 @@ impl Disk {
     fn set_fact<T: Serialize>(&self, name: &str, value: &T) -> Result<()> {
         let sealed = self.sealed(name.as_bytes(), value)?;
         let transaction = self.database.begin_write().map_err(failed)?;
-        transaction
-            .open_table(FACTS)
-            .map_err(failed)?
-            .insert(name, sealed.as_slice())
-            .map_err(failed)?;
+        put_fact(&transaction, name, &sealed)?;
         transaction.commit().map_err(failed)
     }
 
@@ -191,4 +187,9 @@ impl Disk {
     pub fn committed(&self) -> Result<Option<LogId>> {
         self.fact("committed")
     }
+}
+
+fn put_fact(transaction: &redb::WriteTransaction, name: &str, sealed: &[u8]) -> Result<()> {
+    let mut table = transaction.open_table(FACTS).map_err(failed)?;
+    table.insert(name, sealed).map(drop).map_err(failed)
 }

@@ -20,7 +20,7 @@ use crate::leader_contact::LeaderContact;
 use crate::options::Timing;
 use crate::runtime;
 use crate::transport::{Transport, Verb};
-use crate::types::{Metrics, Peer, Raft, Vote, is_majority};
+use crate::types::{Member, Metrics, Raft, Vote, is_majority};
 use openraft::error::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 use std::collections::BTreeSet;
@@ -108,7 +108,7 @@ pub(crate) async fn stand_when_due(
 }
 
 /// The vote that a manager knows, if it answers. The request is for the oldest vote there is, which no manager grants.
-async fn vote_of(transport: &Arc<dyn Transport>, peer: &Peer) -> Option<Vote> {
+async fn vote_of(transport: &Arc<dyn Transport>, peer: &Member) -> Option<Vote> {
     let question = codec::encode(&VoteRequest::new(Vote::default(), None)).ok()?;
     let (transport, peer) = (transport.clone(), peer.clone());
     let answer = runtime::spawn(async move {
@@ -122,7 +122,7 @@ async fn vote_of(transport: &Arc<dyn Transport>, peer: &Peer) -> Option<Vote> {
 }
 
 /// True if a manager answers, and leads.
-async fn leads(transport: &Arc<dyn Transport>, peer: &Peer) -> bool {
+async fn leads(transport: &Arc<dyn Transport>, peer: &Member) -> bool {
     let vote = vote_of(transport, peer).await;
     vote.is_some_and(|vote| is_of_leader(&vote, peer.id))
 }
@@ -136,7 +136,7 @@ fn is_of_leader(vote: &Vote, id: u64) -> bool {
 fn ask_others(transport: &Arc<dyn Transport>, metrics: &Metrics) -> JoinSet<Option<(u64, Vote)>> {
     let mut asked = JoinSet::new();
     let others = metrics.membership_config.voter_ids();
-    for peer in others.filter_map(|id| Peer::of(metrics, id)) {
+    for peer in others.filter_map(|id| Member::of(metrics, id)) {
         if peer.id != metrics.id {
             let transport = transport.clone();
             asked.spawn(async move {

@@ -10,7 +10,7 @@ use crate::failure;
 use crate::request::Request;
 use crate::seal::Seal;
 use crate::snapshot;
-use crate::types::{Entry, LogId, ManagerNode, Member, Vote};
+use crate::types::{Entry, LogId, Member, Vote};
 use openraft::{CommittedLeaderId, EntryPayload, Membership};
 use state::{Transaction, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,10 +36,7 @@ pub fn force_new_cluster(
     let (last, (me, transaction)) = (last.ok_or_else(nothing)?, first(&view).ok_or_else(nothing)?);
     let voted = disk.vote()?.unwrap_or_default();
     let term = voted.leader_id.term.max(last.leader_id.term) + 1;
-    let place = ManagerNode {
-        node: me.node.clone(),
-        address: me.address.clone(),
-    };
+    let place = me.place();
     let quorum = Membership::new(vec![BTreeSet::from([me.id])], BTreeMap::from([(me.id, place)]));
     let entry = |after: u64, payload| Entry {
         log_id: LogId::new(CommittedLeaderId::new(term, me.id), last.index + after),

@@ -8,7 +8,7 @@ use crate::elections::LONGEST_ELECTION;
 use crate::network::heartbeat;
 use crate::runtime;
 use crate::transport::{Transport, Verb};
-use crate::types::{Metrics, Peer, Raft, is_majority};
+use crate::types::{Member, Metrics, Raft, is_majority};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -69,7 +69,7 @@ fn send(metrics: &Metrics, transport: &Arc<dyn Transport>, limit: Duration) {
         .membership_config
         .voter_ids()
         .filter(|id| *id != metrics.id);
-    for peer in others.filter_map(|id| Peer::of(metrics, id)) {
+    for peer in others.filter_map(|id| Member::of(metrics, id)) {
         let (transport, body) = (transport.clone(), body.clone());
         runtime::spawn(async move { transport.call(&peer, Verb::Append, body, limit).await });
     }

@@ -51,7 +51,7 @@ pub use seal::Seal;
 pub use status::{MemberInfo, RaftStatus};
 pub use store::{Store, UnansweredCommits};
 pub use transport::{Transport, Verb};
-pub use types::{Member, Peer};
+pub use types::Member;
 
 #[cfg(test)]
 mod tests;

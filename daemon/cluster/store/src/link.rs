@@ -3,7 +3,7 @@
 use crate::codec;
 use crate::error::TransportError;
 use crate::transport::{Transport, Verb};
-use crate::types::{LogId, Peer};
+use crate::types::{LogId, Member};
 use bytes::Bytes;
 use openraft::error::RaftError;
 use serde::de::DeserializeOwned;
@@ -19,7 +19,7 @@ pub(crate) type LastContacts = Arc<Mutex<HashMap<u64, Instant>>>;
 /// The connection to another manager.
 pub(crate) struct Link {
     pub me: u64,
-    pub peer: Peer,
+    pub peer: Member,
     pub transport: Arc<dyn Transport>,
     pub last_contacts: LastContacts,
     /// True while this manager gives its lead to another.

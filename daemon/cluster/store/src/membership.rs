@@ -3,7 +3,7 @@
 use crate::error::MembershipError;
 use crate::status::{MemberInfo, has_newest};
 use crate::store::Store;
-use crate::types::{ManagerNode, Peer};
+use crate::types::{ManagerNode, Member};
 use model::NodeId;
 use openraft::error::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, RaftMetrics};
@@ -18,22 +18,12 @@ impl Store {
     ///
     /// # Errors
     /// [`MembershipError`]
-    pub async fn add_learner(&self, peer: Peer) -> Result<(), MembershipError> {
-        if self
-            .status()
-            .borrow()
-            .members
-            .iter()
-            .any(|member| member.id == peer.id)
-        {
+    pub async fn add_learner(&self, peer: Member) -> Result<(), MembershipError> {
+        if self.member(peer.id).is_some() {
             return Ok(());
         }
-        let place = ManagerNode {
-            node: peer.node,
-            address: peer.address,
-        };
-        self.change(ChangeMembers::AddNodes(BTreeMap::from([(peer.id, place)])), true)
-            .await
+        let added = BTreeMap::from([(peer.id, peer.place())]);
+        self.change(ChangeMembers::AddNodes(added), true).await
     }
 
     /// Promotes a learner to voter. Also completes a change that a previous leader started or that timed out: openraft leaves it in
@@ -42,13 +32,7 @@ impl Store {
     /// # Errors
     /// [`MembershipError`]
     pub async fn promote(&self, id: u64) -> Result<(), MembershipError> {
-        if self
-            .status()
-            .borrow()
-            .members
-            .iter()
-            .any(|member| member.id == id && member.voter)
-        {
+        if self.member(id).is_some_and(|member| member.voter) {
             return Ok(());
         }
         self.change(ChangeMembers::AddVoterIds(BTreeSet::from([id])), true)
@@ -97,14 +81,7 @@ impl Store {
     /// # Errors
     /// [`MembershipError`]
     pub async fn set_address(&self, id: u64, address: String) -> Result<(), MembershipError> {
-        let known = self
-            .status()
-            .borrow()
-            .members
-            .iter()
-            .find(|member| member.id == id)
-            .cloned();
-        match known {
+        match self.member(id) {
             Some(known) if known.address != address => {
                 let place = ManagerNode {
                     node: known.node,

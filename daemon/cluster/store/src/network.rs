@@ -10,7 +10,7 @@ use crate::link::{LastContacts, Link};
 use crate::runtime::{MAX_MESSAGE, answer_timeout};
 use crate::snapshot::{self, Piece, Receiver};
 use crate::transport::{Transport, Verb};
-use crate::types::{ManagerNode, Peer, Raft, Snapshot, Types, Vote};
+use crate::types::{ManagerNode, Member, Raft, Snapshot, Types, Vote};
 use bytes::Bytes;
 use openraft::OptionalSend;
 use openraft::error::{
@@ -50,7 +50,7 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = Link;
 
     async fn new_client(&mut self, target: u64, node: &ManagerNode) -> Link {
-        let peer = Peer {
+        let peer = Member {
             id: target,
             node: node.node.clone(),
             address: node.address.clone(),
@@ -82,7 +82,7 @@ pub(crate) fn heartbeat(vote: Vote) -> AppendEntriesRequest<Types> {
 /// follower reports a newer vote.
 async fn newer_vote(
     transport: Arc<dyn Transport>,
-    peer: Peer,
+    peer: Member,
     vote: Vote,
     transferring: watch::Receiver<bool>,
     option: &RPCOption,
@@ -299,7 +299,7 @@ mod tests {
 
     #[async_trait]
     impl Transport for Follower {
-        async fn call(&self, _: &Peer, _: Verb, _: Bytes, _: Duration) -> Result<Bytes, TransportError> {
+        async fn call(&self, _: &Member, _: Verb, _: Bytes, _: Duration) -> Result<Bytes, TransportError> {
             let answer: Result<AppendEntriesResponse<u64>, RaftError<u64>> =
                 Ok(match self.0.fetch_add(1, SeqCst) {
                     0..3 => AppendEntriesResponse::Success,
@@ -333,7 +333,7 @@ mod tests {
     #[tokio::test]
     async fn a_manager_hears_its_leader_beside_a_large_message() {
         let follower = Arc::new(Follower::default());
-        let peer = Peer {
+        let peer = Member {
             id: 2,
             node: "n2".into(),
             address: "10.0.0.2:1".to_owned(),

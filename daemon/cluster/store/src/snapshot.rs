@@ -7,7 +7,6 @@
 //! A store may have a hundred megabytes, and a board one gigabyte of memory: nothing here holds more than a few pieces, and none
 //! of it runs on the thread that commits.
 
-mod data;
 mod file;
 #[cfg(test)]
 mod file_tests;
@@ -16,7 +15,6 @@ mod receive;
 mod schedule;
 mod send;
 
-pub(crate) use data::SnapshotData;
 pub(crate) use file::{Draft, Files};
 pub(crate) use message::Piece;
 pub(crate) use receive::Receiver;
@@ -25,8 +23,38 @@ pub(crate) use send::send;
 
 use crate::codec::Unreadable;
 use crate::failure::Result;
+use bytes::Bytes;
+use file::SnapshotFile;
 use state::{Format, View};
-use std::io::{Read, Write as _};
+use std::io::{Cursor, Read, Write as _};
+
+/// A snapshot's bytes: what [`write()`] made of a view.
+pub(crate) enum SnapshotData {
+    /// In a file of its own.
+    File(SnapshotFile),
+    /// In a file that is not the store's yet: the leader has sent it.
+    Received(Draft),
+    /// One value of the database, as releases before format 2 write it.
+    Value(Bytes),
+}
+
+impl SnapshotData {
+    /// All of it, from the beginning.
+    pub fn reader(&self) -> Box<dyn Read + Send> {
+        match self {
+            Self::File(file) | Self::Received(Draft { data: file, .. }) => Box::new(file.reader()),
+            Self::Value(bytes) => Box::new(Cursor::new(bytes.clone())),
+        }
+    }
+
+    /// Its length in bytes.
+    pub fn size(&self) -> u64 {
+        match self {
+            Self::File(file) | Self::Received(Draft { data: file, .. }) => file.size,
+            Self::Value(bytes) => bytes.len() as u64,
+        }
+    }
+}
 
 /// Writes a view to a new file. Blocks.
 pub(crate) fn write(files: &Files, view: &View) -> Result<Draft> {

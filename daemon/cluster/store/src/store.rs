@@ -6,7 +6,7 @@ use crate::network;
 use crate::options::Timing;
 use crate::removed::Removed;
 use crate::snapshot::Receiver;
-use crate::status::RaftStatus;
+use crate::status::{MemberInfo, RaftStatus};
 use crate::transport::Verb;
 use crate::turns::Turns;
 use crate::types::{ManagerNode, Member, Raft};
@@ -143,10 +143,13 @@ impl Store {
 
     /// The last leader that this manager has followed since its store was opened; none if that is no manager any more.
     pub fn last_followed(&self) -> Option<NodeId> {
-        let id = self.leader_contact.heard().sender?;
+        Some(self.member(self.leader_contact.heard().sender?)?.node)
+    }
+
+    /// The manager with this Raft ID, if it is in the quorum.
+    pub(crate) fn member(&self, id: u64) -> Option<MemberInfo> {
         let status = self.status.borrow();
-        let member = status.members.iter().find(|member| member.id == id)?;
-        Some(member.node.clone())
+        status.members.iter().find(|member| member.id == id).cloned()
     }
 
     /// True if a message is to be refused whose `sender` is no manager as far as this node knows.

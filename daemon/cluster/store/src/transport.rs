@@ -1,7 +1,7 @@
 //! The way to other managers, which whoever opens the store provides.
 
 use crate::error::TransportError;
-use crate::types::Peer;
+use crate::types::Member;
 use async_trait::async_trait;
 use bytes::Bytes;
 use std::time::Duration;
@@ -41,7 +41,7 @@ pub trait Transport: Send + Sync + 'static {
     /// Sends a message and gives the answer.
     async fn call(
         &self,
-        peer: &Peer,
+        peer: &Member,
         verb: Verb,
         body: Bytes,
         timeout: Duration,

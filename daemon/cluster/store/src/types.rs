@@ -50,29 +50,26 @@ pub(crate) fn is_majority(membership: &Membership, there: &BTreeSet<u64>) -> boo
         .all(|voters| voters.intersection(there).count() * 2 > voters.len())
 }
 
-/// This manager.
+/// A manager, as a member of the quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
     /// Its number in Raft, never used before.
     pub id: u64,
     /// Its node.
     pub node: NodeId,
-    /// The address at which others reach it.
+    /// The last known address at which others reach it.
     pub address: String,
 }
 
-/// Another manager.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Peer {
-    /// Its number in Raft.
-    pub id: u64,
-    /// Its node.
-    pub node: NodeId,
-    /// The last address at which it is known to have been reached.
-    pub address: String,
-}
+impl Member {
+    /// The manager as openraft lists it.
+    pub(crate) fn place(&self) -> ManagerNode {
+        ManagerNode {
+            node: self.node.clone(),
+            address: self.address.clone(),
+        }
+    }
 
-impl Peer {
     /// The manager of this number, as the quorum's members list it.
     pub(crate) fn of(metrics: &Metrics, id: u64) -> Option<Self> {
         let place = metrics.membership_config.membership().get_node(&id)?;

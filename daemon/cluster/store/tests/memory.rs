@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
-use store::{Member, Options, Peer, Seal, Store, Timing};
+use store::{Member, Options, Seal, Store, Timing};
 use verdict::InTime as _;
 
 const CONFIGS: u64 = 40;
@@ -150,7 +150,7 @@ async fn a_snapshot_takes_little_memory_however_large_the_store_is() {
     let taken = Arc::new(AtomicBool::new(false));
     let second = open(dir.path(), 2, &stores, taken.clone()).await;
     let begun = begin();
-    let peer = Peer {
+    let peer = Member {
         id: 2,
         node: NodeId::from("n2"),
         address: "10.0.0.2:1".to_owned(),

@@ -10,7 +10,7 @@ use state::Transaction;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use store::{Member, Options, Peer, Store};
+use store::{Member, Options, Store};
 
 /// Nobody stands for election while a test runs.
 pub const NO_ELECTION: (Duration, Duration) = (Duration::from_secs(300), Duration::from_secs(600));
@@ -39,7 +39,7 @@ pub async fn found(
     let first = open(stores, dir, 1, election).await;
     let second = open(stores, dir, 2, election).await;
     first.initialize(founding).await.unwrap();
-    let peer = Peer {
+    let peer = Member {
         id: 2,
         node: "n2".into(),
         address: String::new(),

@@ -4,7 +4,7 @@ use super::in_process::LocalTransport;
 use super::two_managers::{self, NO_ELECTION};
 use super::unanswered_plan::{TIMEOUT, beat, founding};
 use crate::Manager;
-use store::Peer;
+use store::Member;
 use tokio::sync::watch;
 use verdict::InTime as _;
 
@@ -17,7 +17,7 @@ async fn a_leader_plans_as_soon_as_a_manager_is_out_of_reach_or_is_back() {
     first.remove(2).await.unwrap();
     let mut status = first.status();
     status.wait_for(|status| status.members.len() == 1).await.unwrap();
-    let peer = Peer {
+    let peer = Member {
         id: 2,
         node: "n2".into(),
         address: String::new(),

@@ -1,6 +1,6 @@
 //! Log entries on disk, by index.
 
-use super::{Disk, FACTS, LOG};
+use super::{Disk, LOG};
 use crate::codec::{self, JSON};
 use crate::failure::{Failure, Result, failed};
 use crate::seal;
@@ -110,8 +110,7 @@ impl Disk {
                 sizes.push(sealed.len());
             }
             if let Some((name, sealed)) = fact {
-                let mut table = transaction.open_table(FACTS).map_err(failed)?;
-                table.insert(name, sealed.as_slice()).map_err(failed)?;
+                super::put_fact(&transaction, name, &sealed)?;
             }
         }
         transaction.commit().map_err(failed)?;
@@ -148,9 +147,7 @@ impl Disk {
             .map_err(failed)?
             .retain_in(..=last.index, |_, _| false)
             .map_err(failed)?;
-        let mut table = transaction.open_table(FACTS).map_err(failed)?;
-        table.insert("purged", sealed.as_slice()).map_err(failed)?;
-        Ok(())
+        super::put_fact(transaction, "purged", &sealed)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::leader_contact::Heard;
 use crate::options::Timing;
-use crate::types::{Metrics, Peer, Vote};
+use crate::types::{Member, Metrics, Vote};
 use std::collections::VecDeque;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -172,7 +172,7 @@ impl ElectionTimer {
         due: Instant,
         heard: Heard,
         now: Instant,
-    ) -> Option<(Peer, Instant)> {
+    ) -> Option<(Member, Instant)> {
         let leader = metrics.current_leader?;
         if leader == metrics.id || self.answered_at(heard).is_some() {
             return None;
@@ -182,7 +182,7 @@ impl ElectionTimer {
         let more = if busy { ELECTION_TIMEOUT } else { Duration::ZERO };
         // A board that was too busy to ask in time has not read its leader's messages either.
         let until = (due + more).max(now + ASK_TIME);
-        Some((Peer::of(metrics, leader)?, until))
+        Some((Member::of(metrics, leader)?, until))
     }
 }
 

@@ -101,7 +101,7 @@ mod tests {
     use crate::link::LastContacts;
     use crate::network::Network;
     use crate::transport::Transport;
-    use crate::types::{Entry, ManagerNode, Peer, Vote};
+    use crate::types::{Entry, ManagerNode, Member, Vote};
     use async_trait::async_trait;
     use bytes::Bytes;
     use futures::FutureExt as _;
@@ -124,7 +124,7 @@ mod tests {
 
     #[async_trait]
     impl Transport for Follower {
-        async fn call(&self, _: &Peer, _: Verb, body: Bytes, _: Duration) -> Result<Bytes, TransportError> {
+        async fn call(&self, _: &Member, _: Verb, body: Bytes, _: Duration) -> Result<Bytes, TransportError> {
             let less = |left: usize| left.checked_sub(1);
             if self.answers.fetch_update(SeqCst, SeqCst, less).is_err() {
                 return std::future::pending().await;

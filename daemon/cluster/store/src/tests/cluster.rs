@@ -79,7 +79,7 @@ pub struct TestTransport {
 impl Transport for TestTransport {
     async fn call(
         &self,
-        peer: &Peer,
+        peer: &Member,
         verb: Verb,
         body: Bytes,
         limit: Duration,
@@ -195,8 +195,8 @@ pub fn one_leader() -> Timing {
     }
 }
 
-pub fn peer(id: u64) -> Peer {
-    Peer {
+pub fn peer(id: u64) -> Member {
+    Member {
         id,
         node: NodeId::from(format!("n{id}")),
         address: format!("10.0.0.{id}:1"),

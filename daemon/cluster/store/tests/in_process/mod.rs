@@ -10,7 +10,7 @@ use bytes::Bytes;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use store::{Peer, Seal, Store, Transport, TransportError, Verb};
+use store::{Member, Seal, Store, Transport, TransportError, Verb};
 
 /// Leaves the bytes as they are: what seals is tested where it is made.
 pub struct PlainSeal;
@@ -31,7 +31,13 @@ pub struct LocalTransport(pub Arc<Mutex<HashMap<u64, Store>>>);
 
 #[async_trait]
 impl Transport for LocalTransport {
-    async fn call(&self, peer: &Peer, verb: Verb, body: Bytes, _: Duration) -> Result<Bytes, TransportError> {
+    async fn call(
+        &self,
+        peer: &Member,
+        verb: Verb,
+        body: Bytes,
+        _: Duration,
+    ) -> Result<Bytes, TransportError> {
         let store = self.0.lock().unwrap().get(&peer.id).cloned();
         let store = store.ok_or_else(|| TransportError::Unreachable("nobody is there".to_owned()))?;
         let answer = store.handle(verb, body).await;
