@@ -247,11 +247,10 @@ impl Session<'_> {
             }
             from_leader::Message::LeaderHeartbeat(leader_heartbeat) => {
                 self.leader_heartbeat.send_replace(Some(Instant::now()));
-                self.me.clock_ahead.send_if_modified(|ahead| {
-                    let news = *ahead != leader_heartbeat.ahead_ms;
-                    *ahead = leader_heartbeat.ahead_ms;
-                    news
-                });
+                let ahead = leader_heartbeat.ahead_ms;
+                self.me
+                    .clock_ahead
+                    .send_if_modified(|known| std::mem::replace(known, ahead) != ahead);
             }
             from_leader::Message::File(file) => self.add_file(file),
             from_leader::Message::Assign(assign) => self.assign(assign).await?,

@@ -14,20 +14,7 @@
 //!
 //! The copy's board sets the identity aside and joins as a node of its own.
 
-use rpc::proto;
-
-/// The machines that a card is and was in.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CardHistory {
-    /// This start of the machine.
-    pub boot: String,
-    /// The machine's serial number or what stands in for one; empty if it has none.
-    pub machine: String,
-    /// Machines that the card was in before.
-    pub before: Vec<String>,
-    /// Starts before this one in which the card took part as its node; see [`CardHistory::start`].
-    pub starts: Vec<String>,
-}
+use rpc::proto::CardHistory;
 
 /// So many starts are remembered on a card. One that was started more often without reaching a leader counts as set back: a manager gets a new
 /// copy of the store, and the board's copies of replicated volumes count as outdated.
@@ -42,34 +29,32 @@ pub enum CopiedCard {
     Newcomer,
 }
 
-impl CardHistory {
-    /// True if these are two starts of machines, perhaps of two machines. A history without a boot id differs from none.
-    pub fn differs(&self, other: &Self) -> bool {
-        !self.boot.is_empty() && !other.boot.is_empty() && self.boot != other.boot
-    }
+/// True if these are two starts of machines, perhaps of two machines. A history without a boot id differs from none.
+pub fn differ(one: &CardHistory, other: &CardHistory) -> bool {
+    !one.boot.is_empty() && !other.boot.is_empty() && one.boot != other.boot
+}
 
-    /// The short form of [`CardHistory::boot`].
-    pub fn start(&self) -> &str {
-        let end = self.boot.char_indices().rev().nth(7).map_or(0, |(at, _)| at);
-        self.boot.get(end..).unwrap_or_default()
-    }
+/// The short form of [`CardHistory::boot`].
+pub fn start_of(card: &CardHistory) -> &str {
+    let end = card.boot.char_indices().rev().nth(7).map_or(0, |(at, _)| at);
+    card.boot.get(end..).unwrap_or_default()
+}
 
-    /// True if the card has missed the start in which its node was last seen: it was set back from a copy, or is one that was taken
-    /// before. A card without starts was last written by a release before protocol 1.
-    pub fn missed(&self, last: &str) -> bool {
-        !self.starts.is_empty() && last != self.start() && !self.starts.iter().any(|start| start == last)
-    }
+/// True if the card has missed the start in which its node was last seen: it was set back from a copy, or is one that was taken
+/// before. A card without starts was last written by a release before protocol 1.
+pub fn has_missed(card: &CardHistory, last: &str) -> bool {
+    !card.starts.is_empty() && last != start_of(card) && !card.starts.iter().any(|start| start == last)
+}
 
-    /// True if this card was in the machine that the other one is in.
-    fn was_in(&self, other: &Self) -> bool {
-        !other.machine.is_empty() && self.machine != other.machine && self.before.contains(&other.machine)
-    }
+/// True if the card was in the machine that the other card is in.
+fn was_in(card: &CardHistory, other: &CardHistory) -> bool {
+    !other.machine.is_empty() && card.machine != other.machine && card.before.contains(&other.machine)
 }
 
 /// Decides between two machines that are both on and show the same node's certificate. `votes`: the first takes part in a quorum of
 /// several managers as this node.
 pub fn copied_card(first: &CardHistory, votes: bool, newcomer: &CardHistory) -> CopiedCard {
-    match (first.was_in(newcomer), newcomer.was_in(first)) {
+    match (was_in(first, newcomer), was_in(newcomer, first)) {
         (true, false) if !votes => CopiedCard::First,
         _ => CopiedCard::Newcomer,
     }
@@ -77,32 +62,10 @@ pub fn copied_card(first: &CardHistory, votes: bool, newcomer: &CardHistory) -> 
 
 /// True if `mine` is the copy where both machines took part before they saw each other: they ask each other, and must decide alike.
 pub fn mine_is_the_copy(mine: &CardHistory, theirs: &CardHistory) -> bool {
-    match (mine.was_in(theirs), theirs.was_in(mine)) {
+    match (was_in(mine, theirs), was_in(theirs, mine)) {
         (true, false) => true,
         (false, true) => false,
         _ => mine.boot > theirs.boot,
-    }
-}
-
-impl From<proto::CardHistory> for CardHistory {
-    fn from(card_history: proto::CardHistory) -> Self {
-        Self {
-            boot: card_history.boot,
-            machine: card_history.machine,
-            before: card_history.before,
-            starts: card_history.starts,
-        }
-    }
-}
-
-impl From<CardHistory> for proto::CardHistory {
-    fn from(card_history: CardHistory) -> Self {
-        Self {
-            boot: card_history.boot,
-            machine: card_history.machine,
-            before: card_history.before,
-            starts: card_history.starts,
-        }
     }
 }
 
@@ -141,8 +104,8 @@ mod tests {
             starts: starts.iter().map(ToString::to_string).collect(),
             ..CardHistory::default()
         };
-        assert_eq!(card("b-12345678", &[]).start(), "12345678");
-        assert_eq!(card("é1", &[]).start(), "é1");
+        assert_eq!(start_of(&card("b-12345678", &[])), "12345678");
+        assert_eq!(start_of(&card("é1", &[])), "é1");
         let rows = [
             ("the usual", card("3", &["1", "2"]), "2", false),
             ("the daemon was restarted", card("3", &["1", "2"]), "3", false),
@@ -156,17 +119,17 @@ mod tests {
             ("an older release in between", card("5", &[]), "4", false),
         ];
         for (what, card_history, last, expected) in rows {
-            assert_eq!(card_history.missed(last), expected, "{what}");
+            assert_eq!(has_missed(&card_history, last), expected, "{what}");
         }
     }
 
     #[test]
     fn a_machine_differs_from_itself_only_by_its_boot() {
         let one = card_history("1", "A", &[]);
-        assert!(!one.differs(&one));
-        assert!(one.differs(&card_history("2", "A", &[])));
-        assert!(!one.differs(&CardHistory::default()));
-        assert!(!CardHistory::default().differs(&one));
+        assert!(!differ(&one, &one));
+        assert!(differ(&one, &card_history("2", "A", &[])));
+        assert!(!differ(&one, &CardHistory::default()));
+        assert!(!differ(&CardHistory::default(), &one));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! The gRPC services that a node offers to other nodes on its cluster port.
 
 use crate::{Callers, CurrentManager, EngineApi, Promises, api_proxy, dispatcher, membership};
-use bytes::Bytes;
 use model::NodeId;
 use pki::Role;
 use rpc::Caller;
@@ -56,9 +55,7 @@ impl Raft for RaftService {
         if was_demoted && store.refuses_former_manager(&sender, verb, &call.body) {
             return Err(Status::permission_denied("this node is no longer a manager"));
         }
-        let body: Bytes = manager
-            .inner
-            .store
+        let body = store
             .handle(verb, call.body)
             .await
             .map_err(|error| Status::failed_precondition(error.to_string()))?;

@@ -15,10 +15,10 @@ use crate::node::{Node, changed, subscribe};
 use crate::statedir::SavedMembership;
 use crate::statedir::membership::Membership;
 use crate::status::LocalNodeState;
-use manager::copied_card::{CardHistory, CopiedCard, STARTS, copied_card, mine_is_the_copy};
+use manager::copied_card::{CopiedCard, STARTS, copied_card, mine_is_the_copy, start_of};
 use pki::Expected;
-use rpc::proto::CompareCall;
 use rpc::proto::membership_client::MembershipClient;
+use rpc::proto::{CardHistory, CompareCall};
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -69,7 +69,7 @@ fn log(copy: bool) {
 /// can't be written, as managers must not learn of a start that the card may lose.
 pub fn record_start(node: &Node, membership: &Membership) -> CardHistory {
     let card_history = node.card_history();
-    let start = card_history.start().to_owned();
+    let start = start_of(&card_history).to_owned();
     let noted = membership.update(|saved| {
         note_address(node, saved);
         saved.machine.clone_from(&card_history.machine);
@@ -162,7 +162,7 @@ async fn ask(node: &Node, me: &str, at: SocketAddr) -> Answer {
     match asked {
         Ok(Ok(reply)) => {
             let reply = reply.into_inner();
-            let card_history = CardHistory::from(reply.card_history.unwrap_or_default());
+            let card_history = reply.card_history.unwrap_or_default();
             match card_history.boot == node.board.boot {
                 true => Answer::Other,
                 false => Answer::OtherMachine(OtherMachine {

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The network states of all nodes that have a session.
+#[derive(Default)]
 pub struct NetworkStates {
     inner: Mutex<Inner>,
     changed: watch::Sender<u64>,
@@ -51,15 +52,6 @@ pub(super) struct Update {
     pub before: Option<Arc<NetworkMap>>,
     /// Look again then, though nothing has changed.
     pub look_again: Option<Instant>,
-}
-
-impl Default for NetworkStates {
-    fn default() -> Self {
-        Self {
-            inner: Mutex::default(),
-            changed: watch::channel(0).0,
-        }
-    }
 }
 
 impl NetworkStates {

@@ -43,13 +43,10 @@ pub(super) async fn run(
             .send
             .map(|network_map| message(&network_map, next.before.as_deref().filter(|_| takes_changes)));
         let gather = BATCH_DELAY.max(begun.elapsed() * SHARE);
-        if let Some(update) = update {
-            let message = FromLeader {
-                message: Some(from_leader::Message::NetworkUpdate(update)),
-            };
-            if out.send(Ok(message)).await.is_err() {
-                return Status::cancelled("gone");
-            }
+        if let Some(update) = update
+            && let Err(status) = super::outgoing::send(out, from_leader::Message::NetworkUpdate(update)).await
+        {
+            return status;
         }
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return Status::unavailable("the store is closed") },

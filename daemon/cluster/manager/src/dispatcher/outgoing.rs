@@ -105,7 +105,7 @@ async fn all_left(out: &Out) -> Result<(), Status> {
     room.map(drop).map_err(|_| Status::cancelled("gone"))
 }
 
-async fn send(out: &Out, message: from_leader::Message) -> Result<(), Status> {
+pub(super) async fn send(out: &Out, message: from_leader::Message) -> Result<(), Status> {
     let message = Some(message);
     let sent = out.send(Ok(FromLeader { message })).await;
     sent.map_err(|_| Status::cancelled("gone"))

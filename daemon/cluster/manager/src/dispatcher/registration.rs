@@ -1,9 +1,9 @@
 //! Registration of a node at the start of its session: identity, admission, and what is recorded about it.
 
 use crate::ManagerContext;
-use crate::copied_card::{CardHistory, CopiedCard, copied_card};
+use crate::copied_card::{CopiedCard, copied_card, has_missed, start_of};
 use model::{Node, NodeDescription, NodeId, Protocol, TaskId, TaskState, Timestamp, Unfit};
-use rpc::proto;
+use rpc::proto::{self, CardHistory};
 use state::{Transaction, View};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -68,7 +68,7 @@ pub(super) async fn learn(
             .membership
             .start
             .as_ref()
-            .is_some_and(|last| card_history.missed(last));
+            .is_some_and(|last| has_missed(card_history, last));
         // With an open store it votes already.
         let set_back = known.membership.raft_id.filter(|_| {
             missed && hello.raft_id == 0 && others_are_majority(&inner.store.status().borrow(), node)
@@ -76,14 +76,14 @@ pub(super) async fn learn(
         let mut next = (**known).clone();
         next.membership.board_public = public.or(known.membership.board_public.as_ref()).cloned();
         // One that tells no start keeps the last: without any it would be a board that joins, and may bring containers.
-        if set_back.is_none() && !card_history.start().is_empty() {
-            next.membership.start = Some(card_history.start().to_owned());
+        if set_back.is_none() && !start_of(card_history).is_empty() {
+            next.membership.start = Some(start_of(card_history).to_owned());
         }
         if next != **known {
             transaction.update(next);
         }
         for volume in view.volumes().filter(|_| missed) {
-            let Some(next) = volume.with_older_card(node, card_history.start(), inner.clock.now()) else {
+            let Some(next) = volume.with_older_card(node, start_of(card_history), inner.clock.now()) else {
                 continue;
             };
             tracing::warn!(%node, volume = next.spec.name, "the board's card is an older clone: its copy of this volume is outdated");
@@ -221,7 +221,7 @@ pub(super) async fn record(
         let Some(known) = view.node(node) else {
             return (transaction, false);
         };
-        let described = Node {
+        let mut next = Node {
             description: NodeDescription {
                 tls_info: description
                     .tls_info
@@ -231,7 +231,6 @@ pub(super) async fn record(
             },
             ..(**known).clone()
         };
-        let mut next = described;
         next.membership.address = Some(address);
         next.status.addr = Some(address.ip().to_string());
         if next == **known {

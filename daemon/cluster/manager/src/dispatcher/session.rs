@@ -6,12 +6,11 @@ use super::registration::{self, note_time, record, unfit};
 use super::sessions::{Out, QUEUE};
 use super::{incoming, network_sync, outgoing};
 use crate::callers::listening;
-use crate::copied_card::CardHistory;
 use crate::reported_state::RaftReport;
 use crate::{Manager, ManagerContext};
 use futures::stream::{Stream, StreamExt as _, iter};
 use model::{NodeDescription, NodeId, TaskId, TaskState, Timestamp};
-use rpc::proto::{FromLeader, FromNode, from_node};
+use rpc::proto::{CardHistory, FromLeader, FromNode, from_node};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -47,11 +46,7 @@ pub(super) async fn open(
     let own = (node == inner.me).then(|| *inner.address.borrow());
     let address = own.map_or_else(|| listening(&said.listen, from), Ok)?;
     registration::check_protocol(&inner, &node, &description, address).await?;
-    let card_history = said
-        .card_history
-        .clone()
-        .map(CardHistory::from)
-        .unwrap_or_default();
+    let card_history = said.card_history.clone().unwrap_or_default();
     registration::resolve_copied_card(&inner, &node, &card_history).await?;
     let set_back = registration::learn(&inner, &node, &card_history, &said).await?;
     record(&inner, &node, &description, address).await?;

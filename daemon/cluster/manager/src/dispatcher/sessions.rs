@@ -1,8 +1,8 @@
 //! The sessions of nodes: at most one each, the newest.
 
-use crate::copied_card::CardHistory;
+use crate::copied_card::differ;
 use model::NodeId;
-use rpc::proto::{FromLeader, from_leader};
+use rpc::proto::{CardHistory, FromLeader, from_leader};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -90,7 +90,7 @@ impl Sessions {
             let entries = self.lock();
             let entry = entries
                 .get(node)
-                .filter(|entry| entry.card_history.differs(newcomer))?;
+                .filter(|entry| differ(&entry.card_history, newcomer))?;
             (entry.card_history.clone(), entry.heard.clone())
         };
         if heard.borrow().elapsed() > SILENCE_TIMEOUT {

@@ -5,7 +5,6 @@ mod join;
 mod join_keys;
 
 use crate::CurrentManager;
-use crate::copied_card::CardHistory;
 use async_trait::async_trait;
 use certificates::{sign, wanted_role};
 pub use join::context;
@@ -16,8 +15,8 @@ use pki::{JoinKey, Side};
 use rpc::Caller;
 use rpc::proto::membership_server::Membership;
 use rpc::proto::{
-    CompareCall, CompareReply, JoinCall, JoinReply, PromiseCall, PromiseReply, RenewCall, RenewReply,
-    StepOutCall, StepOutReply, VersionCall, VersionReply,
+    CardHistory, CompareCall, CompareReply, JoinCall, JoinReply, PromiseCall, PromiseReply, RenewCall,
+    RenewReply, StepOutCall, StepOutReply, VersionCall, VersionReply,
 };
 use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -151,7 +150,7 @@ impl Membership for Service {
             ));
         }
         Ok(Response::new(CompareReply {
-            card_history: Some(here.card_history.into()),
+            card_history: Some(here.card_history),
             takes_part: here.takes_part,
         }))
     }

@@ -362,11 +362,8 @@ fn report(state: NodeState, since: Timestamp) -> NodeReport {
     NodeReport {
         state,
         since,
-        addr: None,
-        message: None,
-        unreachable: false,
-        unfit: None,
         unfit_since: since,
+        ..NodeReport::default()
     }
 }
 

@@ -91,7 +91,7 @@ impl Parts {
         let me = NodeInfo {
             board: node.board.key.clone(),
             board_public: node.board.proof.public(),
-            card_history: card_history.into(),
+            card_history,
             listen: node.own.listen.clone(),
             address: node.own.address.clone(),
             raft_numbers: self.quorum.raft_numbers.subscribe(),
