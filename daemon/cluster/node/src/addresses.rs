@@ -254,11 +254,15 @@ fn reached_at(wanted: SocketAddr, links: &[Held]) -> SocketAddr {
     if links.iter().any(|held| held.runs && held.address == wanted.ip()) {
         return wanted;
     }
-    let any: IpAddr = match wanted {
+    SocketAddr::new(unspecified(wanted), wanted.port())
+}
+
+/// The unspecified address of the same family.
+fn unspecified(address: SocketAddr) -> IpAddr {
+    match address {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-    };
-    SocketAddr::new(any, wanted.port())
+    }
 }
 
 /// The addresses at which a board reaches itself, whatever becomes of its network.
@@ -295,11 +299,7 @@ fn choose(reached: &[IpAddr], towards: &[IpAddr], known: Option<IpAddr>) -> Opti
 
 /// The source address for connections to `other`; `None` if there is no route. Sends nothing.
 pub fn calls_from(other: SocketAddr) -> Option<IpAddr> {
-    let any: IpAddr = match other {
-        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-    };
-    let socket = UdpSocket::bind((any, 0)).ok()?;
+    let socket = UdpSocket::bind((unspecified(other), 0)).ok()?;
     socket.connect(other).ok()?;
     Some(socket.local_addr().ok()?.ip())
 }

@@ -108,6 +108,6 @@ pub(crate) fn not_locked() -> Error {
 }
 
 /// The failure of a command that was tried.
-pub(crate) fn failed(error: &anyhow::Error) -> Error {
+pub(crate) fn failed(error: anyhow::Error) -> Error {
     Error::Internal(format!("{error:#}"))
 }

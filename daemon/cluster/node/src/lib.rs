@@ -11,7 +11,6 @@
 //!  neighbours (mDNS), routes, report, metrics: tasks and answers of the daemon that read the node
 //!  settings, daemon_tasks: what the daemon begins with, and what it runs until its end
 //! ```
-//! Files import to the right and downwards only.
 
 pub mod addresses;
 pub mod asked_addresses;

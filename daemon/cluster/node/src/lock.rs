@@ -5,6 +5,7 @@
 //!    └─ opens state/seal.key (the store's seal) and state/tls/node.key (who this node is)
 //! ```
 
+use crate::command::failed;
 use crate::credentials::Credentials;
 use crate::node::changed;
 use crate::statedir::copies;
@@ -71,7 +72,6 @@ pub(crate) fn locked(state: &Path) -> Result<bool, pki::Error> {
 /// # Errors
 /// [`Error::Invalid`] if it is another key, [`Error::Internal`] if the files can't be used.
 pub(crate) async fn open(state: &Path, credentials: &Credentials, key: &UnlockKey) -> Result<(), Error> {
-    let failed = |error: &dyn std::fmt::Display| Error::Internal(error.to_string());
     let lock = match Lock::open(&file(state), key) {
         Ok(Some(lock)) => lock,
         Err(pki::Error::Sealed) => {
@@ -79,17 +79,17 @@ pub(crate) async fn open(state: &Path, credentials: &Credentials, key: &UnlockKe
                 "swarm could not be unlocked: invalid key provided".to_owned(),
             ));
         }
-        Ok(None) => return Err(failed(&"the lock file is missing")),
-        Err(error) => return Err(failed(&error)),
+        Ok(None) => return Err(Error::internal("the lock file is missing")),
+        Err(error) => return Err(Error::internal(error)),
     };
     let identity = copies::load(state, copies::NODE_KEY, &mut Vec::new(), |dir| {
         Ok(Identity::load(dir, Some(&lock))?)
     });
-    let identity = identity.map_err(|error| failed(&format!("{error:#}")))?;
-    let identity = identity.ok_or_else(|| failed(&"the node's key is missing"))?;
+    let identity = identity.map_err(failed)?;
+    let identity = identity.ok_or_else(|| Error::internal("the node's key is missing"))?;
     credentials.set_lock(Some(lock));
     let shown = credentials.show(identity).await;
-    shown.map_err(|error| failed(&format!("{error:#}")))?;
+    shown.map_err(failed)?;
     tracing::info!("manager unlocked");
     Ok(())
 }

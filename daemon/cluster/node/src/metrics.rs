@@ -63,18 +63,14 @@ fn flag(all: &mut Registry, name: &str, help: &str, is: bool) {
     all.register(name, help, ConstGauge::new(i64::from(is)));
 }
 
-fn count(all: &mut Registry, name: &str, help: &str, count: usize) {
-    all.register(
-        name,
-        help,
-        ConstGauge::new(i64::try_from(count).unwrap_or(i64::MAX)),
-    );
+fn count(all: &mut Registry, name: &str, help: &str, count: impl TryInto<i64>) {
+    all.register(name, help, ConstGauge::new(count.try_into().unwrap_or(i64::MAX)));
 }
 
 /// One number for each state.
-fn by_state(all: &mut Registry, name: &str, help: &str, states: impl Iterator<Item = (&'static str, usize)>) {
+fn by_state(all: &mut Registry, name: &str, help: &str, states: &[(&'static str, usize)]) {
     let family = Family::<[(&'static str, &'static str); 1], Gauge>::default();
-    for (state, count) in states {
+    for &(state, count) in states {
         family
             .get_or_create(&[("state", state)])
             .set(i64::try_from(count).unwrap_or(i64::MAX));
@@ -153,12 +149,7 @@ fn of_containers(all: &mut Registry, containers: &[LocalContainer]) {
         ),
     ];
     let help = "Containers on this board";
-    by_state(
-        all,
-        "engine_daemon_container_states_containers",
-        help,
-        states.into_iter(),
-    );
+    by_state(all, "engine_daemon_container_states_containers", help, &states);
 }
 
 #[cfg(test)]

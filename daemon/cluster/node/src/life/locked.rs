@@ -30,12 +30,9 @@ impl Parts {
             match command {
                 Command::Unlock(key, done) => {
                     let opened = lock::open(&self.node.board.state, &self.credentials, &key).await;
-                    if opened.is_ok() {
-                        self.status.enter(LocalNodeState::Active);
-                        let _ = done.send(opened);
+                    if self.enter_and_reply(LocalNodeState::Active, opened, done) {
                         return Waited::Unlocked;
                     }
-                    let _ = done.send(opened);
                 }
                 Command::ForceNewCluster { done, .. } => {
                     drop(done.send(Err(locked("(docker swarm unlock)."))))

@@ -11,7 +11,7 @@ use super::Parts;
 use super::outside::invited;
 use super::transition::managers;
 use crate::command::{Answer, Join, failed};
-use crate::joining::{self, JoinCredential, containers};
+use crate::joining::{self, containers};
 use crate::listening;
 use crate::statedir::{SavedMembership, replacement};
 use crate::status::LocalNodeState;
@@ -47,8 +47,7 @@ impl Parts {
     }
 
     async fn be_adopted(&self, join: &Join) -> Result<(), Error> {
-        let failed = |error: anyhow::Error| failed(&error);
-        let (token, addresses) = invited(join).await?;
+        let (credential, addresses) = invited(join).await?;
         let joiner = self.joiner();
         let _turn = self.quorum.turn().await;
         let not_open = || Error::Unavailable("This board's store is being opened: try again".to_owned());
@@ -63,13 +62,7 @@ impl Parts {
                 .iter()
                 .any(|(service, _)| service.has_port_ranges()),
         };
-        let joined = joining::join(
-            &joiner,
-            &JoinCredential::Token(token),
-            join.availability,
-            &addresses,
-        )
-        .await;
+        let joined = joining::join(&joiner, &credential, join.availability, &addresses).await;
         let joined = joined.map_err(failed)?;
         let inputs = containers::hand_over(&joiner, &joined, &self.node.trust, &offer, &addresses).await;
         inputs.map_err(failed)?;

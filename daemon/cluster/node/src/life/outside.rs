@@ -3,7 +3,7 @@
 use super::Parts;
 use super::formation::FormationOutcome;
 use super::transition::Purpose;
-use crate::command::{self, Command, Init, Join, failed};
+use crate::command::{self, Answer, Command, Init, Join, failed};
 use crate::joining::{self, JoinCredential};
 use crate::names;
 use crate::status::LocalNodeState;
@@ -91,33 +91,17 @@ impl Parts {
     async fn carry_out_outside(&self, command: Command) -> bool {
         match command {
             Command::Init(init, done) => {
-                let founded = self.found_by_hand(*init).await;
-                if founded.is_ok() {
-                    // Become active before replying: the client may send its next request immediately.
-                    self.status.enter(LocalNodeState::Active);
-                }
-                let entered = founded.is_ok();
-                let _ = done.send(founded.map(|()| self.node.id()));
-                return entered;
+                let founded = self.found_by_hand(*init).await.map(|()| self.node.id());
+                return self.enter_and_reply(LocalNodeState::Active, founded, done);
             }
             Command::Join(join, done) => {
                 self.status.enter(LocalNodeState::Pending);
                 let joined = self.join_by_hand(join).await;
-                let entered = joined.is_ok();
-                if entered {
-                    self.status.enter(LocalNodeState::Active);
-                }
-                let _ = done.send(joined);
-                return entered;
+                return self.enter_and_reply(LocalNodeState::Active, joined, done);
             }
             Command::StartStandalone(done) => {
-                let made = self.start_standalone().await;
-                let entered = made.is_ok();
-                if entered {
-                    self.status.enter(LocalNodeState::Standalone);
-                }
-                let _ = done.send(made);
-                return entered;
+                let started = self.start_standalone().await;
+                return self.enter_and_reply(LocalNodeState::Standalone, started, done);
             }
             Command::ForceNewCluster { done, .. } => drop(done.send(Err(command::no_cluster_to_force()))),
             Command::Unlock(_, done) => drop(done.send(Err(command::not_locked()))),
@@ -127,7 +111,7 @@ impl Parts {
                     Err(command::not_in())
                 } else {
                     let left = self.membership.update(|saved| saved.left = true);
-                    left.map_err(|error| failed(&error))
+                    left.map_err(failed)
                 };
                 let _ = done.send(answer);
             }
@@ -135,14 +119,29 @@ impl Parts {
         false
     }
 
+    /// Replies to a command; true if it succeeded. The state is entered first: the client may send its next request immediately.
+    pub(super) fn enter_and_reply<T>(
+        &self,
+        state: LocalNodeState,
+        outcome: Result<T, Error>,
+        done: Answer<T>,
+    ) -> bool {
+        let entered = outcome.is_ok();
+        if entered {
+            self.status.enter(state);
+        }
+        let _ = done.send(outcome);
+        entered
+    }
+
     async fn found_by_hand(&self, mut init: Init) -> Result<(), Error> {
         let also = init.also.take();
         let founding = Founding {
-            description: self.describe().await?,
+            description: self.engine.describe().await.map_err(Error::internal)?,
             ..self.by_hand(init)
         };
         let founded = self.found(founding, Purpose::Cluster, also).await;
-        founded.map_err(|error| failed(&error))
+        founded.map_err(failed)
     }
 
     /// The settings of a cluster that a user founds.
@@ -161,11 +160,6 @@ impl Parts {
         }
     }
 
-    async fn describe(&self) -> Result<model::NodeDescription, Error> {
-        let described = self.engine.describe().await;
-        described.map_err(|error| Error::Internal(error.to_string()))
-    }
-
     /// Makes the store that a board outside of a cluster has for its containers and networks.
     async fn start_standalone(&self) -> Result<(), Error> {
         let init = Init {
@@ -174,25 +168,19 @@ impl Parts {
         };
         let founding = Founding {
             name: String::new(),
-            description: self.describe().await?,
+            description: self.engine.describe().await.map_err(Error::internal)?,
             ..self.by_hand(init)
         };
         let founded = self.found(founding, Purpose::Standalone, None).await;
-        founded.map_err(|error| failed(&error))
+        founded.map_err(failed)
     }
 
     async fn join_by_hand(&self, join: Join) -> Result<(), Error> {
-        let (token, addresses) = invited(&join).await?;
-        let joined = joining::join(
-            &self.joiner(),
-            &JoinCredential::Token(token),
-            join.availability,
-            &addresses,
-        )
-        .await;
-        let joined = joined.map_err(|error| failed(&error))?;
+        let (credential, addresses) = invited(&join).await?;
+        let joined = joining::join(&self.joiner(), &credential, join.availability, &addresses).await;
+        let joined = joined.map_err(failed)?;
         let entered = self.enter(joined, String::new(), join.also).await;
-        entered.map_err(|error| failed(&error))
+        entered.map_err(failed)
     }
 }
 
@@ -200,7 +188,7 @@ impl Parts {
 ///
 /// # Errors
 /// If the token is invalid, or the managers' names don't resolve.
-pub(super) async fn invited(join: &Join) -> Result<(Token, Vec<SocketAddr>), Error> {
+pub(super) async fn invited(join: &Join) -> Result<(JoinCredential, Vec<SocketAddr>), Error> {
     let token: Token = join
         .token
         .reveal()
@@ -210,7 +198,7 @@ pub(super) async fn invited(join: &Join) -> Result<(Token, Vec<SocketAddr>), Err
     for remote in &join.remotes {
         addresses.extend(names::resolve(remote).await.map_err(Error::Invalid)?);
     }
-    Ok((token, addresses))
+    Ok((JoinCredential::Token(token), addresses))
 }
 
 #[cfg(test)]

@@ -79,14 +79,14 @@ impl Parts {
         let also = init.also.take();
         let founding = self.by_hand(init);
         let founded = manager.found_swarm(&founding).await;
-        founded.map_err(|error| Error::Internal(error.to_string()))?;
+        founded.map_err(Error::internal)?;
         let saved = self.membership.update(|saved| {
             saved.standalone = false;
             saved.left = false;
             saved.cluster.clone_from(&founding.name);
             saved.listens_also_at = listening::address(also.as_ref());
         });
-        saved.map_err(|error| failed(&error))?;
+        saved.map_err(failed)?;
         self.also.replace(also);
         self.status.enter(LocalNodeState::Active);
         tracing::info!("founded a cluster with this board's containers");
@@ -125,11 +125,11 @@ impl Parts {
         let left = self
             .membership
             .update(|saved| *saved = after_leaving(saved, card));
-        left.map_err(|error| failed(&error))?;
+        left.map_err(failed)?;
         self.status.enter(LocalNodeState::Standalone);
         self.also.replace(None);
         let ended = manager.end_swarm().await;
-        ended.map_err(|error| Error::Internal(error.to_string()))
+        ended.map_err(Error::internal)
     }
 }
 

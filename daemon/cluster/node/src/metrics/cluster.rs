@@ -3,7 +3,6 @@
 use super::{by_state, count, flag};
 use manager::Manager;
 use model::{NodeState, TaskState};
-use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 /// Adds what a manager knows.
@@ -21,13 +20,12 @@ pub(super) fn add(all: &mut Registry, manager: &Manager) {
         "Whether a majority of managers is reachable",
         standing.quorum,
     );
-    let term = i64::try_from(standing.term).unwrap_or(i64::MAX);
-    all.register("bramble_raft_term", "Current Raft term", ConstGauge::new(term));
-    let applied = i64::try_from(manager.store().applied()).unwrap_or(i64::MAX);
-    all.register(
+    count(all, "bramble_raft_term", "Current Raft term", standing.term);
+    count(
+        all,
         "bramble_raft_applied_index",
         "Index of the last Raft log entry applied on this manager",
-        ConstGauge::new(applied),
+        manager.store().applied(),
     );
     if standing.is_leader {
         of_cluster(all, manager);
@@ -49,12 +47,7 @@ fn of_cluster(all: &mut Registry, manager: &Manager) {
         ("disconnected", NodeState::Disconnected),
     ];
     let states = states.map(|(name, state)| (name, nodes.iter().filter(|is| **is == state).count()));
-    by_state(
-        all,
-        "swarm_manager_nodes",
-        "Nodes in the cluster",
-        states.into_iter(),
-    );
+    by_state(all, "swarm_manager_nodes", "Nodes in the cluster", &states);
     let tasks: Vec<TaskState> = seen
         .view
         .tasks()
@@ -62,12 +55,7 @@ fn of_cluster(all: &mut Registry, manager: &Manager) {
         .collect();
     let states =
         TaskState::ALL.map(|state| (state.as_str(), tasks.iter().filter(|is| **is == state).count()));
-    by_state(
-        all,
-        "swarm_manager_tasks_total",
-        "Tasks in the cluster",
-        states.into_iter(),
-    );
+    by_state(all, "swarm_manager_tasks_total", "Tasks in the cluster", &states);
     for (name, help, number) in [
         (
             "swarm_manager_services_total",

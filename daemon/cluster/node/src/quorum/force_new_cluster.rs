@@ -31,7 +31,7 @@ impl Quorum {
                 if let Err(error) = self.reopen(raft_id).await {
                     tracing::warn!(error = format!("{error:#}"), "reopening the store failed");
                 }
-                Err(failed(&error))
+                Err(failed(error))
             }
         }
     }

@@ -4,10 +4,10 @@
 //! |---|---|---|
 //! | `board.json` | the board's own key, and the machines that its card was in | [`board`] |
 //! | `node.json` | the membership: one write decides whether the board is a member | [`membership`] |
-//! | `tls/`, `lock`, `seal.key` | the node's certificate and keys, which autolock seals | the crate `node` |
+//! | `tls/`, `lock`, `seal.key` | the node's certificate and keys, which autolock seals | [`crate::lock`], `credentials` |
 //! | `raft/` | a manager's store | the crate `store` |
 //! | `agent/` | the node's tasks | the crate `agent` |
-//! | `replicated/` | copies of replicated volumes, and their names | the crate `replication` |
+//! | `replicated/` | copies of replicated volumes, and their names | the crate `drbd` |
 //! | `disk-id.json`, `transfers/` | the id by which managers tell this card from a new one; journals of moves of volumes | the crate `volumes` |
 //! | `containerd.json` | whether the board uses the machine's containerd or its own | the crate `containerd` |
 //! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `backend` |
