@@ -73,7 +73,6 @@ pub fn client(
         subject.push(DnType::OrganizationalUnitName, unit(role));
         subject.push(DnType::OrganizationName, ca.cluster_id());
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        Ok(())
     })
 }
 
@@ -100,7 +99,6 @@ pub fn server(
         let hosts = hosts.iter().filter_map(|host| host.as_str().try_into().ok());
         params.subject_alt_names.extend(hosts.map(SanType::DnsName));
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        Ok(())
     })
 }
 
@@ -115,12 +113,12 @@ fn issue(
     ca: &Ca,
     validity: Duration,
     now: Timestamp,
-    say: impl FnOnce(&mut CertificateParams) -> Result<(), Error>,
+    say: impl FnOnce(&mut CertificateParams),
 ) -> Result<Issued, Error> {
     let unusable = |why: rcgen::Error| Error::unusable("the new certificate", why);
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(unusable)?;
     let mut params = params(now, validity)?;
-    say(&mut params)?;
+    say(&mut params);
     params.is_ca = IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;

@@ -1,6 +1,6 @@
 //! Errors of identities, keys and proofs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// An identity operation failed. Only [`Error::File`] may be temporary.
 #[derive(Debug, thiserror::Error)]
@@ -42,6 +42,11 @@ pub enum Error {
 }
 
 impl Error {
+    pub(crate) fn file(path: &Path) -> impl FnOnce(std::io::Error) -> Self {
+        let path = path.to_owned();
+        move |source| Self::File { path, source }
+    }
+
     /// `what` cannot be used, because of `why`.
     pub(crate) fn unusable(what: &'static str, why: impl std::fmt::Display) -> Self {
         Self::Unusable {

@@ -10,10 +10,7 @@ use std::path::Path;
 /// # Errors
 /// [`Error::File`] with the path.
 pub(crate) fn write(path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-    atomicfile::write(path, content, mode).map_err(|source| Error::File {
-        path: path.to_owned(),
-        source,
-    })
+    atomicfile::write(path, content, mode).map_err(Error::file(path))
 }
 
 /// A file's text; none if there is no such file.
@@ -21,9 +18,6 @@ pub(crate) fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>, Error> {
     match fs::read(path) {
         Ok(content) => Ok(Some(content)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(source) => Err(Error::File {
-            path: path.to_owned(),
-            source,
-        }),
+        Err(error) => Err(Error::file(path)(error)),
     }
 }

@@ -184,24 +184,12 @@ impl Identity {
             .recursive(true)
             .mode(0o700)
             .create(&folder)
-            .map_err(|source| Error::File {
-                path: folder.clone(),
-                source,
-            })?;
+            .map_err(Error::file(&folder))?;
         let ended = |pem: &str| format!("{}\n", pem.trim());
         let all = ended(self.key_pem.reveal()) + &ended(&self.cert_pem) + &ended(&self.ca_pem);
         lock::write(&folder.join(KEY_FILE), all.as_bytes(), lock)?;
         write(&folder.join(CERT_FILE), self.cert_pem.as_bytes(), 0o644)?;
         write(&folder.join(CA_FILE), self.ca_pem.as_bytes(), 0o644)
-    }
-
-    /// Removes a saved identity: the board leaves its cluster. It is no error if there is none.
-    ///
-    /// # Errors
-    /// [`Error::File`].
-    pub fn forget(state_dir: &Path) -> Result<(), Error> {
-        let folder = state_dir.join(FOLDER);
-        atomicfile::remove_folder(&folder).map_err(|source| Error::File { path: folder, source })
     }
 
     /// The certificate in PEM.

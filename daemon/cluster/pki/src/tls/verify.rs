@@ -254,11 +254,7 @@ impl ClientCertVerifier for Clients {
         // A removed node is accepted only so that it learns of its removal: servers check `Trust::barred`.
         let names = member(end_entity, &self.cluster_id)?;
         // An expired certificate is verified as of its expiry time: `PeerCertificate::expired` explains what it may be used for.
-        let at = if now.as_secs() > unix(names.not_after).as_secs() {
-            unix(names.not_after)
-        } else {
-            now
-        };
+        let at = now.min(unix(names.not_after));
         self.chain.verify_client_cert(end_entity, intermediates, at)
     }
 
