@@ -20,7 +20,7 @@
 //! task reaper    history beyond its limit goes
 //! quorum         the boards that are to be managers
 //! ```
-//! Each rule writes fields of its own (`draft/src/writers.rs`). The allocator is a crate of its own.
+//! Each rule writes fields of its own (`draft::writers`).
 //!
 //! Of what nodes report, the store gets a task's first RUNNING (from which updates watch it) and its final state. The rest stays in
 //! [`Reports`].

@@ -60,11 +60,7 @@ fn orphan(draft: &mut Draft<'_>, task: &Task, host_state: HostState) {
             ..task.status.clone()
         };
     });
-    let node = task
-        .node_id
-        .as_ref()
-        .map(|id| draft.node_name(id))
-        .unwrap_or_default();
+    let node = draft.host_name(task);
     let task = slots::name(draft, task);
     draft.add_reason(Reason::Orphaned { task, node });
 }

@@ -18,11 +18,11 @@ use crate::draft::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
     Ailment, Availability, Cluster, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation,
-    ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState, Timestamp, VolumeId,
+    ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState, Timestamp,
 };
 use rand::Rng;
 use spec::LabelOptions;
-use state::{Table, View};
+use state::{Kind as _, Table, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -35,11 +35,11 @@ pub struct Draft<'a> {
     view: &'a View,
     rng: &'a mut dyn Rng,
     nodes: BTreeMap<NodeId, Arc<Node>>,
-    services: BTreeMap<ServiceId, Arc<Service>>,
+    services: Table<Service>,
     /// Services' options, parsed once; none of a service without any.
     label_options: BTreeMap<ServiceId, Arc<LabelOptions>>,
-    networks: BTreeMap<NetworkId, Arc<Network>>,
-    volumes: BTreeMap<VolumeId, Arc<ReplicatedVolume>>,
+    networks: Table<Network>,
+    volumes: Table<ReplicatedVolume>,
     local_volumes: Table<LocalVolume>,
     operations: Table<Operation>,
     /// The secret of backups, once its labels were changed.
@@ -88,18 +88,9 @@ impl<'a> Draft<'a> {
             view,
             rng,
             nodes,
-            services: view
-                .services()
-                .map(|service| (service.id.clone(), service.clone()))
-                .collect(),
-            networks: view
-                .networks()
-                .map(|network| (network.id.clone(), network.clone()))
-                .collect(),
-            volumes: view
-                .volumes()
-                .map(|volume| (volume.id.clone(), volume.clone()))
-                .collect(),
+            services: Service::table(view).clone(),
+            networks: Network::table(view).clone(),
+            volumes: ReplicatedVolume::table(view).clone(),
             local_volumes: with_unstored::<LocalVolume>(view, &reports.unstored),
             operations: with_unstored::<Operation>(view, &reports.unstored),
             backup_secret: None,
@@ -199,6 +190,12 @@ impl<'a> Draft<'a> {
         } else {
             hostname.to_owned()
         }
+    }
+
+    /// The name of a task's node; empty if it has none.
+    pub fn host_name(&self, task: &Task) -> String {
+        let node = task.node_id.as_ref();
+        node.map(|id| self.node_name(id)).unwrap_or_default()
     }
 
     /// The services as they are now; rules change them while they go through the list.

@@ -4,7 +4,6 @@
 //! it is waiting.
 
 use super::{followers, lock_holder, moves};
-use crate::Reason;
 use crate::constraint_enforcer::can_hold;
 use crate::draft;
 use crate::draft::{Draft, takes_tasks};
@@ -257,9 +256,10 @@ fn begin(draft: &mut Draft<'_>, spec: Move) {
     for old in draft.operations().filter(is_retried).cloned().collect::<Vec<_>>() {
         draft.remove_operation(&old.id);
     }
-    let mut operation = Operation::new(draft.new_operation_id(), spec, title.clone(), draft.now);
-    operation.is_automatic = true;
-    draft.set_operation(operation);
-    let message = "started because a service has to leave its board".to_owned();
-    draft.add_reason(Reason::Operation { title, message });
+    super::begin_automatic(
+        draft,
+        spec,
+        title,
+        "started because a service has to leave its board",
+    );
 }

@@ -1,7 +1,6 @@
 //! Scheduled backups: when the leader starts one, and what it records about them in the labels of the backup secret.
 
 use super::backups;
-use crate::Reason;
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
 use jiff::SignedDuration;
@@ -88,19 +87,8 @@ fn begin(draft: &mut Draft<'_>, message: &str) {
         ..Backup::default()
     };
     let title = backups::check(draft, &spec).unwrap_or_default();
-    let mut operation = Operation::new(
-        draft.new_operation_id(),
-        OperationSpec::Backup(spec),
-        title.clone(),
-        draft.now,
-    );
-    operation.is_automatic = true;
-    draft.set_operation(operation);
+    super::begin_automatic(draft, OperationSpec::Backup(spec), title, message);
     draft.set_backup_label(UNFINISHED, Some("true"));
-    draft.add_reason(Reason::Operation {
-        title,
-        message: message.to_owned(),
-    });
 }
 
 /// Fails a scheduled backup whose time is over.

@@ -278,3 +278,12 @@ fn news(old: &OperationStatus, new: &OperationStatus) -> Option<String> {
         _ => Some(new.state.to_string()),
     }
 }
+
+/// Starts an operation that no user asked for. `message` says why.
+fn begin_automatic(draft: &mut Draft<'_>, spec: OperationSpec, title: String, message: &str) {
+    let mut operation = Operation::new(draft.new_operation_id(), spec, title.clone(), draft.now);
+    operation.is_automatic = true;
+    draft.set_operation(operation);
+    let message = message.to_owned();
+    draft.add_reason(Reason::Operation { title, message });
+}

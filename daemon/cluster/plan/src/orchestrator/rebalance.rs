@@ -194,11 +194,7 @@ fn begin(
         ..StartConditions::default()
     };
     let by = create(draft, service, &slot_key, all.get(&slot_key), conditions);
-    let from = task
-        .node_id
-        .as_ref()
-        .map(|id| draft.node_name(id))
-        .unwrap_or_default();
+    let from = draft.host_name(&task);
     let task = slots::name(draft, &task);
     draft.add_reason(Reason::Moves { task, from, by });
 }

@@ -92,10 +92,7 @@ fn bound_together(
         }
         let tasks = elsewhere(draft, &volume, target);
         for task in tasks.values() {
-            let mounted = task.spec.volumes().filter_map(|name| {
-                let mut known = draft.volumes();
-                known.find(|other| other.spec.name == name)
-            });
+            let mounted = task.spec.volumes().filter_map(|name| draft.volume_named(name));
             for other in mounted {
                 if volumes.iter().any(|known| known.id == other.id) {
                     continue;

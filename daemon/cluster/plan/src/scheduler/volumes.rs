@@ -24,8 +24,7 @@ pub(crate) struct MountedVolume {
 
 /// The replicated volumes of a task.
 pub(crate) fn mounted(draft: &Draft<'_>, task: &Task) -> Vec<MountedVolume> {
-    let named = |name: &str| draft.volumes().find(|volume| volume.spec.name == name);
-    let volumes = task.spec.volumes().filter_map(named);
+    let volumes = task.spec.volumes().filter_map(|name| draft.volume_named(name));
     // Tasks that an update replaces close their volumes before its new tasks open them.
     let makes_way = |other: &Task| {
         (task.origin.handover.is_some() || other.service_id == task.service_id)

@@ -2,8 +2,8 @@
 
 use super::Draft;
 use crate::draft::Plan;
-use model::{Task, TaskState, TaskStatus};
-use state::Transaction;
+use model::{Network, ReplicatedVolume, Task, TaskState, TaskStatus};
+use state::{Kind as _, Transaction};
 use std::sync::Arc;
 
 impl Draft<'_> {
@@ -35,9 +35,10 @@ impl Draft<'_> {
         let mut unstored = Transaction::new();
         self.finish_later_kinds(&mut changes, &mut unstored);
         self.finish_backup_secret(&mut changes);
-        self.finish_networks(&mut changes);
+        changes.add_difference::<Network>(Network::table(self.view), &self.networks, self.now);
         self.finish_nodes(&mut changes);
-        self.finish_volumes(&mut changes);
+        let stored_volumes = ReplicatedVolume::table(self.view);
+        changes.add_difference::<ReplicatedVolume>(stored_volumes, &self.volumes, self.now);
         for old in self.view.tasks().filter(|old| !self.tasks.contains_key(&old.id)) {
             changes.remove((**old).clone());
         }
@@ -58,30 +59,6 @@ impl Draft<'_> {
             unstored,
             wake_at: self.wake_at,
             because: self.because,
-        }
-    }
-
-    fn finish_networks(&self, changes: &mut Transaction) {
-        for (id, network) in &self.networks {
-            match self.view.network(id) {
-                None => drop(changes.create((**network).clone())),
-                Some(old) if old != network => {
-                    let mut network = (**network).clone();
-                    network.meta.updated_at = self.now;
-                    changes.update(network);
-                }
-                Some(_) => {}
-            }
-        }
-    }
-
-    fn finish_volumes(&self, changes: &mut Transaction) {
-        for volume in self.volumes.values() {
-            if self.view.volume(&volume.id).is_some_and(|old| old != volume) {
-                let mut volume = (**volume).clone();
-                volume.meta.updated_at = self.now;
-                changes.update(volume);
-            }
         }
     }
 
