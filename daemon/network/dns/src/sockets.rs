@@ -29,7 +29,7 @@ impl Sockets {
     /// Opens them anew. The rules of an earlier server are replaced.
     ///
     /// # Errors
-    /// Those of [`filter`]; then nobody answers in that namespace.
+    /// Those of [`nftables`]; then nobody answers in that namespace.
     pub async fn open(task: &TaskId, netns: &Path) -> Result<Self, nftables::Error> {
         let port = redirect::usual_port(task);
         let (udp, tcp) = nftables::netns::inside(netns, move || {

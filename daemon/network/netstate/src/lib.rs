@@ -1,4 +1,4 @@
-//! The desired state of a board's network, as values. Pure: it decides, and `network` applies it.
+//! The desired state of a board's network, as values. Pure: it decides, and `dataplane` applies it.
 //!
 //! ```text
 //!   managers' network map ──┐                          ┌─ rules: packet filters, policy routes

@@ -1,6 +1,6 @@
 //! The packet filters of a board and of its tasks, and the tasks' routes for answers: pure functions of the wanted state.
 //!
-//! They are values of [`filter`]: that crate compares them with those in force and changes what differs.
+//! They are values of [`nftables`]: that crate compares them with those in force and changes what differs.
 
 mod between_boards;
 mod board;

@@ -113,8 +113,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
 }
 
 async fn prepare_places(config: &Config) -> Result<(), Error> {
-    let parent = config.state_file.parent().unwrap_or(Path::new("/"));
-    for dir in [config.netns_dir.as_path(), parent] {
+    for dir in [config.netns_dir.as_path(), config.run_dir()] {
         tokio::fs::create_dir_all(dir)
             .await
             .map_err(Error::kernel("creating directory", dir.display()))?;

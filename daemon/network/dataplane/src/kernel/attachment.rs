@@ -184,15 +184,10 @@ struct Pair {
 /// Makes a pair and its inner end's address, or what is missing of them.
 async fn ensure_link_pair(board: &Links, task: &Namespace, pair: &Pair) -> Result<(Link, Link), Error> {
     let (port, inside) = ensure_pair(board, task, pair).await?;
-    if port.bridge != Some(pair.bridge) || !port.up || port.group != 0 {
-        board.join(port.index, pair.bridge).await?;
-    }
+    board.ensure_joined(&port, pair.bridge).await?;
     if let Some(mtu) = pair.mtu {
-        for (links, link) in [(board, &port), (&task.links, &inside)] {
-            if link.mtu != mtu {
-                links.set_mtu(link.index, mtu).await?;
-            }
-        }
+        board.ensure_mtu(&port, mtu).await?;
+        task.links.ensure_mtu(&inside, mtu).await?;
     }
     if inside.mac != Some(pair.mac) {
         task.links.set_mac(inside.index, pair.mac).await?;

@@ -9,7 +9,7 @@ use crate::Error;
 
 const FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
 /// Switches of each link; not there without IPv6.
-pub(super) const IPV6: &str = "/proc/sys/net/ipv6/conf";
+const IPV6: &str = "/proc/sys/net/ipv6/conf";
 
 /// Makes the bridge of the board's own subnet, or what is missing of it. Returns its number.
 ///
@@ -50,9 +50,7 @@ pub(super) async fn ensure_link(board: &Links, name: &str, mac: Mac) -> Result<L
         board.set_mac(link.index, mac).await?;
     }
     // A daemon that was killed may have been about to remove it.
-    if !link.up || link.group != 0 {
-        board.up(link.index).await?;
-    }
+    board.ensure_up(&link).await?;
     Ok(link)
 }
 

@@ -9,7 +9,7 @@ use rtnetlink::packet_route::{
 };
 
 /// One link.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Link {
     /// Its number in its namespace.
     pub index: u32,
@@ -61,16 +61,8 @@ impl From<&LinkMessage> for Link {
     fn from(message: &LinkMessage) -> Self {
         let mut link = Link {
             index: message.header.index,
-            name: String::new(),
             up: message.header.flags.contains(LinkFlags::Up),
-            is_bridge: false,
-            bridge: None,
-            group: 0,
-            peer: None,
-            mac: None,
-            mtu: 0,
-            tunnel: None,
-            is_wireguard: false,
+            ..Link::default()
         };
         for attribute in &message.attributes {
             match attribute {

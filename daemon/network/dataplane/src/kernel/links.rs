@@ -207,8 +207,20 @@ impl Links {
         switched.map_err(Error::kernel("bringing up link", index))
     }
 
-    /// Attaches a link to a bridge, brings it up, and takes it out of the removal group.
-    pub async fn join(&self, index: u32, bridge: u32) -> Result<(), Error> {
+    /// As [`Self::up`], unless the link is up already and not marked for removal.
+    pub async fn ensure_up(&self, link: &Link) -> Result<(), Error> {
+        match link.up && link.group == 0 {
+            true => Ok(()),
+            false => self.up(link.index).await,
+        }
+    }
+
+    /// Attaches a link to a bridge, brings it up, and takes it out of the removal group, unless all that is so already.
+    pub async fn ensure_joined(&self, port: &Link, bridge: u32) -> Result<(), Error> {
+        if port.bridge == Some(bridge) && port.up && port.group == 0 {
+            return Ok(());
+        }
+        let index = port.index;
         let message = LinkUnspec::new_with_index(index)
             .controller(bridge)
             .link_group(0)

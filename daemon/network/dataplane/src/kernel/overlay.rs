@@ -112,9 +112,7 @@ async fn ensure_bridge(
     }
     let changed = link.mtu != plan.mtu || before.is_none_or(|before| before.index != link.index);
     // Set it before the ports: a bridge whose MTU was never set takes the smallest of its ports.
-    if link.mtu != plan.mtu {
-        board.set_mtu(link.index, plan.mtu).await?;
-    }
+    board.ensure_mtu(&link, plan.mtu).await?;
     Ok((link.index, changed))
 }
 
@@ -123,12 +121,8 @@ async fn ensure_tunnel(board: &Links, plan: &Plan, found: &[Link]) -> Result<(Li
     let name = tunnel_name(plan.vni);
     let before = found.iter().find(|link| link.name == name);
     if let Some(link) = before.filter(|link| link.tunnel == Some(tunnel(plan))) {
-        if link.mtu != plan.mtu {
-            board.set_mtu(link.index, plan.mtu).await?;
-        }
-        if !link.up || link.group != 0 {
-            board.up(link.index).await?;
-        }
+        board.ensure_mtu(link, plan.mtu).await?;
+        board.ensure_up(link).await?;
         return Ok((link.clone(), false));
     }
     board.remove(&name).await?;
@@ -154,12 +148,8 @@ async fn ensure_port(board: &Links, plan: &Plan, tunnel: &Link, bridge: u32) -> 
         board.remove(&name).await?;
     }
     let port = macvlan.as_ref().unwrap_or(tunnel);
-    if port.mtu != plan.mtu {
-        board.set_mtu(port.index, plan.mtu).await?;
-    }
-    if port.bridge != Some(bridge) || !port.up || port.group != 0 {
-        board.join(port.index, bridge).await?;
-    }
+    board.ensure_mtu(port, plan.mtu).await?;
+    board.ensure_joined(port, bridge).await?;
     board.guard_tunnel(port.index).await?;
     Ok(port.index)
 }
@@ -217,10 +207,13 @@ impl Links {
         self.set_port(message, index).await
     }
 
-    /// Sets a link's MTU, in bytes.
-    pub(super) async fn set_mtu(&self, index: u32, mtu: u32) -> Result<(), Error> {
-        let message = LinkUnspec::new_with_index(index).mtu(mtu).build();
-        self.change(message, "setting the MTU of link", index).await
+    /// Sets a link's MTU, in bytes, unless the link has it already.
+    pub(super) async fn ensure_mtu(&self, link: &Link, mtu: u32) -> Result<(), Error> {
+        if link.mtu == mtu {
+            return Ok(());
+        }
+        let message = LinkUnspec::new_with_index(link.index).mtu(mtu).build();
+        self.change(message, "setting the MTU of link", link.index).await
     }
 }
 

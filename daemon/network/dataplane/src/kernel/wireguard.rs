@@ -22,8 +22,7 @@ use rtnetlink::{
 };
 
 use super::{
-    Link, Links,
-    bridge::{self, IPV6},
+    Link, Links, bridge,
     links::{allow, refused},
 };
 use crate::{Error, keys::Pair};
@@ -75,17 +74,10 @@ impl Wireguard {
         let link = ensure_link(board).await?;
         let connection = Connection::open(self.family)?;
         connection.configure(link.index, pair, peers).await?;
-        if link.mtu != mtu {
-            board.set_mtu(link.index, mtu).await?;
-        }
+        board.ensure_mtu(&link, mtu).await?;
         // A board may have disabled IPv6 for new links; this link does not lead to the Internet.
-        let switch = format!("{IPV6}/{DEVICE}/disable_ipv6");
-        tokio::fs::write(&switch, "0")
-            .await
-            .map_err(Error::kernel("writing", &switch))?;
-        if !link.up || link.group != 0 {
-            board.up(link.index).await?;
-        }
+        bridge::allow_ipv6(DEVICE).await?;
+        board.ensure_up(&link).await?;
         board
             .set_address6(link.index, address(&pair.public), PREFIX)
             .await?;
