@@ -1,5 +1,6 @@
 //! The disk that the board's data is on: what it is, how full, how worn, and whether it makes mistakes.
 
+use crate::board::Readings;
 use crate::board::files::{Files, hex};
 use std::path::Path;
 
@@ -69,29 +70,11 @@ impl Medium {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Disk {
     /// Its partition, such as `mmcblk0p7`.
-    pub(crate) partition: String,
+    partition: String,
     /// True if nothing can be written to it.
-    pub(crate) read_only: bool,
+    read_only: bool,
     /// The folder of the whole disk.
     folder: String,
-}
-
-/// A disk's own report.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Health {
-    /// The part of its life that is used, in percent, rounded up to tens (eMMC).
-    pub(crate) life_used: Option<u64>,
-    /// Its spare blocks (eMMC): 1 normal, 2 four fifths used, 3 all but used.
-    pub(crate) spare: Option<u64>,
-    /// Failed commands and damaged transfers since the start.
-    pub(crate) errors: Option<u64>,
-    /// Faults that the file system found and has not been freed of by a check.
-    pub(crate) file_system_errors: Option<u64>,
-    /// Bytes written to the file system in its life.
-    pub(crate) lifetime_written: Option<u64>,
-    /// Bytes read from the disk and written to it since the start.
-    pub(crate) read: Option<u64>,
-    pub(crate) written: Option<u64>,
 }
 
 impl Disk {
@@ -129,7 +112,8 @@ impl Disk {
             .then_some(Medium::Usb)
     }
 
-    pub(crate) fn health(&self, files: &Files) -> Health {
+    /// Adds what the kernel reports of the disk and its file system.
+    pub(crate) fn read(&self, files: &Files, readings: &mut Readings) {
         let of_disk = |name: &str| files.text(&format!("{}/device/{name}", self.folder));
         let of_ext4 = |name: &str| files.number::<u64>(&format!("sys/fs/ext4/{}/{name}", self.partition));
         let stat = files.text(&format!("{}/stat", self.folder)).unwrap_or_default();
@@ -142,17 +126,18 @@ impl Disk {
                     .saturating_mul(SECTOR),
             )
         };
-        Health {
-            life_used: of_disk("life_time").and_then(|text| life_used(&text)),
-            spare: of_disk("pre_eol_info")
-                .and_then(|text| hex(&text))
-                .filter(|spare| (1..=3).contains(spare)),
-            errors: self.errors(files),
-            file_system_errors: of_ext4("errors_count"),
-            lifetime_written: of_ext4("lifetime_write_kbytes").map(|kib| kib.saturating_mul(1024)),
-            read: stat(2),
-            written: stat(6),
-        }
+        readings.data_device = Some(self.partition.clone());
+        readings.data_read_only = Some(self.read_only);
+        readings.data_errors = of_ext4("errors_count");
+        readings.data_lifetime_written_bytes =
+            of_ext4("lifetime_write_kbytes").map(|kib| kib.saturating_mul(1024));
+        readings.disk_read_bytes = stat(2);
+        readings.disk_written_bytes = stat(6);
+        readings.card_errors = self.errors(files);
+        readings.card_life_used_percent = of_disk("life_time").and_then(|text| life_used(&text));
+        readings.card_spare_level = of_disk("pre_eol_info")
+            .and_then(|text| hex(&text))
+            .filter(|spare| (1..=3).contains(spare));
     }
 
     /// Errors that the card's host counts (debugfs, which may well not be mounted).

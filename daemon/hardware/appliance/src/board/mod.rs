@@ -12,7 +12,7 @@
 //! ```
 //!
 //! Reading is cheap, but it blocks: callers do it on a thread for blocking work, every ten seconds or so. Only [`Led`] and [`Watchdog`]
-//! write, and only to the kernel. This module must not know any other but `model`.
+//! write, and only to the kernel. This module must not know the rest of the crate.
 //!
 //! `unsafe` is in one place: the two ioctls of the watchdog's timeout, for which the kernel has no file.
 

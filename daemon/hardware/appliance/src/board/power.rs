@@ -2,8 +2,9 @@
 //! Raspberry Pi's own kernel has both. Debian's has neither, and there is no other way to ask: nothing is known there.
 //!
 //! The word has flags for "since the start" too, but that driver clears them every two seconds: they tell of the last two seconds,
-//! and the daemon must remember them ([`crate::board::Readings::after`]).
+//! and the daemon must remember them ([`Readings::after`]).
 
+use crate::board::Readings;
 use crate::board::files::Files;
 
 /// The firmware's word (the Pi's documentation, `vcgencmd get_throttled`).
@@ -20,35 +21,19 @@ const WORDS: [&str; 2] = [
     "sys/devices/platform/soc@107c000000/soc@107c000000:firmware/get_throttled",
 ];
 
-/// The state of the power supply.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Power {
-    pub(crate) under_voltage: Option<bool>,
-    pub(crate) under_voltage_since_boot: Option<bool>,
-    pub(crate) frequency_capped: Option<bool>,
-    pub(crate) throttled: Option<bool>,
-    pub(crate) throttled_since_boot: Option<bool>,
-    pub(crate) soft_limit: Option<bool>,
-    /// The current that the supply says it can give, in mA (Pi 5).
-    pub(crate) supply: Option<u32>,
-}
-
-impl Power {
-    pub(crate) fn read(files: &Files) -> Self {
-        let word = WORDS.iter().find_map(|path| files.hex(path));
-        let bit = |bit: u64| word.map(|word| word & bit != 0);
-        let lately = |bits: u64| word.map(|word| word & (bits | (bits << LATELY)) != 0);
-        let alarm = alarm(files);
-        Self {
-            under_voltage: either(alarm, bit(UNDER_VOLTAGE)),
-            under_voltage_since_boot: either(alarm, lately(UNDER_VOLTAGE)),
-            frequency_capped: bit(FREQUENCY_CAPPED),
-            throttled: bit(THROTTLED),
-            throttled_since_boot: lately(FREQUENCY_CAPPED | THROTTLED | SOFT_LIMIT),
-            soft_limit: bit(SOFT_LIMIT),
-            supply: supply(files),
-        }
-    }
+/// Adds the state of the power supply.
+pub(crate) fn read(files: &Files, readings: &mut Readings) {
+    let word = WORDS.iter().find_map(|path| files.hex(path));
+    let bit = |bit: u64| word.map(|word| word & bit != 0);
+    let lately = |bits: u64| word.map(|word| word & (bits | (bits << LATELY)) != 0);
+    let alarm = alarm(files);
+    readings.under_voltage = either(alarm, bit(UNDER_VOLTAGE));
+    readings.under_voltage_since_boot = either(alarm, lately(UNDER_VOLTAGE));
+    readings.frequency_capped = bit(FREQUENCY_CAPPED);
+    readings.throttled = bit(THROTTLED);
+    readings.throttled_since_boot = lately(FREQUENCY_CAPPED | THROTTLED | SOFT_LIMIT);
+    readings.soft_temperature_limit = bit(SOFT_LIMIT);
+    readings.supply_milliamperes = supply(files);
 }
 
 /// True if one of them is; none if neither is known.

@@ -1,9 +1,9 @@
 //! Readings that change while a board runs.
 
-use crate::board::disk::{Disk, Health, Space};
+use crate::board::disk::{Disk, Space};
 use crate::board::facts::memory;
 use crate::board::files::Files;
-use crate::board::power::{Power, either};
+use crate::board::power::{self, either};
 use crate::board::thermal;
 use serde::Serialize;
 use serde_with::skip_serializing_none;
@@ -83,9 +83,6 @@ pub struct Readings {
 impl Readings {
     /// Reads them. `data`: where the board keeps its data; `space`: what that file system has ([`Space::of`]).
     pub fn read(files: &Files, data: &Path, space: Option<Space>) -> Self {
-        let power = Power::read(files);
-        let disk = Disk::of(files, data);
-        let health = disk.as_ref().map(|disk| disk.health(files)).unwrap_or_default();
         let load = files.text("proc/loadavg").unwrap_or_default();
         let load: Vec<Option<f64>> = load
             .split_whitespace()
@@ -98,7 +95,7 @@ impl Readings {
             Some(kilohertz / 1000)
         };
         let uptime = files.text("proc/uptime").unwrap_or_default();
-        let readings = Self {
+        let mut readings = Self {
             temperature_celsius: thermal::celsius(files),
             hot_from_celsius: thermal::hot_from(files),
             fan_rpm: thermal::fan(files),
@@ -116,13 +113,15 @@ impl Readings {
                 .split_whitespace()
                 .next()
                 .and_then(|word| word.parse().ok()),
-            data_device: disk.as_ref().map(|disk| disk.partition.clone()),
-            data_read_only: disk.as_ref().map(|disk| disk.read_only),
             data_total_bytes: space.map(|space| space.total),
             data_free_bytes: space.map(|space| space.free),
             ..Self::default()
         };
-        readings.powered(power).stored(health)
+        power::read(files, &mut readings);
+        if let Some(disk) = Disk::of(files, data) {
+            disk.read(files, &mut readings);
+        }
+        readings
     }
 
     /// Takes from earlier readings what holds for the whole time since the start.
@@ -131,32 +130,6 @@ impl Readings {
         Self {
             under_voltage_since_boot: either(self.under_voltage_since_boot, before.under_voltage_since_boot),
             throttled_since_boot: either(self.throttled_since_boot, before.throttled_since_boot),
-            ..self
-        }
-    }
-
-    fn powered(self, power: Power) -> Self {
-        Self {
-            under_voltage: power.under_voltage,
-            under_voltage_since_boot: power.under_voltage_since_boot,
-            frequency_capped: power.frequency_capped,
-            throttled: power.throttled,
-            throttled_since_boot: power.throttled_since_boot,
-            soft_temperature_limit: power.soft_limit,
-            supply_milliamperes: power.supply,
-            ..self
-        }
-    }
-
-    fn stored(self, health: Health) -> Self {
-        Self {
-            data_errors: health.file_system_errors,
-            data_lifetime_written_bytes: health.lifetime_written,
-            disk_read_bytes: health.read,
-            disk_written_bytes: health.written,
-            card_errors: health.errors,
-            card_life_used_percent: health.life_used,
-            card_spare_level: health.spare,
             ..self
         }
     }

@@ -29,20 +29,12 @@ pub fn read(paths: &Paths) -> Autoboot {
 /// # Errors
 /// If the card cannot be written, or reads back differently.
 pub fn set_usual(paths: &Paths, slot: Slot) -> Result<(), Error> {
-    if read(paths)
-        == (Autoboot {
-            usual: slot,
-            problem: None,
-        })
-    {
+    let is_selected = |autoboot: &Autoboot| autoboot.usual == slot && autoboot.problem.is_none();
+    if is_selected(&read(paths)) {
         return Ok(());
     }
     let path = paths.autoboot();
-    let failed = |source| Error::File {
-        what: "writing",
-        path: path.clone(),
-        source,
-    };
+    let failed = |source| Error::file("writing", &path)(source);
     // Changes to the card's settings take the same lock, because both remount the partition.
     let held = File::open(paths.firmware()).map_err(failed)?;
     let _held = Flock::lock(held, FlockArg::LockExclusive).map_err(|(_, errno)| failed(errno.into()))?;
@@ -59,7 +51,7 @@ pub fn set_usual(paths: &Paths, slot: Slot) -> Result<(), Error> {
     };
     tracing::info!(%slot, was_read_only, "default slot changed");
     let now = read(paths);
-    if now.usual != slot || now.problem.is_some() {
+    if !is_selected(&now) {
         return Err(Error::Program(format!(
             "autoboot.txt does not select slot {slot} after it was written: the card may be worn out ({})",
             now.problem.unwrap_or_else(|| format!("it selects {}", now.usual))
@@ -96,11 +88,7 @@ pub fn remount(folder: &Path, read_only: bool) -> Result<(), Error> {
     } else {
         "remounting writable"
     };
-    let failed = |errno: nix::Error| Error::File {
-        what,
-        path: folder.to_owned(),
-        source: errno.into(),
-    };
+    let failed = |errno: nix::Error| Error::file(what, folder)(errno.into());
     let now = statvfs(folder).map_err(failed)?.flags();
     let mut flags = MsFlags::MS_REMOUNT;
     flags.set(MsFlags::MS_RDONLY, read_only);

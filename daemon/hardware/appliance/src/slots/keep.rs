@@ -7,11 +7,7 @@ use std::path::Path;
 
 /// Writes a file so that a power cut leaves either the old one or the new one.
 pub(crate) fn write<T: Serialize>(path: &Path, value: &T) -> Result<(), Error> {
-    let failed = |source: std::io::Error| Error::File {
-        what: "writing",
-        path: path.to_owned(),
-        source,
-    };
+    let failed = |source| Error::file("writing", path)(source);
     let text = serde_json::to_vec_pretty(value).map_err(|error| failed(error.into()))?;
     let folder = path.parent().unwrap_or(Path::new("/"));
     std::fs::create_dir_all(folder).map_err(failed)?;

@@ -1,6 +1,6 @@
 //! Paths of a board's files.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Paths of a board's files: all begin at one root, which is `/` but in tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,10 +127,5 @@ impl Paths {
     /// systemd's program.
     pub fn systemctl(&self) -> PathBuf {
         self.at("usr/bin/systemctl")
-    }
-
-    /// The root of all paths.
-    pub fn root(&self) -> &Path {
-        &self.root
     }
 }
