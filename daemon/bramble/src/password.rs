@@ -5,7 +5,6 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use cli::PagePassword;
 use client::ApiClient;
-use http::Method;
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden};
 use node::statedir::join_key::KeptJoinKey;
 use serde::Deserialize;
@@ -50,9 +49,7 @@ fn role(text: &str) -> Result<AccessRole, String> {
 /// # Errors
 /// A message for the user.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = client::runtime()?;
     let api_client = ApiClient::new(client::socket());
     let role = arguments.role;
     if arguments.off {
@@ -106,8 +103,8 @@ async fn first(api_client: &ApiClient) -> anyhow::Result<Option<Hidden<String>>>
     struct Info {
         docker_root_dir: PathBuf,
     }
-    let info: Info = api_client.json(Method::GET, "/info", None).await?;
-    let report: BoardReport = api_client.json(Method::GET, "/bramble/board", None).await?;
+    let info: Info = api_client.get("/info").await?;
+    let report: BoardReport = api_client.get("/bramble/board").await?;
     let key = KeptJoinKey::load(&info.docker_root_dir)?;
     let key = key.and_then(|key| key.key_of(report.cluster.as_deref()?));
     Ok(key.map(|key| password::first(&key)))
@@ -166,5 +163,5 @@ async fn remove(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<()> 
 }
 
 async fn cluster(api_client: &ApiClient) -> anyhow::Result<Cluster> {
-    api_client.json(Method::GET, "/swarm", None).await
+    api_client.get("/swarm").await
 }

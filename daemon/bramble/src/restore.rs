@@ -128,13 +128,9 @@ impl Daemon {
             docker_root_dir: PathBuf,
             name: String,
         }
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .ok()?;
-        runtime.block_on(async {
+        client::runtime().ok()?.block_on(async {
             let api_client = ApiClient::new(client::socket());
-            let info: Info = api_client.json(http::Method::GET, "/info", None).await.ok()?;
+            let info: Info = api_client.get("/info").await.ok()?;
             Some(Self {
                 process: api_client.process().await.ok()?,
                 state: info.docker_root_dir,

@@ -29,7 +29,7 @@ pub async fn change<S: DeserializeOwned + Serialize>(
 ) -> anyhow::Result<()> {
     let mut tries = 0;
     loop {
-        let mut object: Object<S> = api_client.json(Method::GET, path, None).await?;
+        let mut object: Object<S> = api_client.get(path).await?;
         apply(&mut object.spec);
         let spec =
             serde_json::to_value(&object.spec).with_context(|| format!("the specification of {path}"))?;

@@ -208,7 +208,7 @@ async fn create(
 
 /// The address of this board, or of a manager if this is a worker: workers have no key to serve TCP with.
 async fn own(api_client: &ApiClient) -> anyhow::Result<String> {
-    let info: Value = api_client.json(Method::GET, "/info", None).await?;
+    let info: Value = api_client.get("/info").await?;
     match reached(&info["Swarm"]) {
         Some(address) => url(&address),
         None => bail!(
@@ -261,7 +261,7 @@ fn plain(name: &str) -> String {
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
-    let grants: Vec<Grant> = api_client.json(Method::GET, "/bramble/contexts", None).await?;
+    let grants: Vec<Grant> = api_client.get("/bramble/contexts").await?;
     if grants.is_empty() {
         eprintln!("There are no certificates yet: run bramble context create to create one.");
         return Ok(());

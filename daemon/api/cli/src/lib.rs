@@ -80,25 +80,14 @@ pub enum Command {
 /// # Errors
 /// A message for the user.
 pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = client::runtime()?;
+    let find = ApiClient::find;
     let done = match command {
-        Command::Context { command, api } => {
-            let api_client = ApiClient::find(api)?;
-            runtime.block_on(context::run(command, &api_client))
-        }
-        Command::Swarm { command, api } => {
-            let api_client = ApiClient::find(api)?;
-            runtime.block_on(Box::pin(swarm::run(command, &api_client)))
-        }
-        Command::Volume { command, api } => {
-            let api_client = ApiClient::find(api)?;
-            runtime.block_on(Box::pin(volume::run(command, &api_client)))
-        }
+        Command::Context { command, api } => runtime.block_on(context::run(command, &find(api)?)),
+        Command::Swarm { command, api } => runtime.block_on(Box::pin(swarm::run(command, &find(api)?))),
+        Command::Volume { command, api } => runtime.block_on(Box::pin(volume::run(command, &find(api)?))),
         Command::Operation { command, api } => {
-            let api_client = ApiClient::find(api)?;
-            runtime.block_on(Box::pin(operation::run(command, &api_client)))
+            runtime.block_on(Box::pin(operation::run(command, &find(api)?)))
         }
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),

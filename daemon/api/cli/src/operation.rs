@@ -63,7 +63,7 @@ fn id(text: &str) -> Result<String, String> {
 pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Result<()> {
     let ended = match command {
         Command::Ls { quiet } => {
-            let all = api_client.json(Method::GET, PATH, None).await.map_err(explain)?;
+            let all = api_client.get(PATH).await.map_err(explain)?;
             print!("{}", table(all, quiet, Timestamp::now()));
             return Ok(());
         }
@@ -131,7 +131,7 @@ async fn follow(api_client: &ApiClient, id: &str) -> anyhow::Result<Operation> {
     let (path, mut answered) = (format!("{PATH}/{id}"), Instant::now());
     let (mut notes_shown, mut stage_shown) = (0, String::new());
     loop {
-        let operation: Operation = match api_client.json(Method::GET, &path, None).await {
+        let operation: Operation = match api_client.get(&path).await {
             Ok(operation) => operation,
             Err(error) if status(&error).is_some_and(|status| status < 500) => return Err(explain(error)),
             Err(error) if answered.elapsed() > TIMEOUT => {

@@ -120,6 +120,11 @@ impl ApiClient {
         Self { host }
     }
 
+    /// Sends a GET request, as [`Self::json`] does.
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+        self.json(Method::GET, path, None).await
+    }
+
     /// The ID of the process that serves this socket. It changes when the daemon restarts.
     ///
     /// # Errors
@@ -273,6 +278,11 @@ async fn whole(answer: Response<Incoming>) -> anyhow::Result<Bytes> {
     }
     let reason = head.headers.get(REASON_HEADER).map(header::HeaderValue::as_bytes);
     Err(Error::from_answer(head.status.as_u16(), reason, &body).into())
+}
+
+/// Builds the single-threaded runtime that a command runs its requests on.
+pub fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
 #[cfg(test)]

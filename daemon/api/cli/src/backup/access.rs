@@ -1,13 +1,12 @@
 //! Credentials for a repository's server: S3 keys, or an SSH key. The cluster stores them with the repository's key.
 
+use super::run_job;
 use super::settings::Settings;
-use super::{Answer, request};
 use crate::question;
 use clap::{Args, ValueEnum};
 use client::ApiClient;
 use client::socket;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 /// S3 options that are not part of the server's address.
@@ -62,10 +61,7 @@ struct Introduction {
 /// # Errors
 /// If there is no answer, or the server cannot be reached.
 pub fn ask_access(repository: &str, options: &S3Options) -> anyhow::Result<Value> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
+    client::runtime()?.block_on(async {
         let mut settings = Settings::new(repository.to_owned(), String::new());
         ask(&ApiClient::new(socket()), &mut settings, options).await?;
         Ok(settings.access)
@@ -88,7 +84,7 @@ pub(super) async fn ask(
 
 /// Asks the user to verify the server's host key, and to authorize the cluster's key on the server.
 async fn log_in(api_client: &ApiClient, settings: &mut Settings) -> anyhow::Result<()> {
-    let known: Introduction = try_access(api_client, settings).await?;
+    let known: Introduction = run_job(api_client, settings, "access").await?;
     eprintln!("The server's host key is {}", known.fingerprint);
     question::confirm("Is this the correct key?")?;
     settings.access = known.access;
@@ -99,16 +95,9 @@ async fn log_in(api_client: &ApiClient, settings: &mut Settings) -> anyhow::Resu
     );
     loop {
         let may_try_again = question::wait_for_enter("Press Enter when you have added it: ")?;
-        match try_access::<Value>(api_client, settings).await {
+        match run_job::<Value>(api_client, settings, "access").await {
             Err(error) if may_try_again => eprintln!("{error:#}\n"),
             tried => return tried.map(drop),
         }
     }
-}
-
-/// Makes this board connect to the server.
-async fn try_access<T: DeserializeOwned>(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<T> {
-    let request = request(settings, "access", json!({}));
-    let answer: Answer<T> = api_client.work("/bramble/board/backup", &request).await?;
-    Ok(answer.aux)
 }

@@ -2,12 +2,11 @@
 
 use super::access::{S3Options, ask};
 use super::settings::{self, Settings};
-use super::{Answer, key, request};
+use super::{key, run_job};
 use anyhow::bail;
 use client::ApiClient;
-use http::Method;
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
@@ -26,7 +25,7 @@ struct Made {
 pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) -> anyhow::Result<()> {
     let repository = match place.starts_with('/') {
         true => {
-            let info: Value = api_client.json(Method::GET, "/info", None).await?;
+            let info: Value = api_client.get("/info").await?;
             format!("{}:{place}", info["Name"].as_str().unwrap_or_default())
         }
         false => place.to_owned(),
@@ -39,14 +38,14 @@ pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) ->
         settings.key = before.key;
     }
     ask(api_client, &mut settings, s3).await?;
-    let made = make(api_client, &settings).await?;
+    let made: Made = run_job(api_client, &settings, "create").await?;
     if !made.opens {
         let question = format!(
             "There is already a repository at {}. Enter its key: ",
             settings.repository
         );
         settings.key = key::ask_key(&question)?;
-        if !make(api_client, &settings).await?.opens {
+        if !run_job::<Made>(api_client, &settings, "create").await?.opens {
             bail!("wrong key for this repository; nothing was changed");
         }
     }
@@ -71,10 +70,4 @@ pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) ->
     }
     println!("\nTo back up all volumes now: bramble backup. Every night: bramble backup --schedule 03:00");
     Ok(())
-}
-
-async fn make(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Made> {
-    let request = request(settings, "create", json!({}));
-    let answer: Answer<Made> = api_client.work("/bramble/board/backup", &request).await?;
-    Ok(answer.aux)
 }

@@ -25,6 +25,7 @@ use clap::{Args, Subcommand};
 use client::ApiClient;
 use model::is_being_filled;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use settings::Settings;
 use std::path::PathBuf;
@@ -194,22 +195,18 @@ fn request(settings: &Settings, action: &str, more: Value) -> Value {
 
 /// All snapshots of the cluster and its volumes, the oldest first.
 async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Vec<Snapshot>> {
-    let request = request(settings, "list", json!({}));
-    let listed = api_client.work("/bramble/board/backup", &request);
-    let mut answer: Answer<Vec<Snapshot>> = tokio::time::timeout(LIST_TIMEOUT, listed)
-        .await
-        .context("the disk or the server with the backups did not respond within ten minutes")??;
-    for bad in answer.aux.iter().filter(|one| one.unreadable) {
+    let listed = tokio::time::timeout(LIST_TIMEOUT, run_job(api_client, settings, "list")).await;
+    let mut all: Vec<Snapshot> =
+        listed.context("the disk or the server with the backups did not respond within ten minutes")??;
+    for bad in all.iter().filter(|one| one.unreadable) {
         eprintln!(
             "skipping unreadable snapshots/{}: bramble backup check removes it if it is damaged",
             bad.id
         );
     }
     // Users may back up other computers to the same repository.
-    answer
-        .aux
-        .retain(|one| one.path == "/cluster" || one.path.starts_with("/volumes/"));
-    Ok(answer.aux)
+    all.retain(|one| one.path == "/cluster" || one.path.starts_with("/volumes/"));
+    Ok(all)
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
@@ -261,6 +258,17 @@ fn without_backup<'a>(replicated: &'a [lost::Known], backups: &[Snapshot]) -> Ve
         !volume.is_new && !is_being_filled(name) && backups.iter().all(|one| one.volume() != name)
     });
     unsaved.map(|volume| volume.spec.name.as_str()).collect()
+}
+
+/// Runs a job without arguments on this board, and returns its result.
+async fn run_job<T: DeserializeOwned>(
+    api_client: &ApiClient,
+    settings: &Settings,
+    action: &str,
+) -> anyhow::Result<T> {
+    let request = request(settings, action, json!({}));
+    let answer: Answer<T> = api_client.work("/bramble/board/backup", &request).await?;
+    Ok(answer.aux)
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use super::restore_steps::show;
 use super::settings::Settings;
 use anyhow::ensure;
 use client::{ApiClient, Upload};
-use http::Method;
 use model::{Backup, Cluster, Contents, LocalVolume, Node, TrustedWorkers};
 use serde_json::{Value, json};
 
@@ -42,8 +41,8 @@ pub(super) async fn local_volumes(
 
 /// The nodes that may get the key. Prints the others.
 async fn trusted_nodes(api_client: &ApiClient) -> anyhow::Result<Vec<Node>> {
-    let cluster: Cluster = api_client.json(Method::GET, "/swarm", None).await?;
-    let mut nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let cluster: Cluster = api_client.get("/swarm").await?;
+    let mut nodes: Vec<Node> = api_client.get("/nodes").await?;
     nodes.retain(|node| {
         let is_trusted = match TrustedWorkers::of(&cluster.spec) {
             // Clients are not told whether the cluster has a join key.

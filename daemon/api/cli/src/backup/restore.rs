@@ -7,7 +7,6 @@ use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use client::{ApiClient, Upload};
-use http::Method;
 use model::{Contents, LocalCopy, LocalVolume, Node, NodeState, OperationSpec, REPLICATED, Restore, Volume};
 use serde_json::{Value, json};
 use std::fs::File;
@@ -66,10 +65,7 @@ impl RestoreVolume {
 /// # Errors
 /// If a volume cannot be restored. No partial volume is left.
 pub fn restore(arguments: &RestoreVolume) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(run(arguments))
+    client::runtime()?.block_on(run(arguments))
 }
 
 async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
@@ -81,8 +77,8 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
     let name = arguments.new_name.as_deref().unwrap_or(source);
     let settings = Settings::read(&api_client).await?;
     let all = snapshots(&api_client, &settings).await?;
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
-    let volumes: Vec<LocalVolume> = match api_client.json(Method::GET, "/bramble/local-volumes", None).await {
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let volumes: Vec<LocalVolume> = match api_client.get("/bramble/local-volumes").await {
         Err(error) if client::is_unknown_route(&error) => {
             older_leader::local_volumes(&api_client, &nodes, [source, name]).await?
         }
@@ -149,15 +145,9 @@ async fn perform(api_client: &ApiClient, settings: &Settings, spec: Restore) -> 
         "Partial": spec.partial,
     });
     let path = format!("/bramble/nodes/{}/backup", spec.node);
-    Ok(tell_problems(
-        &restore_at(
-            api_client,
-            &path,
-            &spec.volume,
-            &request(settings, "restore", more),
-        )
-        .await?,
-    ))
+    let request = request(settings, "restore", more);
+    let restored = restore_at(api_client, &path, &spec.volume, &request).await?;
+    Ok(tell_problems(&restored))
 }
 
 fn is_lost(copy: &LocalCopy, nodes: &[Node]) -> bool {
@@ -244,7 +234,7 @@ async fn board<'a>(
     if let Some(board) = writer.as_ref().or(arguments.board.as_ref()) {
         return Node::named(nodes, board).with_context(|| format!("the cluster has no board {board}"));
     }
-    let info: Value = api_client.json(Method::GET, "/info", None).await?;
+    let info: Value = api_client.get("/info").await?;
     let here = info["Name"].as_str().unwrap_or_default();
     let board = Node::named(nodes, home).or_else(|| Node::named(nodes, here));
     let board = board.context("this board is not in a cluster")?;

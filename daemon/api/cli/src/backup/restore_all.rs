@@ -22,10 +22,7 @@ pub fn restore_all(
     volumes: &[LocalVolume],
     without: &[String],
 ) -> anyhow::Result<BTreeMap<String, VolumeBackup>> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
+    client::runtime()?.block_on(async {
         let api_client = ApiClient::new(socket());
         let mut settings = Settings::new(repository.to_owned(), key.to_owned());
         settings.access = access;
@@ -63,13 +60,8 @@ async fn restore(
     let name = snapshot.volume();
     warn_of_defects(snapshot, all);
     let more = json!({ "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name });
-    let restored = restore_at(
-        api_client,
-        "/bramble/board/backup",
-        name,
-        &request(settings, "restore", more),
-    )
-    .await;
+    let request = request(settings, "restore", more);
+    let restored = restore_at(api_client, "/bramble/board/backup", name, &request).await;
     let problems = restored.map_err(|error| {
         anyhow::anyhow!(
             "{error:#}. To skip this volume and restore it on another board later, add --without {name}"
@@ -106,15 +98,8 @@ fn last_of_each<'a>(
         .filter(|name| !is_being_filled(name) && !without.iter().any(|other| other == name));
     let last = |name: &'a str| {
         let volume = volumes.iter().find(|volume| volume.name == name);
-        Some((
-            name,
-            choice::last(
-                all,
-                name,
-                volume.and_then(|volume| Some((volume, volume.primary()?))),
-            )
-            .ok()?,
-        ))
+        let copy = volume.and_then(|volume| Some((volume, volume.primary()?)));
+        Some((name, choice::last(all, name, copy).ok()?))
     };
     wanted.filter_map(last).collect()
 }

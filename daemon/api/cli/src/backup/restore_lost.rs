@@ -27,12 +27,12 @@ const GONE: &str = "another client has restored or removed the volume in the mea
 
 /// All replicated volumes, as the leader knows them.
 pub(super) async fn known(api_client: &ApiClient) -> anyhow::Result<Vec<Known>> {
-    api_client.json(Method::GET, "/bramble/volumes", None).await
+    api_client.get("/bramble/volumes").await
 }
 
 /// Restores all lost volumes for which there is a backup.
 pub(super) async fn run(api_client: &ApiClient) -> anyhow::Result<()> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let all = known(api_client).await?;
     if is_undecided(&all, &nodes) {
         bail!("the managers have just started and are still waiting for the boards: try again in 30 seconds");
@@ -160,7 +160,7 @@ async fn restore(
 
 /// The id of a new volume, and the board that has it open.
 async fn opened(api_client: &ApiClient, new: &str) -> anyhow::Result<Option<(VolumeId, NodeId)>> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let mut all = known(api_client).await?.into_iter().map(|one| one.volume);
     let volume = all.find(|volume| volume.spec.name == new);
     Ok(volume.and_then(|volume| {
@@ -173,7 +173,7 @@ async fn opened(api_client: &ApiClient, new: &str) -> anyhow::Result<Option<(Vol
 async fn open(api_client: &ApiClient, new: &str, lost: &str, there: &BTreeSet<&str>) -> anyhow::Result<()> {
     // The container of an earlier attempt may be on a lost board.
     let _ = remove(api_client, new).await;
-    let services: Vec<Service> = api_client.json(Method::GET, "/services", None).await?;
+    let services: Vec<Service> = api_client.get("/services").await?;
     keep_open(api_client, new, container(new, lost, &services, there)).await
 }
 

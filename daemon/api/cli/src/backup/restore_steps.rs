@@ -4,7 +4,6 @@ use super::Snapshot;
 use crate::terminal::{percent, show_progress};
 use anyhow::{Context as _, bail};
 use client::{ApiClient, Upload, is_missing};
-use http::Method;
 use model::Volume;
 use serde_json::Value;
 
@@ -68,8 +67,7 @@ pub(super) async fn restore_at(
 
 /// The volume, if it exists. Fails if that is unknown, so that no volume of the same name is created on another board.
 pub(super) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<Volume>> {
-    let path = format!("/volumes/{name}");
-    unless_missing(api_client.json(Method::GET, &path, None).await)
+    unless_missing(crate::volume::show(api_client, name).await)
 }
 
 /// None only if the API reports that the object does not exist.

@@ -39,7 +39,7 @@ impl Settings {
     /// # Errors
     /// If backups are not set up. The error says what to do.
     pub async fn read(api_client: &ApiClient) -> anyhow::Result<Self> {
-        let secret: Secret = api_client.json(Method::GET, "/bramble/backup", None).await?;
+        let secret: Secret = api_client.get("/bramble/backup").await?;
         let labels = secret.spec.labels.clone().unwrap_or_default();
         let data = secret.spec.data.as_ref().map(Hidden::reveal);
         let data = data.and_then(|data| String::from_utf8(BASE64_STANDARD.decode(data).ok()?).ok());

@@ -28,17 +28,10 @@ pub enum PagePassword {
 /// Finds the page's password.
 pub type AskPassword = for<'a> fn(&'a ApiClient) -> LocalBoxFuture<'a, PagePassword>;
 
-/// The page as the screen shows it.
-#[derive(Clone, Debug)]
-pub(crate) struct Page {
-    /// Its password.
-    pub password: PagePassword,
-}
-
 /// Asks for the page from time to time.
 pub(crate) struct PageWatch {
     ask: AskPassword,
-    last: Option<(Instant, Option<Page>)>,
+    last: Option<(Instant, Option<PagePassword>)>,
 }
 
 impl PageWatch {
@@ -46,8 +39,8 @@ impl PageWatch {
         Self { ask, last: None }
     }
 
-    /// The page; none if this board does not show it.
-    pub async fn look(&mut self, api_client: &ApiClient) -> Option<Page> {
+    /// The page's password; none if this board does not show it.
+    pub async fn look(&mut self, api_client: &ApiClient) -> Option<PagePassword> {
         if let Some((at, page)) = &self.last
             && at.elapsed() < MAX_AGE
         {
@@ -55,11 +48,10 @@ impl PageWatch {
         }
         let is_shown = timeout(ANSWER_TIMEOUT, TcpStream::connect((Ipv4Addr::LOCALHOST, PORT))).await;
         let page = match is_shown {
-            Ok(Ok(_)) => Some(Page {
-                password: timeout(ANSWER_TIMEOUT, (self.ask)(api_client))
-                    .await
-                    .unwrap_or(PagePassword::Unknown),
-            }),
+            Ok(Ok(_)) => {
+                let asked = timeout(ANSWER_TIMEOUT, (self.ask)(api_client)).await;
+                Some(asked.unwrap_or(PagePassword::Unknown))
+            }
             _ => None,
         };
         self.last = Some((Instant::now(), page.clone()));

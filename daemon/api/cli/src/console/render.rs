@@ -60,9 +60,9 @@ impl Page {
             false => view.addresses.join("  "),
         };
         self.row("Address", &addresses);
-        if let Some((page, address)) = view.page.as_ref().zip(view.addresses.first()) {
+        if let Some((password, address)) = view.page.as_ref().zip(view.addresses.first()) {
             self.row("Web page", &format!("http://{address}:{PORT}"));
-            let password = match &page.password {
+            let password = match password {
                 PagePassword::First(password) => password.reveal().as_str(),
                 PagePassword::Changed => "changed (reset it with bramble password --new)",
                 PagePassword::Unknown => "see bramble password",

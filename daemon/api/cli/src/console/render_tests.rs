@@ -188,7 +188,7 @@ fn the_web_page_with_its_password() {
         // Nobody has changed it on a board that is in no cluster.
         (PagePassword::Unknown, " Password     see bramble password\n"),
     ] {
-        let page = Some(crate::console::page::Page { password });
+        let page = Some(password);
         let text = text(&View { page, ..leader() }, 80, 24);
         assert!(
             text.contains(" Web page     http://192.168.1.10:2378\n") && text.contains(shown),

@@ -1,8 +1,7 @@
 //! The facts that the screen shows, gathered.
 
-use super::page::Page;
+use super::page::PagePassword;
 use client::ApiClient;
-use http::Method;
 use model::{BoardReport, CONDITIONS_ROUTE, Condition};
 use nix::ifaddrs::getifaddrs;
 use std::path::Path;
@@ -30,20 +29,17 @@ pub(crate) struct View {
     pub problems: Vec<String>,
     /// True if somebody may log in.
     pub ssh: bool,
-    /// The web page, if this board shows it.
-    pub page: Option<Page>,
+    /// The web page's password, if this board shows the page.
+    pub page: Option<PagePassword>,
 }
 
 /// Asks the daemon, and looks for oneself where it does not answer.
 pub(crate) async fn look(api_client: &ApiClient, timeout: Duration) -> View {
-    let asked = tokio::time::timeout(
-        timeout,
-        api_client.json::<BoardReport>(Method::GET, "/bramble/board", None),
-    );
+    let asked = tokio::time::timeout(timeout, api_client.get::<BoardReport>("/bramble/board"));
     let ssh = Path::new(KEYS).exists();
     let silence = match asked.await {
         Ok(Ok(report)) => {
-            let conditions = api_client.json::<Vec<Condition>>(Method::GET, CONDITIONS_ROUTE, None);
+            let conditions = api_client.get::<Vec<Condition>>(CONDITIONS_ROUTE);
             let problems = match tokio::time::timeout(timeout, conditions).await {
                 Ok(Ok(conditions)) => lines(&conditions, &report),
                 // The daemon may be of an earlier release.

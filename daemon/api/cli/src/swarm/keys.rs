@@ -82,7 +82,7 @@ pub(super) async fn join_key(api_client: &ApiClient, asked: &JoinKey) -> anyhow:
 
 pub(super) async fn lock_out(api_client: &ApiClient, asked: &LockOut) -> anyhow::Result<()> {
     let before = status(api_client).await?;
-    let info: Value = api_client.json(Method::GET, "/info", None).await?;
+    let info: Value = api_client.get("/info").await?;
     let lost = lost_nodes(
         &before,
         &asked.boards,

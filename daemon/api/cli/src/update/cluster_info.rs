@@ -3,12 +3,11 @@
 use super::step::{Cluster, ClusterNode};
 use crate::change::change;
 use client::ApiClient;
-use http::Method;
 use model::{Availability, Node, NodeSpec, NodeState, Reachability, Service, Task, UPDATING};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// Labels of its engine (see `slots::facts`, which writes them).
+/// Labels of its engine (see `appliance::slots::facts`, which writes them).
 const VERSION: &str = "bramble.system";
 const IMPOSSIBLE: &str = "bramble.update.impossible";
 const FAILED: &str = "bramble.update.failed";
@@ -18,7 +17,7 @@ pub(crate) async fn look(
     api_client: &ApiClient,
     lacking_before: &BTreeSet<String>,
 ) -> anyhow::Result<Cluster> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let mut boards: Vec<ClusterNode> = nodes.iter().map(board).collect();
     for board in boards.iter_mut().filter(|board| board.mark.is_some()) {
         board.tasks = tasks(api_client, &board.id).await?;
@@ -33,9 +32,7 @@ pub(crate) async fn look(
 
 /// Services that lack tasks: id, and words.
 pub(crate) async fn lacking(api_client: &ApiClient) -> anyhow::Result<Vec<(String, String)>> {
-    let services: Vec<Service> = api_client
-        .json(Method::GET, "/services?status=true", None)
-        .await?;
+    let services: Vec<Service> = api_client.get("/services?status=true").await?;
     let lacks = |service: Service| {
         let status = service.service_status?;
         let (runs, wanted) = (status.running_tasks, status.desired_tasks);
@@ -49,9 +46,7 @@ pub(crate) async fn lacking(api_client: &ApiClient) -> anyhow::Result<Vec<(Strin
 async fn tasks(api_client: &ApiClient, node: &str) -> anyhow::Result<usize> {
     let filters = serde_json::json!({ "node": [node] }).to_string();
     let filters: String = form_urlencoded::byte_serialize(filters.as_bytes()).collect();
-    let tasks: Vec<Task> = api_client
-        .json(Method::GET, &format!("/tasks?filters={filters}"), None)
-        .await?;
+    let tasks: Vec<Task> = api_client.get(&format!("/tasks?filters={filters}")).await?;
     Ok(tasks.iter().filter(|task| !task.status.state.is_final()).count())
 }
 

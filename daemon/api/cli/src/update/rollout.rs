@@ -8,7 +8,6 @@ use super::step::{
 };
 use anyhow::bail;
 use client::ApiClient;
-use http::Method;
 use model::Availability;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -134,7 +133,7 @@ impl Rollout {
 
 /// Warnings to show before the update starts.
 async fn warnings(api_client: &ApiClient, cluster: &Cluster) -> anyhow::Result<Vec<String>> {
-    let swarm: Value = api_client.json(Method::GET, "/swarm", None).await?;
+    let swarm: Value = api_client.get("/swarm").await?;
     let locked = swarm["Spec"]["EncryptionConfig"]["AutoLockManagers"].as_bool() == Some(true);
     let alone = cluster.boards.iter().filter(|board| board.manager).count() == 1;
     let begun = cluster.boards.iter().any(|board| board.mark.is_some());
@@ -254,10 +253,6 @@ impl Run<'_> {
     }
 
     async fn carry_out(&mut self, cluster: &Cluster, step: Step) -> anyhow::Result<()> {
-        let name = |id: &str| {
-            let board = cluster.boards.iter().find(|board| board.id == id);
-            board.map_or_else(|| id.to_owned(), |board| board.name.clone())
-        };
         match &step {
             Step::Begin(id) => {
                 self.print_status(cluster, Some((id, "draining")));
@@ -270,7 +265,7 @@ impl Run<'_> {
                     .await
             }
             Step::Fail(id, why) => {
-                self.rollout.progress.failed = Some((id.clone(), format!("{}: {why}", name(id))));
+                self.rollout.progress.failed = Some((id.clone(), format!("{}: {why}", cluster.name(id))));
                 Ok(())
             }
             Step::Send(id) => self.send(cluster, id).await,
@@ -328,8 +323,7 @@ impl Run<'_> {
     async fn wait(&mut self, cluster: &Cluster, id: &str, doing: &str, step: &Step) -> anyhow::Result<()> {
         self.print_status(cluster, Some((id, doing)));
         if self.over_time(step) {
-            let board = cluster.boards.iter().find(|board| board.id == id);
-            let name = board.map_or(id, |board| &board.name);
+            let name = cluster.name(id);
             let minutes = self.rollout.minutes;
             let why = format!("{name}: timed out after {minutes} minutes while {doing}");
             self.rollout.progress.failed = Some((id.to_owned(), why));

@@ -3,7 +3,6 @@
 use super::manifest::{self, Manifest};
 use anyhow::Context as _;
 use client::{ApiClient, Upload};
-use http::Method;
 use model::Protocol;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -38,7 +37,7 @@ impl Source {
             Self::Url(url) => url,
         };
         let path = format!("/bramble/board/update?remote={}", escaped(url));
-        let found: Found = api_client.json(Method::GET, &path, None).await?;
+        let found: Found = api_client.get(&path).await?;
         let version = found.version.filter(|version| !version.is_empty());
         Ok(Manifest {
             compatible: found.compatible,

@@ -128,6 +128,12 @@ impl ClusterNode {
 }
 
 impl Cluster {
+    /// A board's name, or its id if it has left the cluster.
+    pub fn name<'a>(&'a self, id: &'a str) -> &'a str {
+        let board = self.boards.iter().find(|board| board.id == id);
+        board.map_or(id, |board| &board.name)
+    }
+
     /// True if the cluster keeps its quorum while this board is down. Always true with a single manager.
     fn can_spare(&self, board: &ClusterNode) -> bool {
         let managers = self.boards.iter().filter(|one| one.manager);

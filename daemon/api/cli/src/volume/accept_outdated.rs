@@ -33,9 +33,7 @@ pub(super) async fn run(api_client: &ApiClient, asked: &AcceptOutdated) -> anyho
         board,
         yes,
     } = asked;
-    let volume: Volume = api_client
-        .json(Method::GET, &format!("/volumes/{name}"), None)
-        .await?;
+    let volume = super::show(api_client, name).await?;
     println!("{}", consequence(&volume, board)?);
     if !yes {
         confirm(&format!("Continue with the copy on {board}?"))?;

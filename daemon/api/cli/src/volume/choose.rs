@@ -32,7 +32,7 @@ pub struct StartEmpty {
 }
 
 pub(super) async fn use_copy(api_client: &ApiClient, asked: &Use) -> anyhow::Result<()> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let (name, node) = (&asked.name, board(&nodes, &asked.board)?);
     ask(
         api_client,

@@ -33,7 +33,7 @@ pub(crate) async fn keep_open(
 
 /// An image that a board has.
 async fn any_image(api_client: &ApiClient) -> anyhow::Result<String> {
-    let images: Value = api_client.json(Method::GET, "/images/json", None).await?;
+    let images: Value = api_client.get("/images/json").await?;
     let mut tags = images
         .as_array()
         .into_iter()

@@ -10,7 +10,6 @@ pub(crate) use kept_open::{discard, keep_open, remove, when_closed};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use client::ApiClient;
-use http::Method;
 use model::{Node, REPLICATED, Volume};
 
 pub(crate) const EXAMPLES: &str = "\
@@ -133,9 +132,8 @@ async fn find(
     Ok((found, board.context("no volume was specified")?))
 }
 
-async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Volume> {
-    let path = format!("/volumes/{name}");
-    api_client.json(Method::GET, &path, None).await
+pub(crate) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Volume> {
+    api_client.get(&format!("/volumes/{name}")).await
 }
 
 /// The error for a volume that a board does not have. `named`: the volume that has the name in the cluster.

@@ -5,11 +5,10 @@ use crate::operation::carry_out;
 use crate::terminal::size;
 use anyhow::bail;
 use client::ApiClient;
-use http::Method;
 use model::{MoveReplicated, Node, OperationSpec, REPLICATED};
 
 pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<()> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let to = board(&nodes, &asked.board)?;
     if asked.from.is_none() && are_replicated(api_client, &asked.volumes).await? {
         return move_replicated(api_client, asked, to).await;
@@ -75,7 +74,7 @@ async fn are_replicated(api_client: &ApiClient, names: &[String]) -> anyhow::Res
 }
 
 pub(super) async fn replicate(api_client: &ApiClient, asked: &Replicate) -> anyhow::Result<()> {
-    let nodes: Vec<Node> = api_client.json(Method::GET, "/nodes", None).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let (mut volumes, hostname) = find(api_client, std::slice::from_ref(&asked.volume), None).await?;
     let name = volumes.pop().unwrap_or_default();
     let spec = OperationSpec::Replicate(model::Replicate {
