@@ -3,9 +3,9 @@
 //! Ours is in a process group of its own, so that it and the containers' shims outlive this daemon; the next daemon finds it by
 //! its socket.
 
+use crate::Client;
 use crate::choice::{self, Choice};
 use crate::client::{answers, dial_later};
-use crate::{Client, Config};
 use model::Backoff;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -26,6 +26,21 @@ const MAX_LOG: u64 = 1 << 20;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The number of characters quoted from its last line.
 const MAX_LINE: usize = 500;
+
+/// The places of containerd on this board.
+#[derive(Clone, Debug, Default)]
+pub struct Config {
+    /// The socket of a containerd that may be running already.
+    pub socket: PathBuf,
+    /// The folder where our own lives while it runs, if there is no other: its socket, its log.
+    pub own: PathBuf,
+    /// The folder where our own keeps images and containers. It exists once our own was started.
+    pub root: PathBuf,
+    /// The file that says which of the two this board uses.
+    pub record: PathBuf,
+    /// True if this board has containers already, in either containerd.
+    pub has_containers: bool,
+}
 
 /// Connects to the system's containerd, or keeps our own running; a board stays with the one that it has used. If ours does not start,
 /// on a read-only card for example, a board with images in it retries indefinitely: only a running daemon can report the card's fault.

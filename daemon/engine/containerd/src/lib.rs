@@ -11,19 +11,18 @@
 
 mod choice;
 mod client;
-mod config;
 mod engine;
 pub mod ingest;
 pub mod lease;
 pub mod snapshot;
+mod tasks;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
 pub use client::{
     CARD_IS_FULL, Client, SNAPSHOTTER, explained, ignore_exists, ignore_not_found, status_error,
 };
-pub use config::Config;
-pub use engine::connect;
+pub use engine::{Config, connect};
 
 #[cfg(test)]
 mod tests;

@@ -65,9 +65,14 @@ pub async fn view(client: &Client, key: &str, parent: &str) -> Result<Vec<Mount>
 
 /// Removes a view, or a snapshot that was not committed. It may be gone already.
 pub async fn remove(client: &Client, key: String) {
+    let _ = try_remove(client, key).await;
+}
+
+/// Removes a snapshot, if it exists.
+pub async fn try_remove(client: &Client, key: String) -> Result<(), tonic::Status> {
     let request = RemoveSnapshotRequest {
         snapshotter: SNAPSHOTTER.to_owned(),
         key,
     };
-    let _ = client.snapshots().remove(request).await;
+    ignore_not_found(client.snapshots().remove(request).await).map(drop)
 }

@@ -77,12 +77,9 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
     let sent: Body = serde_json::from_slice(answer.body).unwrap_or_default();
     let first = sent.errors.into_iter().next().unwrap_or_default();
     let (status, said) = (answer.status, first.text());
-    let or = |said: &str, other: &str| {
-        if said.is_empty() {
-            other.to_owned()
-        } else {
-            said.to_owned()
-        }
+    let or = |said: &str, other: &str| match said {
+        "" => other.to_owned(),
+        said => said.to_owned(),
     };
     match (status, first.code.as_str()) {
         (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN, _) | (_, "DENIED") => {
@@ -109,15 +106,8 @@ pub(super) fn error_of(answer: &Answer<'_>, reference: &Reference, access: Acces
                 StatusCode::TOO_MANY_REQUESTS => {
                     or(&said, "toomanyrequests: the registry's rate limit is exceeded")
                 }
-                _ => {
-                    let text = format!("received unexpected HTTP status: {status}");
-                    let more = if said.is_empty() {
-                        String::new()
-                    } else {
-                        format!(": {said}")
-                    };
-                    text + &more
-                }
+                _ if said.is_empty() => format!("received unexpected HTTP status: {status}"),
+                _ => format!("received unexpected HTTP status: {status}: {said}"),
             };
             if let Some(after) = answer.retry_after.and_then(later) {
                 text = format!("{text} (the registry asks to try again {after})");

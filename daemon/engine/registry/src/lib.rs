@@ -118,13 +118,11 @@ impl Registry {
     /// The same client with credentials.
     pub fn with(&self, credentials: Option<Credentials>) -> Self {
         Self {
-            config: self.config.clone(),
             credentials: credentials.map(Arc::new),
             authorizer: self.authorizer.for_another(),
             endpoints: Arc::default(),
             retries: false,
-            pauses: self.pauses.clone(),
-            silences: self.silences.clone(),
+            ..self.clone()
         }
     }
 

@@ -3,10 +3,11 @@
 //! A start is dropped when its task is to end meanwhile. If containerd's request were cancelled with it, containerd would forget the
 //! shim that it has just started, and each such shim keeps its memory until the board is switched off.
 
+use crate::locks::lock;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -27,10 +28,6 @@ struct Caller<'a> {
 }
 
 impl Creations {
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, CancellationToken>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes a container's request, which goes on if this is dropped.
     ///
     /// # Errors
@@ -50,7 +47,7 @@ impl Creations {
 
     /// Waits for a container's request whose caller has given up. Until then containerd says that there is no process.
     pub async fn wait(&self, id: &str) {
-        let ended = self.lock().get(id).cloned();
+        let ended = lock(&self.0).get(id).cloned();
         if let Some(ended) = ended {
             ended.cancelled().await;
         }
@@ -64,11 +61,11 @@ impl Drop for Caller<'_> {
         };
         let (creations, id, request) = (self.creations.clone(), self.id.to_owned(), self.request.clone());
         let ended = CancellationToken::new();
-        creations.lock().insert(id.clone(), ended.clone());
+        lock(&creations.0).insert(id.clone(), ended.clone());
         runtime.spawn(async move {
             // What came of it is asked of containerd.
             let _ = tokio::time::timeout(TIMEOUT, request).await;
-            creations.lock().remove(&id);
+            lock(&creations.0).remove(&id);
             ended.cancel();
         });
     }
@@ -95,7 +92,7 @@ mod tests {
         assert!(creations.wait("other").now_or_never().is_some());
         answer.send(()).unwrap();
         creations.wait("c").await;
-        assert!(creations.lock().is_empty());
+        assert!(lock(&creations.0).is_empty());
     }
 
     #[tokio::test(start_paused = true)]
@@ -110,6 +107,6 @@ mod tests {
     async fn nobody_waits_after_an_answer() {
         let creations = Creations::default();
         creations.request("c", async { Ok(()) }).await.unwrap();
-        assert!(creations.lock().is_empty());
+        assert!(lock(&creations.0).is_empty());
     }
 }

@@ -1,9 +1,10 @@
 //! Commands that users run in containers (`docker exec`), kept from their creation until some time after their exit.
 
-use model::errdefs;
+use crate::locks::lock;
+use model::errdefs::Error;
 use model::{LocalContainer, LocalExec};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -40,10 +41,6 @@ impl ExecState {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl ExecStore {
     /// Lists the ids of those that run in a container now.
     pub fn running(&self, container: &str) -> Vec<String> {
@@ -62,17 +59,17 @@ impl ExecStore {
     /// Finds one.
     ///
     /// # Errors
-    /// [`errdefs::Error::NotFound`]
-    pub fn find(&self, id: &str) -> Result<Arc<Exec>, errdefs::Error> {
+    /// [`Error::NotFound`]
+    pub fn find(&self, id: &str) -> Result<Arc<Exec>, Error> {
         let found = lock(&self.0).get(id).cloned();
-        found.ok_or_else(|| errdefs::Error::NotFound(format!("No such exec instance: {id}")))
+        found.ok_or_else(|| Error::NotFound(format!("No such exec instance: {id}")))
     }
 
     /// Adds a command. At the limit, evicts the oldest one that is not running.
     ///
     /// # Errors
-    /// [`errdefs::Error::Conflict`] if all of them run.
-    pub fn add(&self, exec: Exec) -> Result<(), errdefs::Error> {
+    /// [`Error::Conflict`] if all of them run.
+    pub fn add(&self, exec: Exec) -> Result<(), Error> {
         let mut all = lock(&self.0);
         all.retain(|_, exec| exec.state().running() || lock(&exec.state).touched.elapsed() < RETENTION);
         if all.len() >= MAX_EXECS {
@@ -82,7 +79,7 @@ impl ExecStore {
                 .min_by_key(|exec| lock(&exec.state).touched);
             let oldest = oldest.map(|exec| exec.id.clone());
             let full = || {
-                errdefs::Error::Conflict(format!(
+                Error::Conflict(format!(
                     "this board has reached its limit of {MAX_EXECS} running exec commands"
                 ))
             };
@@ -116,17 +113,13 @@ impl Exec {
     /// Marks it as started, which happens once.
     ///
     /// # Errors
-    /// [`errdefs::Error::Conflict`] if it was started before.
-    pub fn start(&self) -> Result<(), errdefs::Error> {
+    /// [`Error::Conflict`] if it was started before.
+    pub fn start(&self) -> Result<(), Error> {
         let mut state = lock(&self.state);
         let id = &self.id;
         match (state.started, state.exit_code) {
-            (_, Some(_)) => Err(errdefs::Error::Conflict(format!(
-                "exec command {id} has already run"
-            ))),
-            (true, None) => Err(errdefs::Error::Conflict(format!(
-                "exec command {id} is already running"
-            ))),
+            (_, Some(_)) => Err(Error::Conflict(format!("exec command {id} has already run"))),
+            (true, None) => Err(Error::Conflict(format!("exec command {id} is already running"))),
             (false, None) => {
                 state.started = true;
                 Ok(())
@@ -170,13 +163,13 @@ mod tests {
         assert!(execs.find("0").is_err());
         let first = execs.find("5").unwrap();
         first.start().unwrap();
-        assert!(matches!(first.start(), Err(errdefs::Error::Conflict(_))));
+        assert!(matches!(first.start(), Err(Error::Conflict(_))));
         tokio::time::advance(RETENTION).await;
         execs.add(exec(9999)).unwrap();
         // Only the one that runs and the new one.
         assert_eq!(lock(&execs.0).len(), 2);
         first.end(3);
-        assert!(matches!(first.start(), Err(errdefs::Error::Conflict(_))));
+        assert!(matches!(first.start(), Err(Error::Conflict(_))));
         assert!(!first.state().running());
     }
 }

@@ -66,10 +66,11 @@ impl Runtime {
         let client = connect(&config).await?;
         let sysinfo = read_sysinfo(client.pid().await);
         let platform = facts::platform();
-        let (os, architecture) = (
-            platform.os.clone().unwrap_or_default(),
-            platform.architecture.clone().unwrap_or_default(),
-        );
+        let board = TemplateBoard {
+            hostname: config.hostname.clone(),
+            os: platform.os.clone().unwrap_or_default(),
+            architecture: platform.architecture.clone().unwrap_or_default(),
+        };
         let state = config.state_dir.clone();
         if let Ok(Err(error)) = run_blocking(move || docker_layout::make(&state)).await {
             tracing::warn!(%error, "creating Docker's folder layout failed: cAdvisor won't show container names");
@@ -91,7 +92,7 @@ impl Runtime {
             images,
             client,
             network,
-            logs: Logs::start(|folder| ExitStatus::load(folder).is_some()),
+            logs: Logs::start(ExitStatus::exists),
             events,
             health: HealthStatuses::default(),
             execs: ExecStore::default(),
@@ -103,11 +104,7 @@ impl Runtime {
             creations: Creations::default(),
             volumes,
             transfers,
-            board: TemplateBoard {
-                hostname: config.hostname.clone(),
-                os,
-                architecture,
-            },
+            board,
             sysinfo,
             config,
         };

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+const NAME: &str = "ended.json";
+
 /// The end of a container's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ExitStatus {
@@ -29,11 +31,12 @@ impl ExitStatus {
         ran.and_then(|(end, start)| Duration::try_from(end.duration_since(start)).ok())
             .unwrap_or_default()
     }
-}
 
-const NAME: &str = "ended.json";
+    /// True if the container with this folder has ended.
+    pub fn exists(folder: &Path) -> bool {
+        Self::load(folder).is_some()
+    }
 
-impl ExitStatus {
     /// Reads that of a container's folder; none while it has not ended.
     pub fn load(folder: &Path) -> Option<Self> {
         container_files::read(&folder.join(NAME)).ok().flatten()

@@ -108,10 +108,7 @@ impl Check {
     pub fn save(check: Option<&Self>, folder: &Path) -> std::io::Result<()> {
         match check {
             Some(check) => std::fs::write(folder.join(NAME), serde_json::to_vec(check)?),
-            None => match std::fs::remove_file(folder.join(NAME)) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error),
-                _ => Ok(()),
-            },
+            None => atomicfile::remove(&folder.join(NAME)),
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The health of this board's containers as `docker inspect` shows it: kept in memory as long as the daemon runs.
 
 use crate::health::{Check, Health};
+use crate::locks::lock;
 use crate::probe::Answer;
 use model::{LocalHealth, LocalProbe, Timestamp};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 /// Health checks that are kept of each container (Docker's number).
 const CHECKS: usize = 5;
@@ -14,13 +15,9 @@ const CHECKS: usize = 5;
 pub(crate) struct HealthStatuses(Mutex<HashMap<String, LocalHealth>>);
 
 impl HealthStatuses {
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, LocalHealth>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns a container's health; none if it was never checked.
     pub fn get(&self, id: &str) -> Option<LocalHealth> {
-        self.lock().get(id).cloned()
+        lock(&self.0).get(id).cloned()
     }
 
     /// Begins with a container that has just been started, or found again.
@@ -30,7 +27,7 @@ impl HealthStatuses {
             status,
             ..LocalHealth::default()
         };
-        self.lock().entry(id.to_owned()).or_insert_with(fresh);
+        lock(&self.0).entry(id.to_owned()).or_insert_with(fresh);
     }
 
     /// Adds a check, after which the container has this health; returns the status if it is another one now.
@@ -41,7 +38,7 @@ impl HealthStatuses {
         health: &Health,
         is_unhealthy: bool,
     ) -> Option<&'static str> {
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         let known = all.entry(id.to_owned()).or_default();
         if known.log.len() == CHECKS {
             known.log.remove(0);
@@ -60,7 +57,7 @@ impl HealthStatuses {
 
     /// Removes a container that is gone.
     pub fn forget(&self, id: &str) {
-        self.lock().remove(id);
+        lock(&self.0).remove(id);
     }
 }
 

@@ -13,6 +13,7 @@ pub(crate) struct ContainerLocks(Mutex<HashMap<String, Arc<ContainerLock>>>);
 pub(crate) type Guard = OwnedMutexGuard<()>;
 
 /// The lock of one container, and notices for those who wait for a change of it.
+#[derive(Default)]
 pub(crate) struct ContainerLock {
     /// Held while its process is started or ended, or the end of one is noted.
     lock: Arc<AsyncMutex<()>>,
@@ -47,24 +48,15 @@ impl Drop for Restarting {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+/// Locks a mutex, also a poisoned one.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ContainerLocks {
     /// Returns the lock of a container.
     pub fn get(&self, id: &str) -> Arc<ContainerLock> {
-        let fresh = || {
-            Arc::new(ContainerLock {
-                lock: Arc::default(),
-                requests: watch::channel(0).0,
-                transitions: watch::channel(0).0,
-                backing_off: AtomicBool::default(),
-                restarts: AtomicUsize::default(),
-                running: watch::channel(false).0,
-            })
-        };
-        lock(&self.0).entry(id.to_owned()).or_insert_with(fresh).clone()
+        lock(&self.0).entry(id.to_owned()).or_default().clone()
     }
 
     /// True while a container is to be started again though its process has ended: its restart policy waits before that, a user

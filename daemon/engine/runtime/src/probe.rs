@@ -1,9 +1,7 @@
 //! Runs a short command inside a container and captures its output: for health checks, and commands before a backup.
 
 use containerd::{Client, ignore_not_found, status_error};
-use containerd_client::services::v1::{
-    DeleteProcessRequest, ExecProcessRequest, KillRequest, StartRequest, WaitRequest,
-};
+use containerd_client::services::v1::{DeleteProcessRequest, ExecProcessRequest};
 use exec::Error;
 use nix::sys::stat::Mode;
 use prost_types::Any;
@@ -105,23 +103,15 @@ impl Probe {
         let created = self.client.tasks().exec(request).await;
         created.map_err(status_error(RUNNING))?;
         let ended = async {
-            let start = StartRequest {
-                container_id: self.container.clone(),
-                exec_id: self.id.clone(),
-            };
-            self.client.tasks().start(start).await?;
-            let wait = WaitRequest {
-                container_id: self.container.clone(),
-                exec_id: self.id.clone(),
-            };
-            self.client.tasks().wait(wait).await
+            self.client.start(&self.container, &self.id).await?;
+            self.client.wait(&self.container, &self.id).await
         };
         let mut said = Vec::new();
         let answer = {
             tokio::pin!(ended);
             let listened = tokio::time::timeout(self.limit, listen(&mut ended, output, &mut said)).await;
             match listened {
-                Ok(Ok(answer)) => Ok(Some(answer.into_inner().exit_status)),
+                Ok(Ok(answer)) => Ok(Some(answer.exit_status)),
                 Ok(Err(status)) => Err(status_error(RUNNING)(status)),
                 Err(_) => {
                     // It may have ended in this moment.
@@ -142,13 +132,7 @@ impl Probe {
     }
 
     async fn kill(&self) {
-        let request = KillRequest {
-            container_id: self.container.clone(),
-            exec_id: self.id.clone(),
-            signal: 9,
-            all: false,
-        };
-        if let Err(status) = self.client.tasks().kill(request).await {
+        if let Err(status) = self.client.kill(&self.container, &self.id, 9, false).await {
             tracing::debug!(
                 error = status.message(),
                 "killing a command in a container failed"

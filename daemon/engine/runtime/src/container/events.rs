@@ -76,9 +76,9 @@ impl Container {
         for network in networks(&self.task) {
             self.publish_network("connect", &network);
         }
-        let container = self.task.spec.container_spec.as_ref();
         for used in self.used().await? {
-            let mut mounts = container
+            let mut mounts = self
+                .spec()
                 .into_iter()
                 .flat_map(|spec| spec.mounts.iter().flatten());
             let mount = mounts.find(|mount| mount.target.as_deref() == Some(used.target.as_str()));

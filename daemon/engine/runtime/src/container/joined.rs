@@ -1,11 +1,8 @@
 //! Containers without a network of their own: on no network at all, or on another container's.
 
 use super::Container;
-use crate::container_files;
 use crate::oci::{Joined, Other};
-use containerd_client::types::v1::Status as State;
 use exec::Error;
-use fsutil::threads::run_blocking;
 use std::path::Path;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -50,21 +47,9 @@ impl Container {
     }
 
     async fn other(&self, id: &str) -> Result<Option<Other>, Error> {
-        let (folder, run) = (self.engine.folder(id), self.engine.run_folder(id));
-        let hostname = run.join("hostname");
-        let read = move || {
-            (
-                container_files::load_task(&folder),
-                std::fs::read_to_string(hostname),
-            )
-        };
-        let (Some(task), hostname) = run_blocking(read).await? else {
-            return Ok(None);
-        };
-        let other = Container::new(self.engine.clone(), task);
-        let (Some((State::Running | State::Paused | State::Pausing, pid)), Ok(hostname)) =
-            (other.process().await?, hostname)
-        else {
+        let run = self.engine.run_folder(id);
+        let hostname = tokio::fs::read_to_string(run.join("hostname")).await;
+        let (Some(pid), Ok(hostname)) = (self.process_of(id).await?, hostname) else {
             return Ok(None);
         };
         Ok(Some(Other {

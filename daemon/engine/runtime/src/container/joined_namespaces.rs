@@ -88,7 +88,8 @@ impl Container {
         Ok(other.map(|task| HostOptions::of(&task).ipc).unwrap_or_default())
     }
 
-    async fn process_of(&self, id: &str) -> Result<Option<u32>, Error> {
+    /// The pid of another container, if it is running.
+    pub(super) async fn process_of(&self, id: &str) -> Result<Option<u32>, Error> {
         let folder = self.engine.folder(id);
         let Some(task) = run_blocking(move || container_files::load_task(&folder)).await? else {
             return Ok(None);

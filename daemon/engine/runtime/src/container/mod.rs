@@ -17,11 +17,11 @@ pub(crate) use controller::result;
 pub(crate) use events::{container_event, networks};
 
 use crate::engine::Engine;
-use crate::logs::LogLimits;
+use crate::logs::{LogLimits, make_fifo};
 use crate::oci;
 use exec::Error;
 use fsutil::subpath::Subpath;
-use model::{LocalContainer, Task, Timestamp, container_id};
+use model::{ContainerSpec, LocalContainer, Task, Timestamp, container_id};
 use spec::HostOptions;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -83,6 +83,10 @@ impl Container {
         self.run_folder().join("files")
     }
 
+    fn spec(&self) -> Option<&ContainerSpec> {
+        self.task.spec.container_spec.as_ref()
+    }
+
     /// Lists the parts of volumes that it mounts.
     fn subpaths(&self) -> Result<Vec<Subpath>, Error> {
         let task = self.expanded()?;
@@ -101,19 +105,12 @@ impl Container {
 
     /// Makes the fifo of its standard input, which stays open. Empty if it has none: its input is at its end at once.
     pub fn stdin(&self) -> Result<String, Error> {
-        let container = self.task.spec.container_spec.as_ref();
-        if !container
-            .and_then(|container| container.open_stdin)
-            .unwrap_or(false)
-        {
+        if self.spec().and_then(|spec| spec.open_stdin) != Some(true) {
             return Ok(String::new());
         }
         let path = self.run_folder().join("stdin");
-        let mode = nix::sys::stat::Mode::from_bits_truncate(0o600);
-        match nix::unistd::mkfifo(&path, mode) {
-            Ok(()) | Err(nix::errno::Errno::EEXIST) => Ok(path.display().to_string()),
-            Err(error) => Err(Error::Temporary(format!("standard input: {error}"))),
-        }
+        make_fifo(&path).map_err(|error| Error::Temporary(format!("standard input: {error}")))?;
+        Ok(path.display().to_string())
     }
 
     fn log_limits(&self) -> Result<LogLimits, Error> {
@@ -121,11 +118,8 @@ impl Container {
     }
 
     pub async fn signal(&self) -> u32 {
-        let container = self.task.spec.container_spec.as_ref();
-        let named = container
-            .and_then(|container| container.stop_signal.clone())
-            .filter(|name| !name.is_empty());
-        let name = match named {
+        let named = self.spec().and_then(|spec| spec.stop_signal.clone());
+        let name = match named.filter(|name| !name.is_empty()) {
             Some(name) => name,
             None => tokio::fs::read_to_string(self.folder().join("stop-signal"))
                 .await
@@ -135,10 +129,9 @@ impl Container {
     }
 
     pub fn grace(&self) -> Duration {
-        let container = self.task.spec.container_spec.as_ref();
-        let nanos = container
-            .and_then(|container| container.stop_grace_period)
-            .and_then(|nanos| u64::try_from(nanos).ok());
+        let nanos = self
+            .spec()
+            .and_then(|spec| u64::try_from(spec.stop_grace_period?).ok());
         nanos.map_or(GRACE, Duration::from_nanos)
     }
 }

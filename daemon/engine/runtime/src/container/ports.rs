@@ -2,8 +2,7 @@
 
 use super::Container;
 use crate::container_files;
-use crate::oci;
-use crate::oci::Joined;
+use crate::oci::{self, Joined};
 use exec::{Error, HostPort, LanEndpoint, Link, OverlayEndpoint, SandboxOptions};
 use fsutil::threads::run_blocking;
 use model::{NetworkAttachment, PortConfig, PublishMode};

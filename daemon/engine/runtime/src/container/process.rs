@@ -7,14 +7,11 @@ use crate::exit_status::{self, ExitStatus};
 use crate::oci;
 use crate::{oom, secrets};
 use containerd::{ignore_not_found, status_error};
-use containerd_client::services::v1::{
-    DeleteTaskRequest, GetRequest, KillRequest, ResumeTaskRequest, UpdateTaskRequest, WaitRequest,
-};
+use containerd_client::services::v1::{DeleteTaskRequest, GetRequest, ResumeTaskRequest, UpdateTaskRequest};
 use containerd_client::types::v1::{Process, Status as State};
 use exec::Error;
 use fsutil::threads::run_blocking;
 use prost_types::Any;
-use std::path::Path;
 use tonic::{Code, Status};
 
 /// Publishes the end of a process when it is dropped.
@@ -52,14 +49,8 @@ impl Container {
     }
 
     pub async fn kill(&self, signal: u32, all: bool) -> Result<(), Error> {
-        let request = KillRequest {
-            container_id: self.id.clone(),
-            exec_id: String::new(),
-            signal,
-            all,
-        };
-        match self.engine.client.tasks().kill(request).await {
-            Ok(_) => Ok(()),
+        match self.engine.client.kill(&self.id, "", signal, all).await {
+            Ok(()) => Ok(()),
             // It ended by itself meanwhile.
             Err(status) if matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Ok(()),
             Err(status) => Err(status_error("stopping")(status)),
@@ -108,11 +99,7 @@ impl Container {
 
     /// Waits for the process to end, and records nothing.
     pub async fn wait_exit(&self) -> Result<(), Error> {
-        let request = WaitRequest {
-            container_id: self.id.clone(),
-            exec_id: String::new(),
-        };
-        ignore_not_found(self.engine.client.tasks().wait(request).await)
+        ignore_not_found(self.engine.client.wait(&self.id, "").await)
             .map(drop)
             .map_err(status_error("container"))
     }
@@ -127,18 +114,8 @@ impl Container {
         if let Some(ended) = self.exit_status().await? {
             return Ok(ended);
         }
-        let request = WaitRequest {
-            container_id: self.id.clone(),
-            exec_id: String::new(),
-        };
-        let answer = self
-            .engine
-            .client
-            .tasks()
-            .wait(request)
-            .await
-            .map_err(status_error("container"))?
-            .into_inner();
+        let answer = self.engine.client.wait(&self.id, "").await;
+        let answer = answer.map_err(status_error("container"))?;
         let ended = ExitStatus {
             exit_code: answer.exit_status.into(),
             out_of_memory: oom::is_noted(&self.run_folder())
@@ -188,8 +165,8 @@ impl Container {
 
     /// Unmounts volumes that are elsewhere, unless another container needs them.
     pub async fn unmount_volumes(&self) -> Result<(), Error> {
-        let has_ended = |folder: &Path| ExitStatus::load(folder).is_some();
-        self.engine.volumes.unmount_remote(&self.id, has_ended).await
+        let volumes = &self.engine.volumes;
+        volumes.unmount_remote(&self.id, ExitStatus::exists).await
     }
 
     /// Frees what only a running container needs; its log and its exit code stay.

@@ -5,9 +5,8 @@ use crate::container_files;
 use crate::exit_status::ExitStatus;
 use crate::holds;
 use crate::logs;
-use containerd::{SNAPSHOTTER, ignore_not_found, status_error};
+use containerd::{ignore_not_found, snapshot, status_error};
 use containerd_client::services::v1::DeleteContainerRequest;
-use containerd_client::services::v1::snapshots::RemoveSnapshotRequest;
 use exec::{Controller as _, Error};
 use fsutil::threads::run_blocking;
 use model::{Task, Timestamp};
@@ -99,12 +98,8 @@ impl Container {
     /// Its process, what that could write to, and what goes with a reboot.
     async fn end_all(&self, errors: &mut Errors) -> Result<(), Error> {
         self.end_process(errors).await?;
-        let request = RemoveSnapshotRequest {
-            snapshotter: SNAPSHOTTER.to_owned(),
-            key: self.id.clone(),
-        };
-        let removed = ignore_not_found(self.engine.client.snapshots().remove(request).await);
-        errors.note(removed.map(drop).map_err(status_error("removing")));
+        let removed = snapshot::try_remove(&self.engine.client, self.id.clone()).await;
+        errors.note(removed.map_err(status_error("removing")));
         Ok(())
     }
 
@@ -148,11 +143,7 @@ fn removed(task: &Task, ended_at: Option<Timestamp>) -> RemovedTask {
 }
 
 async fn discard(folder: PathBuf) -> Result<(), Error> {
-    run_blocking(move || match std::fs::remove_dir_all(&folder) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(Error::Temporary(format!("{}: {error}", folder.display())))
-        }
-        _ => Ok(()),
-    })
-    .await?
+    let remove =
+        move || atomicfile::remove_folder(&folder).map_err(|error| format!("{}: {error}", folder.display()));
+    run_blocking(remove).await?.map_err(Error::Temporary)
 }

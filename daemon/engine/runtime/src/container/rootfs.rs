@@ -1,8 +1,8 @@
 //! The image of a container, and the root file system that it has on top of that.
 
 use super::{Container, IMAGE_LABEL};
-use containerd::{SNAPSHOTTER, ignore_exists, ignore_not_found, snapshot, status_error};
-use containerd_client::services::v1::snapshots::{PrepareSnapshotRequest, RemoveSnapshotRequest};
+use containerd::{SNAPSHOTTER, ignore_exists, snapshot, status_error};
+use containerd_client::services::v1::snapshots::PrepareSnapshotRequest;
 use containerd_client::types::Mount;
 use exec::Error;
 use images::{Credentials, Image};
@@ -82,12 +82,8 @@ impl Container {
             return Ok(true);
         }
         // The snapshot is from an earlier attempt with another image, or its image was just removed. Nothing has run in it yet.
-        let request = RemoveSnapshotRequest {
-            snapshotter: SNAPSHOTTER.to_owned(),
-            key: self.id.clone(),
-        };
-        ignore_not_found(client.snapshots().remove(request).await)
-            .map_err(status_error("root file system"))?;
+        let removed = snapshot::try_remove(client, self.id.clone()).await;
+        removed.map_err(status_error("root file system"))?;
         Ok(false)
     }
 

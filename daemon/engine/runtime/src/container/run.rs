@@ -7,7 +7,7 @@ use crate::exit_status::ExitStatus;
 use crate::holds;
 use crate::logs::fifo;
 use containerd::status_error;
-use containerd_client::services::v1::{CreateTaskRequest, StartRequest};
+use containerd_client::services::v1::CreateTaskRequest;
 use exec::Error;
 use fsutil::threads::run_blocking;
 use model::log::Source;
@@ -64,8 +64,7 @@ impl Container {
         self.attach_logs()?;
         crate::oom::forget(&self.run_folder());
         let pipe = |source| fifo(&self.run_folder(), source).display().to_string();
-        let spec = self.task.spec.container_spec.as_ref();
-        let terminal = spec.and_then(|spec| spec.tty).unwrap_or(false);
+        let terminal = self.spec().and_then(|spec| spec.tty).unwrap_or(false);
         let request = CreateTaskRequest {
             container_id: self.id.clone(),
             rootfs: self.rootfs().await?,
@@ -90,11 +89,7 @@ impl Container {
             if let Err(error) = self.publish_start().await {
                 tracing::debug!(%error, "publishing the events of a start failed");
             }
-            let request = StartRequest {
-                container_id: self.id.clone(),
-                exec_id: String::new(),
-            };
-            self.engine.client.tasks().start(request).await.map(|_| ())
+            self.engine.client.start(&self.id, "").await
         }
         .await;
         run_blocking(move || drop(subpaths)).await?;

@@ -2,11 +2,11 @@
 
 use super::Local;
 use crate::exec_store::Exec;
-use crate::oci;
-use crate::oci::User;
+use crate::oci::{self, User};
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
-use model::{ContainerSpec, LocalLayers, errdefs};
+use model::errdefs::Error;
+use model::{ContainerSpec, LocalLayers};
 use oci_spec::runtime::Process;
 use prost_types::Any;
 use serde::Deserialize;
@@ -19,38 +19,28 @@ struct OwnProcess {
 }
 
 /// The process that a container was started with.
-async fn own_process(local: &Local, id: &str) -> Result<Process, errdefs::Error> {
+async fn own_process(local: &Local, id: &str) -> Result<Process, Error> {
     let record = local.engine.client.record(id).await?;
-    let record = record.ok_or_else(|| errdefs::Error::NotFound(format!("No such container: {id}")))?;
+    let record = record.ok_or_else(|| Error::NotFound(format!("No such container: {id}")))?;
     let spec: OwnProcess = serde_json::from_slice(&record.spec.unwrap_or_default().value)
-        .map_err(|error| errdefs::Error::Internal(format!("a container's spec can't be read: {error}")))?;
+        .map_err(|error| Error::Internal(format!("a container's spec can't be read: {error}")))?;
     Ok(spec.process)
 }
 
 /// The process of a command, in a terminal of so many rows and columns.
 ///
 /// # Errors
-/// [`errdefs::Error::Invalid`] if there is no such user, or the working directory is no absolute path.
-pub(super) async fn process(
-    local: &Local,
-    exec: &Exec,
-    size: Option<(u32, u32)>,
-) -> Result<Any, errdefs::Error> {
+/// [`Error::Invalid`] if there is no such user, or the working directory is no absolute path.
+pub(super) async fn process(local: &Local, exec: &Exec, size: Option<(u32, u32)>) -> Result<Any, Error> {
     let (id, wanted) = (&exec.container.id, &exec.wanted);
     let mut process = own_process(local, id).await?;
     let mut env = exec.container.env.clone();
     if !wanted.user.is_empty() {
         let (name, layers) = (wanted.user.clone(), local.layers(id).await?);
-        let spec = exec
-            .container
-            .task
-            .spec
-            .container_spec
-            .clone()
-            .unwrap_or_default();
-        let user = run_blocking(move || find_user(&name, &spec, &layers))
+        let spec = exec.container.task.spec.container_spec.clone();
+        let user = run_blocking(move || find_user(&name, &spec.unwrap_or_default(), &layers))
             .await?
-            .map_err(|error| errdefs::Error::Invalid(error.to_string()))?;
+            .map_err(|error| Error::Invalid(error.to_string()))?;
         process.set_user(oci::user(&user));
         set(&mut env, &format!("HOME={}", user.home.as_deref().unwrap_or("/")));
     }
@@ -67,7 +57,7 @@ pub(super) async fn process(
         .set_console_size(size);
     if !wanted.dir.is_empty() {
         if !Path::new(&wanted.dir).is_absolute() {
-            return Err(errdefs::Error::Invalid(format!(
+            return Err(Error::Invalid(format!(
                 "the working directory '{}' is invalid, it needs to be an absolute path",
                 wanted.dir
             )));
@@ -82,7 +72,7 @@ pub(super) async fn process(
     }
     Ok(Any {
         type_url: "types.containerd.io/opencontainers/runtime-spec/1/Process".to_owned(),
-        value: serde_json::to_vec(&process).map_err(|error| errdefs::Error::Internal(error.to_string()))?,
+        value: serde_json::to_vec(&process).map_err(Error::internal)?,
     })
 }
 

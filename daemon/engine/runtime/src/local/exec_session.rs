@@ -5,12 +5,10 @@ use crate::errors::{not_running, start_failure};
 use crate::exec_store::Exec;
 use bytes::Bytes;
 use containerd::{Client, ignore_not_found};
-use containerd_client::services::v1::{
-    CloseIoRequest, DeleteProcessRequest, ExecProcessRequest, StartRequest, WaitRequest,
-};
+use containerd_client::services::v1::{CloseIoRequest, DeleteProcessRequest, ExecProcessRequest};
 use exec::local::{LocalEvents as _, Session};
 use futures::StreamExt as _;
-use model::errdefs;
+use model::errdefs::Error;
 use model::log::Source;
 use nix::sys::stat::Mode;
 use std::path::PathBuf;
@@ -63,12 +61,12 @@ impl Pipes {
 /// Starts a command.
 ///
 /// # Errors
-/// [`errdefs::Error::Invalid`] if there is no such program or user, [`errdefs::Error::Conflict`] if the container does not run.
+/// [`Error::Invalid`] if there is no such program or user, [`Error::Conflict`] if the container does not run.
 pub(super) async fn start(
     local: &Local,
     exec: Arc<Exec>,
     size: Option<(u32, u32)>,
-) -> Result<Session, errdefs::Error> {
+) -> Result<Session, Error> {
     let (id, container, wanted) = (&exec.id, &exec.container.id, &exec.wanted);
     let client = &local.engine.client;
     let spec = exec_process::process(local, &exec, size).await?;
@@ -117,23 +115,15 @@ pub(super) async fn start(
     })
 }
 
-async fn start_process(
-    client: &Client,
-    exec: &Exec,
-    request: ExecProcessRequest,
-) -> Result<(), errdefs::Error> {
+async fn start_process(client: &Client, exec: &Exec, request: ExecProcessRequest) -> Result<(), Error> {
     let container = &exec.container.id;
     let created = client.tasks().exec(request).await;
     created.map_err(not_running(container))?;
-    let request = StartRequest {
-        container_id: container.clone(),
-        exec_id: exec.id.clone(),
-    };
-    match client.tasks().start(request).await {
-        Ok(answer) => exec.set_pid(answer.into_inner().pid),
+    match client.start(container, &exec.id).await {
+        Ok(pid) => exec.set_pid(pid),
         Err(status) => {
             delete(client, exec).await;
-            return Err(errdefs::Error::invalid(status.message()).because(start_failure(status.message())));
+            return Err(Error::invalid(status.message()).because(start_failure(status.message())));
         }
     }
     Ok(())
@@ -146,12 +136,7 @@ async fn listen(
     pipes: [&Receiver; 2],
     out: &mpsc::Sender<(Source, Bytes)>,
 ) -> i64 {
-    let request = WaitRequest {
-        container_id: exec.container.id.clone(),
-        exec_id: exec.id.clone(),
-    };
-    let mut tasks = client.tasks();
-    let ended = tasks.wait(request);
+    let ended = client.wait(&exec.container.id, &exec.id);
     tokio::pin!(ended);
     let answer = loop {
         tokio::select! {
@@ -184,7 +169,7 @@ async fn listen(
         }
     }
     match answer {
-        Ok(answer) => answer.into_inner().exit_status.into(),
+        Ok(answer) => answer.exit_status.into(),
         // The container ended and took it along.
         Err(_) => 137,
     }

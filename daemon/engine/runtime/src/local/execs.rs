@@ -7,7 +7,7 @@ use crate::exec_store::Exec;
 use crate::probe::{self, Answer};
 use async_trait::async_trait;
 use exec::local::{Execs, LocalEvents as _, Session};
-use model::errdefs;
+use model::errdefs::Error;
 use model::{LocalContainer, LocalExec, LocalExecState, LocalState};
 use std::time::Duration;
 
@@ -43,10 +43,10 @@ impl Local {
 
 #[async_trait]
 impl Execs for Local {
-    fn create_exec(&self, container: &LocalContainer, wanted: LocalExec) -> Result<String, errdefs::Error> {
+    fn create_exec(&self, container: &LocalContainer, wanted: LocalExec) -> Result<String, Error> {
         may_exec(container)?;
         if wanted.args.first().is_none_or(String::is_empty) {
-            return Err(errdefs::Error::Invalid("No exec command specified".to_owned()));
+            return Err(Error::Invalid("No exec command specified".to_owned()));
         }
         let all = wanted
             .args
@@ -56,13 +56,13 @@ impl Execs for Local {
         if all.clone().map(String::len).sum::<usize>() > MAX_COMMAND
             || all.into_iter().any(|word| word.contains('\0'))
         {
-            return Err(errdefs::Error::Invalid(
+            return Err(Error::Invalid(
                 "the command is too long, or contains a NUL byte".to_owned(),
             ));
         }
         let mut random = [0; 20];
         ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut random)
-            .map_err(|_| errdefs::Error::Internal("generating a random exec ID failed".to_owned()))?;
+            .map_err(|_| Error::Internal("generating a random exec ID failed".to_owned()))?;
         let kin = container.id.chars().take(model::EXEC_KIN);
         let id: String = kin.collect::<String>()
             + &random
@@ -81,7 +81,7 @@ impl Execs for Local {
         Ok(id)
     }
 
-    async fn start_exec(&self, id: &str, size: Option<(u32, u32)>) -> Result<Session, errdefs::Error> {
+    async fn start_exec(&self, id: &str, size: Option<(u32, u32)>) -> Result<Session, Error> {
         let exec = self.engine.execs.find(id)?;
         may_exec(&exec.container)?;
         exec.start()?;
@@ -98,20 +98,18 @@ impl Execs for Local {
             started.inspect_err(|error| exec.end(shell_exit_code(error.reason()).unwrap_or(126)))
         });
         let started = starting.await;
-        started.unwrap_or_else(|error| Err(errdefs::Error::Internal(error.to_string())))
+        started.unwrap_or_else(|error| Err(Error::Internal(error.to_string())))
     }
 
-    async fn resize_exec(&self, id: &str, height: u32, width: u32) -> Result<(), errdefs::Error> {
+    async fn resize_exec(&self, id: &str, height: u32, width: u32) -> Result<(), Error> {
         let exec = self.engine.execs.find(id)?;
         if !exec.state().running() {
-            return Err(errdefs::Error::Conflict(format!(
-                "exec command {id} is not running"
-            )));
+            return Err(Error::Conflict(format!("exec command {id} is not running")));
         }
         self.resize(&exec.container, id, height, width).await
     }
 
-    fn exec(&self, id: &str) -> Result<LocalExecState, errdefs::Error> {
+    fn exec(&self, id: &str) -> Result<LocalExecState, Error> {
         let exec = self.engine.execs.find(id)?;
         let state = exec.state();
         Ok(LocalExecState {
@@ -125,13 +123,13 @@ impl Execs for Local {
     }
 }
 
-fn may_exec(container: &LocalContainer) -> Result<(), errdefs::Error> {
+fn may_exec(container: &LocalContainer) -> Result<(), Error> {
     let id = &container.id;
     match container.state {
         LocalState::Running => Ok(()),
-        LocalState::Paused => Err(errdefs::Error::Conflict(format!(
+        LocalState::Paused => Err(Error::Conflict(format!(
             "container {id} is paused, unpause the container before exec"
         ))),
-        _ => Err(errdefs::Error::Conflict(format!("container {id} is not running"))),
+        _ => Err(Error::Conflict(format!("container {id} is not running"))),
     }
 }

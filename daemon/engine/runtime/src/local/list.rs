@@ -17,7 +17,7 @@ use containerd_client::types::v1::{Process, Status};
 use exec::local::ContainerList;
 use fsutil::threads::run_blocking;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use model::errdefs;
+use model::errdefs::Error;
 use model::{CreateRequest, LocalContainer, LocalHealth, LocalLayers, LocalState, Task};
 use serde::Deserialize;
 use serde_json::Value;
@@ -35,12 +35,12 @@ const SIZES_AT_ONCE: usize = 8;
 
 #[async_trait]
 impl ContainerList for Local {
-    async fn containers(&self) -> Result<Vec<LocalContainer>, errdefs::Error> {
+    async fn containers(&self) -> Result<Vec<LocalContainer>, Error> {
         let listed = Box::pin(self.list());
         self.engine.client.unless_silent(listed).await
     }
 
-    async fn container(&self, id: &str) -> Result<Option<LocalContainer>, errdefs::Error> {
+    async fn container(&self, id: &str) -> Result<Option<LocalContainer>, Error> {
         let Some(record) = self.engine.client.record(id).await? else {
             return Ok(None);
         };
@@ -48,11 +48,7 @@ impl ContainerList for Local {
         Ok(shown.into_iter().next())
     }
 
-    async fn container_since(
-        &self,
-        id: &str,
-        edition: u64,
-    ) -> Result<Option<LocalContainer>, errdefs::Error> {
+    async fn container_since(&self, id: &str, edition: u64) -> Result<Option<LocalContainer>, Error> {
         let has = |container: &LocalContainer| {
             let standalone = container.task.origin.standalone.as_ref();
             standalone.map_or(0, |standalone| standalone.edition)
@@ -73,11 +69,11 @@ impl ContainerList for Local {
         }
     }
 
-    async fn layers(&self, id: &str) -> Result<LocalLayers, errdefs::Error> {
+    async fn layers(&self, id: &str) -> Result<LocalLayers, Error> {
         Ok(layers(&snapshot::mounts(&self.engine.client, id).await?))
     }
 
-    async fn sizes(&self, containers: &[&LocalContainer]) -> Result<Vec<(u64, u64)>, errdefs::Error> {
+    async fn sizes(&self, containers: &[&LocalContainer]) -> Result<Vec<(u64, u64)>, Error> {
         // Many containers share an image, and measuring an image takes one call to containerd for each layer.
         let mut images: HashMap<&str, u64> = HashMap::new();
         for container in containers {
@@ -102,7 +98,7 @@ impl ContainerList for Local {
 }
 
 impl Local {
-    async fn list(&self) -> Result<Vec<LocalContainer>, errdefs::Error> {
+    async fn list(&self) -> Result<Vec<LocalContainer>, Error> {
         let mut records = self.engine.client.records().await?;
         let (mut images, mut all, mut batch) = (HashMap::new(), Vec::new(), Vec::new());
         while let Some(record) = records.try_next().await? {
@@ -121,7 +117,7 @@ impl Local {
         &self,
         mut records: Vec<Record>,
         images: &mut HashMap<String, Box<CreateRequest>>,
-    ) -> Result<Vec<LocalContainer>, errdefs::Error> {
+    ) -> Result<Vec<LocalContainer>, Error> {
         records.retain(|record| record.labels.contains_key(TASK_LABEL));
         for record in &records {
             let image = record.labels.get(IMAGE_LABEL).cloned().unwrap_or_default();
@@ -155,7 +151,7 @@ impl Local {
     }
 
     /// The size of a container's changes to its root, in bytes.
-    async fn changed_bytes(&self, id: &str) -> Result<u64, errdefs::Error> {
+    async fn changed_bytes(&self, id: &str) -> Result<u64, Error> {
         let request = UsageRequest {
             snapshotter: SNAPSHOTTER.to_owned(),
             key: id.to_owned(),
@@ -167,13 +163,13 @@ impl Local {
 
     /// The containers' first processes. containerd's own list asks one shim after the other, and waits up to two seconds for each that is
     /// creating its container: after a power cut `docker ps` and `docker info` would take as long as all of them together.
-    async fn main_processes(&self, records: &[Record]) -> Result<Vec<Option<Process>>, errdefs::Error> {
+    async fn main_processes(&self, records: &[Record]) -> Result<Vec<Option<Process>>, Error> {
         let asked = records.iter().map(|record| self.process(&record.id));
         let asked: Vec<_> = asked.collect();
         stream::iter(asked).buffered(AT_ONCE).try_collect().await
     }
 
-    async fn process(&self, id: &str) -> Result<Option<Process>, errdefs::Error> {
+    async fn process(&self, id: &str) -> Result<Option<Process>, Error> {
         let request = GetRequest {
             container_id: id.to_owned(),
             exec_id: String::new(),

@@ -11,9 +11,8 @@ use containerd_client::services::v1::{CloseIoRequest, ListPidsRequest};
 use exec::LogStream;
 use exec::local::{Action, ContainerProcesses, LocalEvents as _, Session};
 use futures::StreamExt as _;
-use model::{
-    LocalContainer, LocalProcesses, LocalSample, LocalState, LogOptions, Timestamp, WaitCondition, errdefs,
-};
+use model::errdefs::Error;
+use model::{LocalContainer, LocalProcesses, LocalSample, LocalState, LogOptions, Timestamp, WaitCondition};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
@@ -29,7 +28,7 @@ const QUEUE: usize = 16;
 
 #[async_trait]
 impl ContainerProcesses for Local {
-    async fn act(&self, container: &LocalContainer, action: Action) -> Result<(), errdefs::Error> {
+    async fn act(&self, container: &LocalContainer, action: Action) -> Result<(), Error> {
         match action {
             Action::Start => self.start(container).await,
             Action::Restart { signal, grace } => self.restart(container, &signal, grace).await,
@@ -41,26 +40,17 @@ impl ContainerProcesses for Local {
         }
     }
 
-    async fn wait_for_exit(
-        &self,
-        container: &LocalContainer,
-        until: WaitCondition,
-    ) -> Result<i64, errdefs::Error> {
+    async fn wait_for_exit(&self, container: &LocalContainer, until: WaitCondition) -> Result<i64, Error> {
         let code = self.exit_code(container, until).await?;
         // Bounded: a container that restarts at once may already have reopened its log.
         let _ = tokio::time::timeout(LOG_TIMEOUT, self.engine.logs.closed(&container.id)).await;
         Ok(code)
     }
 
-    fn lines(&self, container: &LocalContainer, options: LogOptions) -> Result<LogStream, errdefs::Error> {
-        let driver = container
-            .task
-            .spec
-            .log_driver
-            .as_ref()
-            .and_then(|driver| driver.name.as_deref());
-        if driver == Some("none") {
-            return Err(errdefs::Error::Unimplemented(
+    fn lines(&self, container: &LocalContainer, options: LogOptions) -> Result<LogStream, Error> {
+        let driver = container.task.spec.log_driver.as_ref();
+        if driver.and_then(|driver| driver.name.as_deref()) == Some("none") {
+            return Err(Error::Unimplemented(
                 "configured logging driver does not support reading".to_owned(),
             ));
         }
@@ -120,36 +110,22 @@ impl ContainerProcesses for Local {
         }
     }
 
-    async fn processes(
-        &self,
-        container: &LocalContainer,
-        args: &str,
-    ) -> Result<LocalProcesses, errdefs::Error> {
+    async fn processes(&self, container: &LocalContainer, args: &str) -> Result<LocalProcesses, Error> {
         let id = &container.id;
         if !matches!(container.state, LocalState::Running | LocalState::Paused) {
-            return Err(errdefs::Error::Conflict(format!("container {id} is not running")));
+            return Err(Error::Conflict(format!("container {id} is not running")));
         }
         let request = ListPidsRequest {
             container_id: id.clone(),
         };
-        let answer = self
-            .engine
-            .client
-            .tasks()
-            .list_pids(request)
-            .await
-            .map_err(not_running(id))?;
-        let pids: BTreeSet<u32> = answer
-            .into_inner()
-            .processes
-            .iter()
-            .map(|process| process.pid)
-            .collect();
+        let answer = self.engine.client.tasks().list_pids(request).await;
+        let processes = answer.map_err(not_running(id))?.into_inner().processes;
+        let pids: BTreeSet<u32> = processes.iter().map(|process| process.pid).collect();
         let shown = match args.trim() {
             "" | "-ef" => {
                 tokio::task::spawn_blocking(move || top::from_proc(Path::new("/"), &pids, Timestamp::now()))
                     .await
-                    .map_err(|error| errdefs::Error::Internal(error.to_string()))?
+                    .map_err(Error::internal)?
             }
             args => top::from_ps(args, &pids).await?,
         };
@@ -157,11 +133,11 @@ impl ContainerProcesses for Local {
         Ok(shown)
     }
 
-    async fn sample(&self, container: &LocalContainer) -> Result<LocalSample, errdefs::Error> {
+    async fn sample(&self, container: &LocalContainer) -> Result<LocalSample, Error> {
         let group = oci::control_group(&container.task, &container.id);
         let pid = container.pid;
         let sample = tokio::task::spawn_blocking(move || stats::sample(Path::new("/"), &group, pid)).await;
-        let mut sample = sample.map_err(|error| errdefs::Error::Internal(error.to_string()))?;
+        let mut sample = sample.map_err(Error::internal)?;
         if container.task.is_on_host() {
             // The counters of the host's interfaces include all other traffic of the board.
             sample.networks.clear();

@@ -5,10 +5,9 @@ use super::Local;
 use crate::container::Container;
 use crate::errors::not_running;
 use crate::standalone::Process;
-use containerd_client::services::v1::{KillRequest, PauseTaskRequest, ResizePtyRequest};
-use exec::Error;
+use containerd_client::services::v1::{PauseTaskRequest, ResizePtyRequest};
 use exec::local::LocalEvents as _;
-use model::errdefs;
+use model::errdefs::Error;
 use model::{LocalContainer, LocalState, WaitCondition};
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,15 +20,15 @@ impl Local {
     /// Sends a signal: a name or a number.
     ///
     /// # Errors
-    /// [`errdefs::Error::Invalid`] for an invalid signal, [`errdefs::Error::Conflict`] if the container is not running.
-    pub async fn kill(&self, container: &LocalContainer, signal: &str) -> Result<(), errdefs::Error> {
+    /// [`Error::Invalid`] for an invalid signal, [`Error::Conflict`] if the container is not running.
+    pub async fn kill(&self, container: &LocalContainer, signal: &str) -> Result<(), Error> {
         let number = if signal.is_empty() {
             Some(SIGKILL)
         } else {
             model::signal(signal)
         };
         let number = number.filter(|number| (1..=64).contains(number));
-        let number = number.ok_or_else(|| errdefs::Error::Invalid(format!("invalid signal: {signal}")))?;
+        let number = number.ok_or_else(|| Error::Invalid(format!("invalid signal: {signal}")))?;
         let own = Container::from_local(&self.engine, container);
         let ends = number == SIGKILL || number == own.signal().await;
         if ends && let Some(process) = self.standalone(container) {
@@ -67,22 +66,22 @@ impl Local {
     /// Starts a standalone container; nothing happens if it runs.
     ///
     /// # Errors
-    /// [`errdefs::Error::Invalid`] if it can't be started.
-    pub async fn start(&self, container: &LocalContainer) -> Result<(), errdefs::Error> {
+    /// [`Error::Invalid`] if it can't be started.
+    pub async fn start(&self, container: &LocalContainer) -> Result<(), Error> {
         let Some(process) = self.standalone(container) else {
-            return Err(errdefs::Error::Conflict(format!(
+            return Err(Error::Conflict(format!(
                 "container {} belongs to a service",
                 container.id
             )));
         };
         if !matches!(container.state, LocalState::Running | LocalState::Paused) {
             let joined = process.container().can_join().await;
-            joined.map_err(|error| errdefs::Error::Conflict(error.to_string()))?;
+            joined.map_err(|error| Error::Conflict(error.to_string()))?;
         }
         process.start_by_user().await.map_err(|error| match error {
             // Docker responds with 500 if, for example, a port is taken.
-            Error::Temporary(text) => errdefs::Error::Internal(text),
-            error => errdefs::Error::Invalid(error.to_string()).because(error.reason()),
+            exec::Error::Temporary(text) => Error::Internal(text),
+            error => Error::Invalid(error.to_string()).because(error.reason()),
         })
     }
 
@@ -95,7 +94,7 @@ impl Local {
         container: &LocalContainer,
         signal: &str,
         grace: Option<Duration>,
-    ) -> Result<(), errdefs::Error> {
+    ) -> Result<(), Error> {
         let _restarting = self.standalone(container).map(|process| process.lock.restart());
         self.stop(container, signal, grace).await?;
         self.start(container).await?;
@@ -103,30 +102,20 @@ impl Local {
         Ok(())
     }
 
-    async fn send(&self, container: &LocalContainer, signal: u32) -> Result<(), errdefs::Error> {
-        let request = KillRequest {
-            container_id: container.id.clone(),
-            exec_id: String::new(),
-            signal,
-            all: false,
-        };
-        let sent = self.engine.client.tasks().kill(request).await;
-        sent.map(|_| ()).map_err(not_running(&container.id))
+    async fn send(&self, container: &LocalContainer, signal: u32) -> Result<(), Error> {
+        let sent = self.engine.client.kill(&container.id, "", signal, false).await;
+        sent.map_err(not_running(&container.id))
     }
 
     /// Sends a signal after which a container's process is to end; false if there is none any more.
-    pub(super) async fn ask_to_end(
-        &self,
-        container: &LocalContainer,
-        signal: u32,
-    ) -> Result<bool, errdefs::Error> {
+    pub(super) async fn ask_to_end(&self, container: &LocalContainer, signal: u32) -> Result<bool, Error> {
         self.publish_event(container, "kill", &[("signal", signal.to_string())]);
         match self.send(container, signal).await {
             Ok(()) => {
                 self.thaw(container).await;
                 Ok(true)
             }
-            Err(errdefs::Error::Conflict(_)) => Ok(false),
+            Err(Error::Conflict(_)) => Ok(false),
             Err(error) => Err(error),
         }
     }
@@ -136,8 +125,8 @@ impl Local {
         &self,
         grace: Duration,
         container: &LocalContainer,
-        ended: impl Future<Output = Result<T, errdefs::Error>>,
-    ) -> Result<T, errdefs::Error> {
+        ended: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
         tokio::pin!(ended);
         if let Ok(ended) = tokio::time::timeout(grace, &mut ended).await {
             return ended;
@@ -145,8 +134,7 @@ impl Local {
         self.ask_to_end(container, SIGKILL).await?;
         let killed = tokio::time::timeout(KILL_TIMEOUT, ended).await;
         let name = container.task.name();
-        killed
-            .map_err(|_| errdefs::Error::Internal(format!("container {name} did not exit after SIGKILL")))?
+        killed.map_err(|_| Error::Internal(format!("container {name} did not exit after SIGKILL")))?
     }
 
     /// Asks it to end and kills it after a while: the service's grace period unless `grace` says another one.
@@ -158,12 +146,11 @@ impl Local {
         container: &LocalContainer,
         signal: &str,
         grace: Option<Duration>,
-    ) -> Result<(), errdefs::Error> {
+    ) -> Result<(), Error> {
         let own = Container::from_local(&self.engine, container);
         let signal = match signal {
             "" => own.signal().await,
-            name => model::signal(name)
-                .ok_or_else(|| errdefs::Error::Invalid(format!("invalid signal: {name}")))?,
+            name => model::signal(name).ok_or_else(|| Error::Invalid(format!("invalid signal: {name}")))?,
         };
         let process = self.standalone(container);
         let mut container = container;
@@ -198,8 +185,8 @@ impl Local {
     /// Pauses or resumes all its processes. A container paused for a backup stays paused afterwards if a user pauses it too.
     ///
     /// # Errors
-    /// [`errdefs::Error::Conflict`] if it does not run, or is so already.
-    pub async fn pause(&self, container: &LocalContainer, frozen: bool) -> Result<(), errdefs::Error> {
+    /// [`Error::Conflict`] if it does not run, or is so already.
+    pub async fn pause(&self, container: &LocalContainer, frozen: bool) -> Result<(), Error> {
         let id = &container.id;
         let own = Container::from_local(&self.engine, container);
         match (container.state, frozen) {
@@ -207,26 +194,20 @@ impl Local {
                 let request = PauseTaskRequest {
                     container_id: id.clone(),
                 };
-                self.engine
-                    .client
-                    .tasks()
-                    .pause(request)
-                    .await
-                    .map_err(not_running(id))?;
+                let paused = self.engine.client.tasks().pause(request).await;
+                paused.map_err(not_running(id))?;
                 self.publish_event(container, "pause", &[]);
             }
             (LocalState::Paused, false) => own.resume().await.map_err(not_running(id))?,
             (LocalState::Paused, true) => {
                 if !own.forget_backup().await {
-                    return Err(errdefs::Error::Conflict(format!(
-                        "container {id} is already paused"
-                    )));
+                    return Err(Error::Conflict(format!("container {id} is already paused")));
                 }
             }
             (LocalState::Running, false) => {
-                return Err(errdefs::Error::Conflict(format!("container {id} is not paused")));
+                return Err(Error::Conflict(format!("container {id} is not paused")));
             }
-            _ => return Err(errdefs::Error::Conflict(format!("container {id} is not running"))),
+            _ => return Err(Error::Conflict(format!("container {id} is not running"))),
         }
         Ok(())
     }
@@ -234,14 +215,14 @@ impl Local {
     /// Gives its terminal another size.
     ///
     /// # Errors
-    /// [`errdefs::Error::Conflict`] if it does not run.
+    /// [`Error::Conflict`] if it does not run.
     pub async fn resize(
         &self,
         container: &LocalContainer,
         exec: &str,
         height: u32,
         width: u32,
-    ) -> Result<(), errdefs::Error> {
+    ) -> Result<(), Error> {
         let request = ResizePtyRequest {
             container_id: container.id.clone(),
             exec_id: exec.to_owned(),

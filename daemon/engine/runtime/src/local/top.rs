@@ -1,6 +1,6 @@
 //! `docker top`: as `ps -ef` has it, from `/proc`; other columns come from the board's own `ps`.
 
-use model::errdefs;
+use model::errdefs::Error;
 use model::{LocalProcesses, Timestamp};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -98,7 +98,7 @@ fn names(passwd: &str) -> HashMap<String, String> {
 }
 
 /// The board's own `ps`, of which only the container's lines are shown (Docker's way).
-pub(super) async fn from_ps(args: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, errdefs::Error> {
+pub(super) async fn from_ps(args: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, Error> {
     let words: Vec<&str> = args.split_whitespace().collect();
     let ran = tokio::process::Command::new("ps")
         .args(&words)
@@ -106,20 +106,20 @@ pub(super) async fn from_ps(args: &str, pids: &BTreeSet<u32>) -> Result<LocalPro
         .stdin(std::process::Stdio::null())
         .output();
     let ran = tokio::time::timeout(TIMEOUT, ran).await;
-    let ran = ran.map_err(|_| errdefs::Error::Internal("ps timed out".to_owned()))?;
+    let ran = ran.map_err(|_| Error::Internal("ps timed out".to_owned()))?;
     let ran = ran.map_err(|error| {
-        errdefs::Error::Unimplemented(format!(
+        Error::Unimplemented(format!(
             "running ps with \"{args}\" on this board failed: {error}"
         ))
     })?;
     if !ran.status.success() {
         let said = String::from_utf8_lossy(&ran.stderr).trim().to_owned();
-        return Err(errdefs::Error::Invalid(format!("error running ps: {said}")));
+        return Err(Error::Invalid(format!("error running ps: {said}")));
     }
     parse_ps(&String::from_utf8_lossy(&ran.stdout), pids)
 }
 
-fn parse_ps(said: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, errdefs::Error> {
+fn parse_ps(said: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, Error> {
     let mut lines = said.lines();
     let titles: Vec<String> = lines
         .next()
@@ -128,7 +128,7 @@ fn parse_ps(said: &str, pids: &BTreeSet<u32>) -> Result<LocalProcesses, errdefs:
         .map(str::to_owned)
         .collect();
     let at = titles.iter().position(|title| title == "PID");
-    let at = at.ok_or_else(|| errdefs::Error::Invalid("couldn't find PID field in ps output".to_owned()))?;
+    let at = at.ok_or_else(|| Error::Invalid("couldn't find PID field in ps output".to_owned()))?;
     let last = titles.len().saturating_sub(1);
     let row = |line: &str| {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -187,7 +187,7 @@ mod tests {
         assert_eq!(shown.rows, [["12", "web", "sh -c a b"]]);
         assert!(matches!(
             parse_ps("USER\nroot\n", &BTreeSet::new()),
-            Err(errdefs::Error::Invalid(_))
+            Err(Error::Invalid(_))
         ));
     }
 }

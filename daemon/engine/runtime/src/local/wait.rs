@@ -2,8 +2,7 @@
 
 use super::Local;
 use crate::exit_status::ExitStatus;
-use containerd_client::services::v1::WaitRequest;
-use model::errdefs;
+use model::errdefs::Error;
 use model::{LocalContainer, LocalState, WaitCondition};
 use tokio::sync::broadcast::error::RecvError;
 
@@ -16,7 +15,7 @@ impl Local {
         &self,
         container: &LocalContainer,
         until: WaitCondition,
-    ) -> Result<i64, errdefs::Error> {
+    ) -> Result<i64, Error> {
         let lives = matches!(container.state, LocalState::Running | LocalState::Paused);
         let mut code = match lives {
             true => self.exit(container).await?,
@@ -53,20 +52,16 @@ impl Local {
         Ok(code)
     }
 
-    pub(super) async fn is_there(&self, id: &str) -> Result<bool, errdefs::Error> {
+    pub(super) async fn is_there(&self, id: &str) -> Result<bool, Error> {
         Ok(self.engine.client.record(id).await?.is_some())
     }
 
-    async fn exit(&self, container: &LocalContainer) -> Result<i64, errdefs::Error> {
-        let request = WaitRequest {
-            container_id: container.id.clone(),
-            exec_id: String::new(),
-        };
-        match self.engine.client.tasks().wait(request).await {
-            Ok(answer) => Ok(answer.into_inner().exit_status.into()),
+    async fn exit(&self, container: &LocalContainer) -> Result<i64, Error> {
+        match self.engine.client.wait(&container.id, "").await {
+            Ok(answer) => Ok(answer.exit_status.into()),
             Err(status) => match ExitStatus::find(container.folders.0.clone()).await? {
                 Some(ended) => Ok(ended.exit_code),
-                None => Err(errdefs::Error::Internal(status.message().to_owned())),
+                None => Err(Error::Internal(status.message().to_owned())),
             },
         }
     }

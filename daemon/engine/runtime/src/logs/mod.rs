@@ -1,5 +1,5 @@
 //! Containers' output: read from fifos, written to log files that are rotated, and sent to clients that follow it. This
-//! crate must not know containerd.
+//! module must not know containerd.
 //!
 //! ```text
 //!  fifo ── output (async, a task for each) ── writer (one thread, bounded) ── file
@@ -18,7 +18,7 @@ mod subscribers;
 mod writer;
 
 pub use limits::LogLimits;
-pub use output::fifo;
+pub use output::{fifo, make_fifo};
 pub use records::repair;
 
 use bytes::Bytes;

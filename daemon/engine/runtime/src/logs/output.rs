@@ -1,5 +1,6 @@
 //! One container's output while it runs: read from its fifos, cut into lines, sent to subscribers and to the writer.
 
+use crate::locks::lock;
 use crate::logs::limits::LogLimits;
 use crate::logs::records::MAX_LINE;
 use crate::logs::subscribers::OutputSubscribers;
@@ -8,7 +9,7 @@ use crate::logs::writer::{OpenLog, Permit, Writer, encode};
 use exec::Error;
 use model::log::Source;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::net::unix::pipe::{OpenOptions, Receiver};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -29,10 +30,6 @@ pub(crate) struct Output {
 struct FifoReader {
     stop: oneshot::Sender<()>,
     done: JoinHandle<()>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The fifo of one stream, in a container's run folder.
@@ -122,10 +119,7 @@ fn lines(pending: &mut Vec<u8>, mut data: &[u8], source: Source) -> Vec<u8> {
 
 /// Opens a fifo, which is made if it is not there.
 fn open_fifo(path: &Path) -> std::io::Result<Receiver> {
-    match nix::unistd::mkfifo(path, nix::sys::stat::Mode::from_bits_truncate(0o600)) {
-        Ok(()) | Err(nix::errno::Errno::EEXIST) => {}
-        Err(error) => return Err(error.into()),
-    }
+    make_fifo(path)?;
     // Open both ends, or reading would hit EOF whenever there is no writer.
     OpenOptions::new().read_write(true).open_receiver(path)
 }
@@ -174,4 +168,12 @@ fn rest(receiver: &Receiver, buffer: &mut [u8]) -> Vec<u8> {
         last.extend_from_slice(&buffer[..count]);
     }
     last
+}
+
+/// Creates a fifo, unless it exists.
+pub fn make_fifo(path: &Path) -> nix::Result<()> {
+    match nix::unistd::mkfifo(path, nix::sys::stat::Mode::from_bits_truncate(0o600)) {
+        Err(nix::errno::Errno::EEXIST) => Ok(()),
+        made => made,
+    }
 }

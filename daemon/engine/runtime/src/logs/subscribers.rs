@@ -1,9 +1,10 @@
 //! Subscribers to a container's live output: `docker attach`, and `docker run` without `-d`.
 
+use crate::locks::lock;
 use bytes::Bytes;
 use model::log::Source;
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
@@ -19,14 +20,10 @@ type Piece = (Source, Bytes);
 pub(crate) struct OutputSubscribers(Mutex<HashMap<String, Vec<Sender<Piece>>>>);
 
 impl OutputSubscribers {
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Vec<Sender<Piece>>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds a subscriber.
     pub fn subscribe(&self, id: &str) -> Receiver<Piece> {
         let (subscriber, pieces) = mpsc::channel(QUEUE);
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         // Those that disconnected before the container wrote anything.
         all.retain(|_, subscribers| {
             subscribers.retain(|subscriber| !subscriber.is_closed());
@@ -38,7 +35,7 @@ impl OutputSubscribers {
 
     /// Sends a piece to all subscribers of a container.
     pub async fn publish(&self, id: &str, source: Source, piece: &[u8]) {
-        let Some(subscribers) = self.lock().get(id).cloned() else {
+        let Some(subscribers) = lock(&self.0).get(id).cloned() else {
             return;
         };
         if piece.is_empty() {
@@ -50,7 +47,7 @@ impl OutputSubscribers {
                 .send_timeout((source, piece.clone()), STALL_TIMEOUT)
                 .await;
             if sent.is_err() {
-                let mut all = self.lock();
+                let mut all = lock(&self.0);
                 if let Some(subscribers) = all.get_mut(id) {
                     subscribers.retain(|other| !other.same_channel(&subscriber));
                 }
@@ -60,7 +57,7 @@ impl OutputSubscribers {
 
     /// Ends the output of a container for its subscribers.
     pub fn close(&self, id: &str) {
-        self.lock().remove(id);
+        lock(&self.0).remove(id);
     }
 }
 
@@ -83,7 +80,7 @@ mod tests {
         for _ in 0..QUEUE + 3 {
             all.publish("a", Source::Stdout, b"x").await;
         }
-        assert_eq!(all.lock()["a"].len(), 1);
+        assert_eq!(lock(&all.0)["a"].len(), 1);
         all.close("a");
         assert_eq!(read.await.unwrap(), QUEUE + 3);
         let mut left = 0;

@@ -8,10 +8,11 @@
 
 pub(crate) mod log_file;
 
+use crate::locks::lock;
 use log_file::LogFile;
 use model::Timestamp;
 use model::log::Source;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Pieces of logs that may wait for the card: 256 KiB, or some megabytes where all lines are empty.
@@ -65,10 +66,7 @@ impl Writer {
             while let Some(job) = waiting.blocking_recv() {
                 match job {
                     Job::Write(log, records) => {
-                        log.file
-                            .lock()
-                            .unwrap_or_else(PoisonError::into_inner)
-                            .write(&records);
+                        lock(&log.file).write(&records);
                         log.written.send_modify(|count| *count += 1);
                     }
                     Job::Flush(done) => drop(done.send(())),

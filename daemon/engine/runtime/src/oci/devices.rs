@@ -53,7 +53,7 @@ fn look(folder: &Path, depth: usize, found: &mut Vec<String>) {
         let linked = entry.file_type().is_ok_and(|kind| kind.is_symlink());
         if facts.is_dir() && depth > 1 && !linked {
             look(&path, depth - 1, found);
-        } else if facts.file_type().is_char_device() || facts.file_type().is_block_device() {
+        } else if is_device(&facts) {
             found.extend(path.to_str().map(str::to_owned));
         }
     }
@@ -102,8 +102,7 @@ fn add(device: &Device, depth: usize, nodes: &mut Vec<Node>) -> Result<(), Error
                 continue;
             };
             let linked = entry.file_type().is_ok_and(|kind| kind.is_symlink());
-            let is_device = facts.file_type().is_char_device() || facts.file_type().is_block_device();
-            if is_device || facts.is_dir() && depth > 1 && !linked {
+            if is_device(&facts) || facts.is_dir() && depth > 1 && !linked {
                 add(&inner, depth - 1, nodes)?;
             }
         }
@@ -132,13 +131,16 @@ fn add(device: &Device, depth: usize, nodes: &mut Vec<Node>) -> Result<(), Error
 /// Major and minor number of a device; none if it is none.
 pub(crate) fn numbers(path: &str) -> Option<(i64, i64)> {
     let facts = std::fs::metadata(path).ok()?;
-    let is_device = facts.file_type().is_char_device() || facts.file_type().is_block_device();
-    is_device.then(|| {
+    is_device(&facts).then(|| {
         (
             major(facts.rdev()).cast_signed(),
             minor(facts.rdev()).cast_signed(),
         )
     })
+}
+
+fn is_device(facts: &std::fs::Metadata) -> bool {
+    facts.file_type().is_char_device() || facts.file_type().is_block_device()
 }
 
 #[cfg(test)]

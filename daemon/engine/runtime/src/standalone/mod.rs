@@ -12,16 +12,16 @@ pub(crate) use process::Process;
 pub(crate) use restart_policy::{RestartState, will_restart};
 
 use crate::container::{Container, networks, result};
-use crate::container_files;
 use crate::engine::Engine;
 use crate::holds;
+use crate::locks::lock;
 use assigned_task::AssignedTask;
 use async_trait::async_trait;
 use exec::{Controller, Error, Observation};
 use fsutil::threads::run_blocking;
 use model::{LastMessage, RestartName, Task};
 use restart_policy::{AfterExit, after_exit, pause};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 /// The controller of a standalone container.
@@ -43,7 +43,7 @@ impl StandaloneController {
     }
 
     fn task(&self) -> MutexGuard<'_, AssignedTask> {
-        self.task.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.task)
     }
 
     /// The container as it is wanted now.
@@ -97,25 +97,6 @@ impl StandaloneController {
                 }
             }
         }
-    }
-}
-
-impl Process {
-    /// Starts it for a user; nothing happens if it runs.
-    ///
-    /// # Errors
-    /// [`Error`] if it can't be started. Then its restart policy does not apply.
-    pub async fn start_by_user(self) -> Result<(), Error> {
-        self.begin(RestartState::for_user).await
-    }
-
-    /// Starts it again, unless a user has stopped it meanwhile. If that fails, its restart policy applies. One that is held is tried again in any
-    /// case.
-    ///
-    /// # Errors
-    /// [`Error`] if it can't be started.
-    pub async fn start_again(self) -> Result<(), Error> {
-        self.begin(RestartState::again).await
     }
 }
 
@@ -253,14 +234,5 @@ impl Controller for StandaloneController {
 
     async fn observe(&self) -> Result<Observation, Error> {
         self.container().observe().await
-    }
-}
-
-impl Process {
-    async fn save_task(&self) -> Result<(), Error> {
-        let (folder, task) = (self.folder(), self.task.clone());
-        run_blocking(move || container_files::update_task(&folder, &task))
-            .await?
-            .map_err(process::disk)
     }
 }

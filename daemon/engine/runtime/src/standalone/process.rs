@@ -2,6 +2,7 @@
 
 use super::restart_policy::{RestartState, STEADY};
 use crate::container::Container;
+use crate::container_files;
 use crate::engine::Engine;
 use crate::errors::shell_exit_code;
 use crate::exit_status::ExitStatus;
@@ -25,7 +26,7 @@ pub(crate) struct Process {
     pub lock: Arc<ContainerLock>,
 }
 
-pub(super) fn disk(error: std::io::Error) -> Error {
+fn disk(error: std::io::Error) -> Error {
     Error::Temporary(format!("saving a container's state: {error}"))
 }
 
@@ -48,6 +49,30 @@ impl Process {
 
     pub(super) fn folder(&self) -> PathBuf {
         self.engine.folder(&container_id(&self.task.id))
+    }
+
+    /// Starts it for a user; nothing happens if it runs.
+    ///
+    /// # Errors
+    /// [`Error`] if it can't be started. Then its restart policy does not apply.
+    pub async fn start_by_user(self) -> Result<(), Error> {
+        self.begin(RestartState::for_user).await
+    }
+
+    /// Starts it again, unless a user has stopped it meanwhile. If that fails, its restart policy applies. One that is held is tried again in any
+    /// case.
+    ///
+    /// # Errors
+    /// [`Error`] if it can't be started.
+    pub async fn start_again(self) -> Result<(), Error> {
+        self.begin(RestartState::again).await
+    }
+
+    pub(super) async fn save_task(&self) -> Result<(), Error> {
+        let (folder, task) = (self.folder(), self.task.clone());
+        run_blocking(move || container_files::update_task(&folder, &task))
+            .await?
+            .map_err(disk)
     }
 
     pub(super) async fn state(&self) -> Result<RestartState, Error> {
@@ -95,7 +120,7 @@ impl Process {
     }
 
     /// Starts the process with the state that `change` derives from the last one; a no-op if it is running, or `change` returns `None`.
-    pub(super) async fn begin(self, change: fn(RestartState) -> Option<RestartState>) -> Result<(), Error> {
+    async fn begin(self, change: fn(RestartState) -> Option<RestartState>) -> Result<(), Error> {
         // The client may disconnect in the middle.
         let begun = tokio::spawn(async move {
             let lock = self.lock.lock().await;

@@ -20,10 +20,10 @@ use fsutil::rootfs::{InnerMount, RootFs, Source};
 use fsutil::subpath::Subpath;
 use fsutil::threads::{Permit, ThreadPool, run_blocking};
 use images::ByteStream;
-use model::errdefs;
+use model::errdefs::Error;
 use model::{LocalChange, LocalContainer, LocalPath, LocalUnpack, Timestamp};
 use pack::pack;
-use std::io::{Error, ErrorKind, Result, Write};
+use std::io::{self, ErrorKind, Write};
 use std::ops::Deref;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -56,22 +56,18 @@ impl Deref for Opened {
 }
 
 /// Opens a root, in a thread of its own.
-type Open = dyn FnOnce() -> Result<Opened> + Send;
+type Open = dyn FnOnce() -> io::Result<Opened> + Send;
 
 /// All of this runs on dedicated threads, which a client or a mount's server may stall.
 impl Local {
     /// A thread for an archive.
-    pub(super) async fn transfer_thread(&self) -> std::result::Result<Permit, errdefs::Error> {
+    pub(super) async fn transfer_thread(&self) -> Result<Permit, Error> {
         let permit = self.engine.transfers.acquire(TIMEOUT).await;
-        permit.map_err(|error| errdefs::Error::Unavailable(error.to_string()))
+        permit.map_err(|error| Error::Unavailable(error.to_string()))
     }
 
     /// Prepares opening a container's root, with its volumes and folders of the board, whether it runs or not.
-    async fn root(
-        &self,
-        container: &LocalContainer,
-        writable: bool,
-    ) -> std::result::Result<Box<Open>, errdefs::Error> {
+    async fn root(&self, container: &LocalContainer, writable: bool) -> Result<Box<Open>, Error> {
         // Two writers must not change one layer: a start waits until the copy is complete.
         let lock = match container.task.is_standalone() && writable {
             true => Some(self.engine.locks.get(&container.id).lock().await),
@@ -105,10 +101,7 @@ impl Local {
     }
 
     /// The user and group of a container's process; none if neither it nor its image names one.
-    async fn user(
-        &self,
-        container: &LocalContainer,
-    ) -> std::result::Result<Option<(u32, u32)>, errdefs::Error> {
+    async fn user(&self, container: &LocalContainer) -> Result<Option<(u32, u32)>, Error> {
         let spec = container.task.spec.container_spec.as_ref();
         let named = spec
             .and_then(|spec| spec.user.clone())
@@ -133,8 +126,8 @@ impl Local {
     fn packed(
         &self,
         permit: Permit,
-        work: impl FnOnce(&mut dyn Write) -> Result<()> + Send + 'static,
-    ) -> std::result::Result<ByteStream, errdefs::Error> {
+        work: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
+    ) -> Result<ByteStream, Error> {
         let (out, pieces) = mpsc::channel(4);
         let mut writer = Pieces {
             out,
@@ -159,11 +152,7 @@ impl Local {
 
 #[async_trait]
 impl ContainerFiles for Local {
-    async fn stat_path(
-        &self,
-        container: &LocalContainer,
-        path: &str,
-    ) -> std::result::Result<LocalPath, errdefs::Error> {
+    async fn stat_path(&self, container: &LocalContainer, path: &str) -> Result<LocalPath, Error> {
         let (root, wanted) = (self.root(container, false).await?, path.to_owned());
         let found = self.transfer_thread().await?.run(move || {
             let root = root()?;
@@ -172,11 +161,7 @@ impl ContainerFiles for Local {
         found.await?.map_err(missing(container, path))
     }
 
-    async fn read(
-        &self,
-        container: &LocalContainer,
-        path: &str,
-    ) -> std::result::Result<(LocalPath, ByteStream), errdefs::Error> {
+    async fn read(&self, container: &LocalContainer, path: &str) -> Result<(LocalPath, ByteStream), Error> {
         let (root, wanted) = (self.root(container, false).await?, path.to_owned());
         let (reply, found) = oneshot::channel();
         let archive = self.packed(self.transfer_thread().await?, move |out| {
@@ -194,13 +179,13 @@ impl ContainerFiles for Local {
         })?;
         let found = found
             .await
-            .map_err(|_| errdefs::Error::Internal("reading the container's files failed".to_owned()))?;
+            .map_err(|_| Error::Internal("reading the container's files failed".to_owned()))?;
         let found = found.map_err(missing(container, path))?;
         self.publish_event(container, "archive-path", &[]);
         Ok((found, archive))
     }
 
-    async fn export(&self, container: &LocalContainer) -> std::result::Result<ByteStream, errdefs::Error> {
+    async fn export(&self, container: &LocalContainer) -> Result<ByteStream, Error> {
         let rootfs = RootFs {
             layers: self.layers(&container.id).await?,
             ..RootFs::default()
@@ -218,7 +203,7 @@ impl ContainerFiles for Local {
         path: &str,
         how: LocalUnpack,
         archive: ByteStream,
-    ) -> std::result::Result<(), errdefs::Error> {
+    ) -> Result<(), Error> {
         let owner = match how.to_user {
             true => self.user(container).await?,
             false => None,
@@ -245,10 +230,7 @@ impl ContainerFiles for Local {
         Ok(())
     }
 
-    async fn changes(
-        &self,
-        container: &LocalContainer,
-    ) -> std::result::Result<Vec<LocalChange>, errdefs::Error> {
+    async fn changes(&self, container: &LocalContainer) -> Result<Vec<LocalChange>, Error> {
         let layers = self.layers(&container.id).await?;
         let compared = self.transfer_thread().await?.run(move || changes::of(layers));
         Ok(compared.await??)
@@ -287,18 +269,18 @@ fn inside(container: &LocalContainer, volumes: &Path) -> Vec<InnerMount> {
     all
 }
 
-fn missing<'a>(container: &'a LocalContainer, path: &'a str) -> impl Fn(Error) -> errdefs::Error + 'a {
+fn missing<'a>(container: &'a LocalContainer, path: &'a str) -> impl Fn(io::Error) -> Error + 'a {
     move |error| match error.kind() {
-        ErrorKind::NotFound | ErrorKind::NotADirectory => errdefs::Error::NotFound(format!(
+        ErrorKind::NotFound | ErrorKind::NotADirectory => Error::NotFound(format!(
             "Could not find the file {path} in container {}",
             container.task.name()
         )),
-        ErrorKind::InvalidInput | ErrorKind::InvalidData => errdefs::Error::Invalid(error.to_string()),
+        ErrorKind::InvalidInput | ErrorKind::InvalidData => Error::Invalid(error.to_string()),
         _ => error.into(),
     }
 }
 
-fn look(root: &Root, path: &str) -> Result<LocalPath> {
+fn look(root: &Root, path: &str) -> io::Result<LocalPath> {
     if path.is_empty() || path.contains('\0') {
         return Err(invalid("a valid path is required".to_owned()));
     }
@@ -323,14 +305,14 @@ fn look(root: &Root, path: &str) -> Result<LocalPath> {
 
 /// Sends what is written to it to a client.
 struct Pieces {
-    out: mpsc::Sender<std::result::Result<Bytes, String>>,
+    out: mpsc::Sender<Result<Bytes, String>>,
     pending: Vec<u8>,
     threads: ThreadPool,
     runtime: Handle,
 }
 
 impl Write for Pieces {
-    fn write(&mut self, bytes: &[u8]) -> Result<usize> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.pending.extend_from_slice(bytes);
         if self.pending.len() >= CHUNK_SIZE {
             self.flush()?;
@@ -338,10 +320,10 @@ impl Write for Pieces {
         Ok(bytes.len())
     }
 
-    fn flush(&mut self) -> Result<()> {
+    fn flush(&mut self) -> io::Result<()> {
         let piece = std::mem::replace(&mut self.pending, Vec::with_capacity(CHUNK_SIZE));
         let sent = self.threads.with_stall_limit(self.out.send(Ok(piece.into())));
         let sent = self.runtime.block_on(sent)?;
-        sent.map_err(|_| Error::from(ErrorKind::BrokenPipe))
+        sent.map_err(|_| ErrorKind::BrokenPipe.into())
     }
 }

@@ -162,20 +162,19 @@ impl LogFile {
 
     /// Rotates the files, and removes the oldest.
     fn rotate(&mut self) -> io::Result<()> {
-        let there = |done: io::Result<()>| match done {
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        };
         self.disk = None;
         if self.limits.files == 1 {
-            there(std::fs::remove_file(&self.path))?;
+            atomicfile::remove(&self.path)?;
         }
         for number in (1..self.limits.files).rev() {
             let from = match number {
                 1 => self.path.clone(),
                 _ => numbered(&self.path, number - 1),
             };
-            there(std::fs::rename(from, numbered(&self.path, number)))?;
+            match std::fs::rename(from, numbered(&self.path, number)) {
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                renamed => renamed?,
+            }
         }
         self.size = Some(0);
         Ok(())

@@ -1,0 +1,36 @@
+//! Calls on a process of a container. An empty `exec` means the container's main process.
+
+use crate::Client;
+use containerd_client::services::v1::{KillRequest, StartRequest, WaitRequest, WaitResponse};
+use tonic::Status;
+
+impl Client {
+    /// Starts a created process, and returns its pid.
+    pub async fn start(&self, container: &str, exec: &str) -> Result<u32, Status> {
+        let request = StartRequest {
+            container_id: container.to_owned(),
+            exec_id: exec.to_owned(),
+        };
+        Ok(self.tasks().start(request).await?.into_inner().pid)
+    }
+
+    /// Waits until a process has exited.
+    pub async fn wait(&self, container: &str, exec: &str) -> Result<WaitResponse, Status> {
+        let request = WaitRequest {
+            container_id: container.to_owned(),
+            exec_id: exec.to_owned(),
+        };
+        Ok(self.tasks().wait(request).await?.into_inner())
+    }
+
+    /// Sends a signal to a process, or to `all` processes of the container.
+    pub async fn kill(&self, container: &str, exec: &str, signal: u32, all: bool) -> Result<(), Status> {
+        let request = KillRequest {
+            container_id: container.to_owned(),
+            exec_id: exec.to_owned(),
+            signal,
+            all,
+        };
+        self.tasks().kill(request).await.map(drop)
+    }
+}
