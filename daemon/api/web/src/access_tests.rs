@@ -149,7 +149,7 @@ async fn a_lesser_password_gives_no_more_guesses() {
         let answer = access.sign_in(password.to_owned(), FROM).await;
         assert_eq!(answer.is_ok(), lets_in, "{answer:?}");
     }
-    assert!(locked(&access.guesses).wait(FROM, before).is_some());
+    assert!(crate::lock(&access.guesses).wait(FROM, before).is_some());
 }
 
 #[tokio::test(start_paused = true)]

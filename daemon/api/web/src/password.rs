@@ -55,7 +55,7 @@ fn letters(bytes: &[u8]) -> String {
     groups.join("-")
 }
 
-fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
+pub(crate) fn random_bytes<const COUNT: usize>() -> Result<[u8; COUNT], String> {
     let mut bytes = [0; COUNT];
     let filled = SystemRandom::new().fill(&mut bytes);
     filled.map_err(|_| "the system cannot provide random numbers".to_owned())?;

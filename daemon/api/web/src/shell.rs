@@ -3,17 +3,17 @@
 //!
 //! A shell ends when its session ends, when its reader disconnects, or after an idle timeout.
 
+use crate::lock;
 use axum::http::Method;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
-use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde_json::json;
 use server::{Engine, Error};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _};
 use tokio::sync::{Notify, mpsc};
@@ -71,16 +71,12 @@ pub(crate) struct Shell {
 }
 
 impl Shells {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Input>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Starts a shell in a container. `path`: the container's in the Engine API, below `board`.
     ///
     /// # Errors
     /// The error of the API or of the container runtime.
     pub async fn open(&self, engine: Engine, board: String, path: &str, size: Size) -> Result<Shell, Error> {
-        if self.all().len() >= MAX_SHELLS {
+        if lock(&self.0).len() >= MAX_SHELLS {
             return Err(Error::Unavailable(format!(
                 "{MAX_SHELLS} shells are already open on this board: close one first."
             )));
@@ -118,7 +114,7 @@ impl Shells {
             keys,
             typed: typed.clone(),
         };
-        self.all().insert(name.clone(), input);
+        lock(&self.0).insert(name.clone(), input);
         Ok(Shell {
             name,
             output,
@@ -136,7 +132,7 @@ impl Shells {
     /// # Errors
     /// If the shell has ended.
     pub async fn input(&self, name: &str, keys: Bytes) -> Result<(), Error> {
-        let input = self.all().get(name).cloned();
+        let input = lock(&self.0).get(name).cloned();
         let ended = || Error::NotFound("The shell has ended.".to_owned());
         let input = input.ok_or_else(ended)?;
         input.typed.notify_one();
@@ -160,7 +156,7 @@ impl Shell {
 
 impl Drop for Shell {
     fn drop(&mut self) {
-        self.shells.all().remove(&self.name);
+        lock(&self.shells.0).remove(&self.name);
         // The Engine API leaves an exec running when its client disconnects. Send SIGHUP, as a closed terminal does.
         let (engine, board) = (self.engine.clone(), std::mem::take(&mut self.board));
         let container = std::mem::take(&mut self.container);
@@ -187,9 +183,7 @@ async fn idle(typed: Arc<Notify>) {
 
 /// An unguessable name.
 fn random_name() -> Result<String, Error> {
-    let mut bytes = [0; 16];
-    let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map_err(|_| Error::Internal("the system cannot provide random numbers".to_owned()))?;
+    let bytes = crate::password::random_bytes::<16>().map_err(Error::Internal)?;
     Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
 }
 
@@ -232,6 +226,6 @@ mod tests {
         let (pieces, ()) = tokio::join!(shell.output().count(), types);
         assert_eq!(pieces, 0);
         assert!(since.elapsed() >= IDLE_TIMEOUT * 3 / 2);
-        assert!(shells.all().is_empty());
+        assert!(lock(&shells.0).is_empty());
     }
 }

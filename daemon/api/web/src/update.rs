@@ -1,6 +1,7 @@
 //! System updates of all boards. The board that serves the page runs the update, with the code of `bramble update`. That board reboots
 //! during the update, and resumes from the file `rollout.json`.
 
+use crate::lock;
 use atomicfile::{read_json, write_json};
 use axum::body::Body;
 use cli::update::{BoardProgress, Follower, Plan, Rollout, Source};
@@ -8,9 +9,8 @@ use client::ApiClient;
 use futures::StreamExt as _;
 use model::AccessRole;
 use server::Error;
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -85,13 +85,9 @@ impl Updates {
         self.folder.join("bundle.raucb")
     }
 
-    fn locked(&self) -> MutexGuard<'_, Option<Progress>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The running update, or the last one since the daemon started.
     pub fn progress(&self) -> Option<Progress> {
-        self.locked().clone()
+        lock(&self.last).clone()
     }
 
     /// Receives a bundle of `size` bytes.
@@ -202,7 +198,7 @@ impl Updates {
         if role < AccessRole::Admin {
             return Err(Error::Forbidden("An update needs the role admin.".to_owned()));
         }
-        let is_under_way = self.locked().as_ref().is_some_and(|last| last.ended.is_none());
+        let is_under_way = lock(&self.last).as_ref().is_some_and(|last| last.ended.is_none());
         if is_under_way {
             return Err(Error::Conflict("An update is under way.".to_owned()));
         }
@@ -229,7 +225,7 @@ impl Updates {
 
     /// Runs an update on its own thread, because it takes long and reads files.
     fn begin(&self, rollout: Rollout, turn: OwnedSemaphorePermit) {
-        *self.locked() = Some(Progress {
+        *lock(&self.last) = Some(Progress {
             version: rollout.version().to_owned(),
             ..Progress::default()
         });
@@ -252,32 +248,29 @@ impl Updates {
     }
 
     fn end(&self, ended: Result<(), String>) {
-        if let Some(last) = &mut *self.locked() {
+        if let Some(last) = &mut *lock(&self.last) {
             last.ended = Some(ended);
         }
     }
 
     /// Removes the update's files. Blocks on the disk.
     fn forget(&self) {
-        match std::fs::remove_dir_all(&self.folder) {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                tracing::warn!(%error, "removing the files of an update failed");
-            }
-            _ => {}
+        if let Err(error) = atomicfile::remove_folder(&self.folder) {
+            tracing::warn!(%error, "removing the files of an update failed");
         }
     }
 }
 
 impl Follower for Updates {
     fn boards(&mut self, boards: &[BoardProgress]) {
-        if let Some(last) = &mut *self.locked() {
+        if let Some(last) = &mut *lock(&self.last) {
             boards.clone_into(&mut last.boards);
             last.note.clear();
         }
     }
 
     fn note(&mut self, text: &str) {
-        if let Some(last) = &mut *self.locked() {
+        if let Some(last) = &mut *lock(&self.last) {
             text.clone_into(&mut last.note);
         }
     }
@@ -293,8 +286,7 @@ impl Follower for Updates {
 
 /// Waits for a client of the Engine API, on a thread that may block.
 fn block_on<T, E: std::fmt::Display>(work: impl Future<Output = Result<T, E>>) -> Result<T, String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| error.to_string())?;
+    let runtime = client::runtime().map_err(|error| error.to_string())?;
     runtime.block_on(work).map_err(|error| format!("{error:#}"))
 }
 
@@ -358,7 +350,7 @@ mod tests {
         drop(sender);
         assert_eq!(first.await.unwrap(), Ok(()));
         // Another upload must not remove the files of a running update.
-        *updates.locked() = Some(Progress::default());
+        *lock(&updates.last) = Some(Progress::default());
         assert!(is_refused(
             updates.receive(AccessRole::Admin, 1, Body::from("x")).await
         ));

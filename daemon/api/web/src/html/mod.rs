@@ -3,7 +3,6 @@
 mod boards;
 mod conditions;
 mod graph;
-mod head;
 mod operations;
 mod panel;
 mod password;
@@ -120,6 +119,19 @@ fn note_class(level: Level) -> &'static str {
         Level::Quiet | Level::Well => "note calm",
         Level::Warm => "note",
         Level::Bad => "note bad",
+    }
+}
+
+/// The head of a panel: its title, a state, and the button that closes it.
+fn head(name: &str, level: Level, state: &str) -> Markup {
+    html! {
+        div.title {
+            div {
+                h2 #panel-name { (name) }
+                @if !state.is_empty() { p class={ "state " (level.class()) } { (state) } }
+            }
+            button.plain type="button" data-act="close" { "Close" }
+        }
     }
 }
 

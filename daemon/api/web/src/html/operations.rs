@@ -1,7 +1,6 @@
 //! Operations: their list, and one operation in detail.
 
-use super::head::head;
-use super::{notes, with_commands};
+use super::{head, notes, with_commands};
 use crate::boards::Level;
 use crate::operations::{can_be_cancelled, current, sorted, state};
 use crate::rows::{ago, lasting};

@@ -1,7 +1,6 @@
 //! The panel: one object in detail, with its actions.
 
-use super::head::head;
-use super::{conditions, graph, notes, operations, password, place_and_time, stack};
+use super::{conditions, graph, head, notes, operations, password, place_and_time, stack};
 use crate::boards::{Board, Level};
 use crate::cluster::ClusterState;
 use crate::conditions::about;

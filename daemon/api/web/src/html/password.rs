@@ -1,6 +1,6 @@
 //! Changing the passwords of the page, for administrators.
 
-use super::head::head;
+use super::head;
 use crate::boards::Level;
 use crate::password::MIN_LENGTH;
 use maud::{Markup, html};

@@ -1,6 +1,6 @@
 //! Forms for starting a ready service, a stack file or an image.
 
-use super::head::head;
+use super::head;
 use crate::boards::Level;
 use crate::cluster::ClusterState;
 use crate::order;

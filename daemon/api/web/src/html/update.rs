@@ -1,6 +1,6 @@
 //! Updating the boards' systems.
 
-use super::head::head;
+use super::head;
 use crate::boards::Level;
 use crate::update::Progress;
 use cli::update::Plan;

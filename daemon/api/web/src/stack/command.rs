@@ -8,7 +8,6 @@ use axum::Router;
 use server::Error;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::io::ErrorKind;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _, chown};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
@@ -44,15 +43,6 @@ pub(super) struct Stack<'a> {
     pub answers: &'a BTreeMap<String, String>,
 }
 
-/// Stops the socket's server when dropped.
-struct Server(CancellationToken);
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.0.cancel();
-    }
-}
-
 /// Runs the command in its own folder, and returns its warnings. `engine_api` must already carry the user's role.
 ///
 /// # Errors
@@ -67,8 +57,9 @@ pub(super) async fn deploy(
         move |error: std::io::Error| Error::Internal(format!("{what}: {error}"))
     };
     let socket = make_socket(folder).map_err(failed("creating a socket for the docker command"))?;
-    let stop = Server(CancellationToken::new());
-    tokio::spawn(server::http::serve(socket, engine_api, stop.0.clone()));
+    let stop = CancellationToken::new();
+    tokio::spawn(server::http::serve(socket, engine_api, stop.clone()));
+    let _serving = stop.drop_guard();
     let child = Command::new("unshare")
         .args(["--mount", "--", "sh", "-c", CONFINED, "confined"])
         .args([folder.as_os_str(), OsStr::new(&USER.to_string())])
@@ -121,10 +112,7 @@ fn refusal(code: Option<i32>, mut said: Vec<String>) -> Error {
 
 /// A socket that only the command's user can open.
 fn make_socket(folder: &Path) -> std::io::Result<UnixListener> {
-    match std::fs::remove_dir_all(folder) {
-        Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-        _ => {}
-    }
+    atomicfile::remove_folder(folder)?;
     std::fs::DirBuilder::new().mode(0o700).create(folder)?;
     let path = folder.join("docker.sock");
     let socket = UnixListener::bind(&path)?;

@@ -2,6 +2,7 @@
 
 use super::folders;
 use super::plan::{Step, refusal};
+use crate::lock;
 use crate::refusal::readable;
 use axum::Json;
 use axum::body::Body;
@@ -17,7 +18,7 @@ use server::http::body::incoming;
 use server::http::read_list;
 use server::{Engine, Error};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 /// Largest request, in bytes: a config has at most 1 MB.
 const MAX_REQUEST: usize = 4 << 20;
@@ -61,24 +62,18 @@ impl DryRun {
 
     /// The requests.
     pub fn steps(&self) -> Vec<Step> {
-        let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let asked = lock(&self.asked);
         asked.iter().map(|(step, _)| step.clone()).collect()
     }
 
     /// Errors about images, in the words of `docker pull`. The docker command is silent about them if their service is new.
     pub fn missing_images(&self) -> Vec<String> {
-        let missing = self.missing_images.lock();
-        missing.unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.missing_images).clone()
     }
 
     /// The refusal of all relative folders that were asked for, if there are any.
     pub fn refused_folders(&self) -> Option<String> {
-        folders::refusal(
-            &self
-                .relative_folders
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner),
-        )
+        folders::refusal(&lock(&self.relative_folders))
     }
 
     /// Answers whoever looks, and notes what others want. Answers have the shape of the Engine API's.
@@ -104,10 +99,7 @@ impl DryRun {
         let body = read(request.into_body()).await?;
         if kind == "services" {
             let spec = ServiceSpec::deserialize(&body).map_err(|error| Error::Invalid(error.to_string()))?;
-            self.relative_folders
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .extend(folders::relative(&spec));
+            lock(&self.relative_folders).extend(folders::relative(&spec));
             let services: Vec<Service> = self.engine.list("/services").await?;
             if let Some(refused) = refusal(&spec, &services) {
                 return Err(Error::Invalid(refused));
@@ -121,9 +113,7 @@ impl DryRun {
                 name: step.name.clone(),
             },
         };
-        let mut asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
-        asked.push((step, object));
-        drop(asked);
+        lock(&self.asked).push((step, object));
         let status = if changes {
             StatusCode::OK
         } else {
@@ -138,7 +128,7 @@ impl DryRun {
             return Ok(answer);
         }
         let said = read(answer.into_body()).await?;
-        let mut missing = self.missing_images.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut missing = lock(&self.missing_images);
         let warning = said["BrambleFallback"]["Warning"].as_str();
         let text = said["message"]
             .as_str()
@@ -156,7 +146,7 @@ impl DryRun {
             return Ok(answer);
         }
         let mut list: Vec<Listed> = read_list(incoming(answer.into_body()), usize::MAX).await?;
-        let asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let asked = lock(&self.asked);
         let new = asked
             .iter()
             .filter(|(step, _)| !step.changes && kind.trim_end_matches('s') == step.kind);
