@@ -9,11 +9,10 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use server::Error;
 use std::convert::Infallible;
 use std::io;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_util::io::InspectReader;
+use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::transport::{Channel, Endpoint};
@@ -68,7 +67,10 @@ impl Connection {
     pub async fn open(io: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Result<Self, Error> {
         let ended = CancellationToken::new();
         let guard = ended.clone().drop_guard();
-        let mut io = Some(TokioIo::new(Watched { io, _guard: guard }));
+        // The closure owns the guard, so `ended` is cancelled when the transport drops the connection.
+        let mut io = Some(TokioIo::new(InspectReader::new(io, move |_: &[u8]| {
+            let _ = &guard;
+        })));
         let connector = tower::service_fn(move |_: Uri| {
             let io = io.take();
             async move { io.ok_or_else(|| io::Error::other("the connection is closed")) }
@@ -108,31 +110,25 @@ impl Connection {
         path: &'static str,
         request: tonic::Request<Bytes>,
     ) -> Result<tonic::Response<Bytes>, Status> {
-        let client = tonic::client::Grpc::new(self.channel.clone());
-        let mut client = client
-            .max_decoding_message_size(MAX_MESSAGE)
-            .max_encoding_message_size(MAX_MESSAGE);
-        let ready = client.ready().await;
-        ready.map_err(|error| Status::unavailable(innermost(&error)))?;
+        let mut client = self.ready().await?.max_encoding_message_size(MAX_MESSAGE);
         client.unary(request, PathAndQuery::from_static(path), Raw).await
     }
-}
 
-impl Connection {
+    async fn ready(&self) -> Result<tonic::client::Grpc<Channel>, Status> {
+        let mut client = tonic::client::Grpc::new(self.channel.clone());
+        let ready = client.ready().await;
+        ready.map_err(|error| Status::unavailable(innermost(&error)))?;
+        Ok(client.max_decoding_message_size(MAX_MESSAGE))
+    }
+
     /// Makes a call that is answered by several messages, which stay as they are.
     ///
     /// # Errors
     /// Those of the other end.
     pub async fn follow(&self, path: &'static str, request: Bytes) -> Result<Streaming<Bytes>, Status> {
-        let client = tonic::client::Grpc::new(self.channel.clone());
-        let mut client = client.max_decoding_message_size(MAX_MESSAGE);
-        let ready = client.ready().await;
-        ready.map_err(|error| Status::unavailable(innermost(&error)))?;
-        let request = tonic::Request::new(request);
-        let answers = client
-            .server_streaming(request, PathAndQuery::from_static(path), Raw)
-            .await;
-        answers.map(tonic::Response::into_inner)
+        let (request, path) = (tonic::Request::new(request), PathAndQuery::from_static(path));
+        let answers = self.ready().await?.server_streaming(request, path, Raw).await?;
+        Ok(answers.into_inner())
     }
 }
 
@@ -192,39 +188,5 @@ impl Decoder for Raw {
 
     fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
         Ok(Some(message.copy_to_bytes(message.remaining())))
-    }
-}
-
-/// A connection that says when it is dropped, which is when it has ended.
-struct Watched<T> {
-    io: T,
-    _guard: DropGuard,
-}
-
-impl<T: AsyncRead + Unpin> AsyncRead for Watched<T> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_read(context, buffer)
-    }
-}
-
-impl<T: AsyncWrite + Unpin> AsyncWrite for Watched<T> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        data: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write(context, data)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(context)
     }
 }

@@ -1,6 +1,7 @@
 //! Messages of which only some fields are known here. All others stay as they came, so that BuildKit and its clients may be newer. Pure.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use prost::encoding::{decode_varint, encode_varint};
 use tonic::Status;
 
 /// Most fields of a message. Each takes some 70 bytes here, and may be only two bytes long.
@@ -56,32 +57,13 @@ pub fn fields(message: &Bytes) -> Result<Vec<Field>, Status> {
 
 /// Adds a field with a text, bytes or a message.
 pub fn put(message: &mut BytesMut, number: u64, content: &[u8]) {
-    put_varint(message, number << 3 | 2);
-    put_varint(message, content.len() as u64);
+    encode_varint(number << 3 | 2, message);
+    encode_varint(content.len() as u64, message);
     message.put_slice(content);
 }
 
-fn put_varint(message: &mut BytesMut, mut value: u64) {
-    while value >= 0x80 {
-        message.put_u8((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    message.put_u8(value as u8);
-}
-
 fn varint(left: &mut Bytes) -> Result<u64, Status> {
-    let mut value = 0;
-    for shift in (0..64).step_by(7) {
-        if !left.has_remaining() {
-            break;
-        }
-        let byte = left.get_u8();
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok(value);
-        }
-    }
-    Err(broken())
+    decode_varint(left).map_err(|_| broken())
 }
 
 fn take(left: &mut Bytes, length: u64) -> Result<Bytes, Status> {
