@@ -9,37 +9,35 @@ mod moved_volumes;
 
 use crate::Backend;
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use node::daemon_tasks::Tasks;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 /// Starts all of it among the daemon's `tasks`, until `shutdown`.
 pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationToken) {
-    let events = cluster_events::follow(backend.clone());
-    tasks.spawn_optional(
-        "events of the cluster",
-        shutdown.clone().run_until_cancelled_owned(events).map(drop),
+    let mut spawn = |name, work: BoxFuture<'static, ()>| {
+        tasks.spawn_optional(name, shutdown.clone().run_until_cancelled_owned(work).map(drop));
+    };
+    let this = || backend.clone();
+    spawn("events of the cluster", cluster_events::follow(this()).boxed());
+    spawn("conditions", this().check_files_regularly().boxed());
+    spawn(
+        "images of replicated volumes",
+        images_of_copies::follow(this()).boxed(),
     );
-    let checks = backend.clone().check_files_regularly();
-    tasks.spawn_optional(
-        "conditions",
-        shutdown.clone().run_until_cancelled_owned(checks).map(drop),
+    spawn(
+        "volumes that wait for managers",
+        held_volumes::release(this()).boxed(),
     );
-    let cleanup = image_cleanup::follow(backend.clone(), backend.image_cleanup, shutdown.clone());
+    spawn("operations", crate::operations::runner::follow(this()).boxed());
+    spawn(
+        "volumes of removed tasks",
+        leftover_volumes::follow(this()).boxed(),
+    );
+    spawn("image names", crate::image_names::follow(this()).boxed());
+    // These two finish a removal that is under way before they stop.
+    let cleanup = image_cleanup::follow(this(), backend.image_cleanup, shutdown.clone());
     tasks.spawn_optional("unused images", cleanup);
-    let of_copies = images_of_copies::follow(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("images of replicated volumes", of_copies);
-    let released = held_volumes::release(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("volumes that wait for managers", released);
-    let steps = crate::operations::runner::follow(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("operations", steps);
-    let moved = moved_volumes::follow(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("moved volumes", moved);
-    let leftovers = leftover_volumes::follow(backend.clone(), shutdown.clone());
-    tasks.spawn_optional("volumes of removed tasks", leftovers);
-    let names = crate::image_names::follow(backend.clone());
-    tasks.spawn_optional(
-        "image names",
-        shutdown.clone().run_until_cancelled_owned(names).map(drop),
-    );
+    tasks.spawn_optional("moved volumes", moved_volumes::follow(this(), shutdown.clone()));
 }

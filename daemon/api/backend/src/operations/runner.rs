@@ -14,7 +14,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 /// The retry interval of a step.
@@ -22,8 +21,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// A step fails when its attempts have been interrupted for so long. A board that is down ends its step sooner, by the plan.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// Runs steps whenever this board leads, until `shutdown`.
-pub(crate) async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
+/// Runs steps whenever this board leads.
+pub(crate) async fn follow(backend: Arc<Backend>) {
     let mut managers = backend.node.manager.clone();
     loop {
         let manager = managers.borrow_and_update().clone();
@@ -34,7 +33,6 @@ pub(crate) async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
             std::future::pending().await
         };
         tokio::select! {
-            () = shutdown.cancelled() => return,
             changed = managers.changed() => if changed.is_err() { return },
             () = running => {}
         }

@@ -3,20 +3,16 @@
 use crate::Backend;
 use node::{LocalNodeState, Node};
 use std::sync::Arc;
-use tokio_util::sync::CancellationToken;
 
 /// Ends the waits for volumes of which only managers know whether they are replicated, once those have said it.
-pub async fn release(backend: Arc<Backend>, shutdown: CancellationToken) {
+pub async fn release(backend: Arc<Backend>) {
     let volumes = backend.runtime.volumes();
     for reason in volumes.undecided() {
         tracing::warn!("{reason}");
     }
-    let released = async {
-        wait_for_managers(&backend.node).await;
-        let ask = || backend.names_of_replicated_volumes();
-        volumes.release_held(ask).await;
-    };
-    shutdown.run_until_cancelled(released).await;
+    wait_for_managers(&backend.node).await;
+    let ask = || backend.names_of_replicated_volumes();
+    volumes.release_held(ask).await;
 }
 
 /// Waits until a manager has said which copies of replicated volumes this board has: that comes before the node's role. Outside of a cluster nobody

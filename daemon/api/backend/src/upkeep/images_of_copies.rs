@@ -7,7 +7,6 @@ use images::PullAttempts;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 /// The polling interval for the images' names.
 const CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -16,17 +15,12 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The polling interval for free space during a pull.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Pulls them, one after the other, until `shutdown`.
-pub async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
+/// Pulls them, one after the other.
+pub async fn follow(backend: Arc<Backend>) {
     let mut attempts = PullAttempts::default();
     loop {
-        let looked = async {
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            look(&backend, &mut attempts).await;
-        };
-        if shutdown.run_until_cancelled(looked).await.is_none() {
-            return;
-        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        look(&backend, &mut attempts).await;
     }
 }
 

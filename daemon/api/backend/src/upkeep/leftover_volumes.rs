@@ -7,28 +7,24 @@ use spec::ServiceReferences;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio_util::sync::CancellationToken;
 use volumes::Volumes;
 use volumes::leftovers::{Leftover, surplus};
 
 /// Between two checks of the free space, while there are leftovers.
 const CHECK_INTERVAL: Duration = Duration::from_secs(15);
 
-/// Removes them until `shutdown`.
-pub async fn follow(backend: Arc<Backend>, shutdown: CancellationToken) {
-    let cleaning = async {
-        loop {
-            let has_leftovers = clean_up(&backend).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, "cleaning up the volumes of removed tasks failed, retrying");
-                true
-            });
-            tokio::select! {
-                () = backend.runtime.volumes().left() => {}
-                () = tokio::time::sleep(CHECK_INTERVAL), if has_leftovers => {}
-            }
+/// Removes them as they appear.
+pub async fn follow(backend: Arc<Backend>) {
+    loop {
+        let has_leftovers = clean_up(&backend).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "cleaning up the volumes of removed tasks failed, retrying");
+            true
+        });
+        tokio::select! {
+            () = backend.runtime.volumes().left() => {}
+            () = tokio::time::sleep(CHECK_INTERVAL), if has_leftovers => {}
         }
-    };
-    shutdown.run_until_cancelled(cleaning).await;
+    }
 }
 
 /// True if there were leftovers.
