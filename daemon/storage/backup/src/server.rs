@@ -28,22 +28,19 @@ pub async fn answer(folder: Folder, file: &str, request: Request<Body>) -> Respo
             format!("{file} is not a repository file"),
         )),
     };
-    let (status, length, body) = match answered {
-        Ok((status, length, body)) => (status, length, body),
-        Err(error) => {
-            let status = match error.kind() {
-                ErrorKind::NotFound => StatusCode::NOT_FOUND,
-                ErrorKind::AlreadyExists => StatusCode::CONFLICT,
-                ErrorKind::InvalidInput => StatusCode::BAD_REQUEST,
-                ErrorKind::StorageFull => StatusCode::INSUFFICIENT_STORAGE,
-                // The client tells a damaged file from a failure of the server by this.
-                _ if is_damage(&error) => StatusCode::UNPROCESSABLE_ENTITY,
-                _ => StatusCode::INTERNAL_SERVER_ERROR,
-            };
-            let text = json!({ "message": error.to_string() }).to_string();
-            (status, text.len(), Bytes::from(text))
-        }
-    };
+    let (status, length, body) = answered.unwrap_or_else(|error| {
+        let status = match error.kind() {
+            ErrorKind::NotFound => StatusCode::NOT_FOUND,
+            ErrorKind::AlreadyExists => StatusCode::CONFLICT,
+            ErrorKind::InvalidInput => StatusCode::BAD_REQUEST,
+            ErrorKind::StorageFull => StatusCode::INSUFFICIENT_STORAGE,
+            // The client tells a damaged file from a failure of the server by this.
+            _ if is_damage(&error) => StatusCode::UNPROCESSABLE_ENTITY,
+            _ => StatusCode::INTERNAL_SERVER_ERROR,
+        };
+        let text = json!({ "message": error.to_string() }).to_string();
+        (status, text.len(), Bytes::from(text))
+    });
     let body: Body = futures::stream::once(async move { Ok(body) }).boxed();
     let mut response = Response::new(body);
     *response.status_mut() = status;

@@ -53,8 +53,9 @@ pub(crate) fn open(folder: &File, path: &Path) -> Result<Option<File>> {
 ///
 /// A file that was changed just before may change once more without a newer time. Its time of change is that of the reading instead, so the
 /// next reading finds that it is another one.
+#[derive(Clone)]
 pub(crate) struct Source {
-    all: LocalSource,
+    all: Arc<LocalSource>,
     folder: PathBuf,
     opened: Arc<File>,
     names: Vec<String>,
@@ -73,16 +74,14 @@ impl Source {
         Ok(Self {
             opened: Arc::new(File::open(folder).map_err(failed)?),
             begun: Timestamp::now(),
-            all,
+            all: Arc::new(all),
             folder: folder.to_owned(),
             names: names.to_vec(),
             problems,
             has_collision: Arc::default(),
         })
     }
-}
 
-impl Source {
     /// True if a file was read that has the same id as an empty folder ([`crate::empty_tree`]).
     pub fn collides_with_empty_tree(&self) -> bool {
         self.has_collision.load(Relaxed)
@@ -107,6 +106,26 @@ impl Source {
             }
         }
         false
+    }
+
+    fn look_for_collision(&self, path: &Path) {
+        let mut content = [0; EMPTY_TREE.len()];
+        if let Ok(Some(mut file)) = open(&self.opened, path)
+            && file.read_exact(&mut content).is_ok()
+            && content == EMPTY_TREE
+        {
+            self.has_collision.store(true, Relaxed);
+        }
+    }
+
+    fn is_wanted(&self, path: &Path) -> bool {
+        let below = path.strip_prefix(&self.folder).ok();
+        let name = below.and_then(|below| below.components().next());
+        name.is_some_and(|name| {
+            self.names
+                .iter()
+                .any(|wanted| name.as_os_str() == wanted.as_str())
+        })
     }
 }
 
@@ -136,12 +155,7 @@ impl ReadSource for Source {
     fn entries(&self) -> Entries {
         Entries {
             all: self.all.entries(),
-            folder: self.folder.clone(),
-            opened: self.opened.clone(),
-            names: self.names.clone(),
-            begun: self.begun,
-            problems: self.problems.clone(),
-            has_collision: self.has_collision.clone(),
+            source: self.clone(),
         }
     }
 }
@@ -149,58 +163,32 @@ impl ReadSource for Source {
 /// Entries as they are found.
 pub(crate) struct Entries {
     all: <LocalSource as ReadSource>::Iter,
-    folder: PathBuf,
-    opened: Arc<File>,
-    names: Vec<String>,
-    begun: Timestamp,
-    problems: Problems,
-    has_collision: Arc<AtomicBool>,
-}
-
-impl Entries {
-    fn look_for_collision(&self, path: &Path) {
-        let mut content = [0; EMPTY_TREE.len()];
-        if let Ok(Some(mut file)) = open(&self.opened, path)
-            && file.read_exact(&mut content).is_ok()
-            && content == EMPTY_TREE
-        {
-            self.has_collision.store(true, Relaxed);
-        }
-    }
-
-    fn is_wanted(&self, path: &Path) -> bool {
-        let below = path.strip_prefix(&self.folder).ok();
-        let name = below.and_then(|below| below.components().next());
-        name.is_some_and(|name| {
-            self.names
-                .iter()
-                .any(|wanted| name.as_os_str() == wanted.as_str())
-        })
-    }
+    source: Source,
 }
 
 impl Iterator for Entries {
     type Item = RusticResult<ReadSourceEntry<Opening>>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        let source = &self.source;
         loop {
             match self.all.next()? {
-                Ok(mut entry) if self.is_wanted(&entry.path) => {
+                Ok(mut entry) if source.is_wanted(&entry.path) => {
                     let changed = &mut entry.node.meta.ctime;
-                    let is_new = |changed| is_recent(changed, self.begun, Timestamp::now());
+                    let is_new = |changed| is_recent(changed, source.begun, Timestamp::now());
                     if entry.node.node_type == NodeType::File && changed.is_none_or(is_new) {
-                        *changed = Some(self.begun);
+                        *changed = Some(source.begun);
                     }
-                    let below = entry.path.strip_prefix(&self.folder).unwrap_or(&entry.path);
+                    let below = entry.path.strip_prefix(&source.folder).unwrap_or(&entry.path);
                     if entry.node.is_file() && entry.node.meta.size == EMPTY_TREE.len() as u64 {
-                        self.look_for_collision(below);
+                        source.look_for_collision(below);
                     }
                     let open = entry.open.map(|_| Opening {
-                        folder: self.opened.clone(),
+                        folder: source.opened.clone(),
                         below: below.to_owned(),
                         size: entry.node.meta.size,
                         path: entry.path.clone(),
-                        problems: self.problems.clone(),
+                        problems: source.problems.clone(),
                     });
                     return Some(Ok(ReadSourceEntry {
                         path: entry.path,
@@ -212,7 +200,7 @@ impl Iterator for Entries {
                 Err(error) => {
                     let text = explain(&error);
                     if !is_gone(&text) {
-                        self.problems.note(text);
+                        source.problems.note(text);
                     }
                 }
             }

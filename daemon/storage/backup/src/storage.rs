@@ -147,22 +147,25 @@ impl Storage {
     /// Writes a file under the hash of its content.
     pub fn add(&self, kind: Kind, content: Vec<u8>) -> std::result::Result<Id, Error> {
         let id = id_of(&content);
-        let written = self
-            .lease
-            .check()
-            .and_then(|()| self.files.write(kind, &id, content.into()));
+        let written = self.leased(|files| files.write(kind, &id, content.into()));
         written.map_err(|error| self.error(format!("writing failed: {error}")))?;
         Ok(id)
     }
 
     /// Removes a file, unless it is gone already.
     pub fn discard(&self, kind: Kind, id: &Id) -> std::result::Result<(), Error> {
-        match self.lease.check().and_then(|()| self.files.remove(kind, id)) {
+        match self.leased(|files| files.remove(kind, id)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 Err(self.error(format!("removing a file failed: {error}")))
             }
             _ => Ok(()),
         }
+    }
+
+    /// Changes files, unless the repository's lock has expired.
+    fn leased(&self, change: impl FnOnce(&dyn Files) -> Result<()>) -> Result<()> {
+        self.lease.check()?;
+        change(&*self.files)
     }
 
     fn checked<T>(&self, what: &str, done: Result<T>) -> RusticResult<T> {
@@ -235,18 +238,12 @@ impl WriteBackend for Storage {
         if kind == FileType::Snapshot && self.overlay().drops_snapshots {
             return Ok(());
         }
-        let written = self
-            .lease
-            .check()
-            .and_then(|()| self.files.write(kind.into(), id, content));
+        let written = self.leased(|files| files.write(kind.into(), id, content));
         self.checked("writing", written)
     }
 
     fn remove(&self, kind: FileType, id: &Id, _: bool) -> RusticResult<()> {
-        let removed = self
-            .lease
-            .check()
-            .and_then(|()| self.files.remove(kind.into(), id));
+        let removed = self.leased(|files| files.remove(kind.into(), id));
         self.checked("removing a file", removed)
     }
 }

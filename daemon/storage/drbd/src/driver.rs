@@ -6,11 +6,10 @@ mod look;
 mod mount;
 
 use crate::copy::{CopyFiles, EMPTY};
-use crate::desired_copy::DesiredCopy;
 use crate::drbd::{self, Drbd};
 use crate::file_system::unless_frozen;
 use crate::known::Known;
-use crate::shared::Shared;
+use crate::shared::{DesiredCopy, Shared};
 use crate::step::{Answer, Seen, Step, next};
 use crate::{file_system, report};
 use exec::Error;

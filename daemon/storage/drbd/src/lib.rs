@@ -15,7 +15,6 @@
 
 mod board;
 mod copy;
-mod desired_copy;
 mod device;
 mod drbd;
 mod driver;

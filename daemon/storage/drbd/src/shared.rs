@@ -1,6 +1,5 @@
 //! State that the drivers of all copies share.
 
-use crate::desired_copy::DesiredCopy;
 use crate::kept;
 use crate::known::{self, Known, KnownCopies};
 use exec::{VolumeLeader, VolumeMount, VolumeMounts, VolumeReports};
@@ -51,6 +50,21 @@ pub(crate) struct Shared {
 
 /// A copy without a driver, and what is wanted of it.
 pub(crate) type DriverArguments = (VolumeId, Known, watch::Receiver<DesiredCopy>);
+
+/// The managers' order for a copy.
+#[derive(Clone, Debug)]
+pub(crate) enum DesiredCopy {
+    /// The last list of a leader has it.
+    Keep {
+        assignment: Arc<VolumeAssignment>,
+        /// True if most managers have confirmed that this one leads.
+        confirmed: bool,
+    },
+    /// The last list of a leader does not have it, since it was removed, or is on other boards. None if that leader does not know the volume.
+    LeftOut(Option<Arc<GoneVolume>>),
+    /// The board is being switched off.
+    Off,
+}
 
 /// The published state of a copy.
 struct State {

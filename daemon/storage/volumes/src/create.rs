@@ -2,7 +2,7 @@
 
 use super::metadata::{self, Metadata};
 use super::remove::{UNFINISHED, discard};
-use super::{VolumeError, Volumes, anonymous_id, device};
+use super::{VolumeError, Volumes, anonymous_id, device, sync};
 use model::{ANONYMOUS, Labels, Timestamp, Volume};
 
 /// A volume to be made.
@@ -61,7 +61,7 @@ impl Volumes {
             std::fs::create_dir_all(unfinished.join("_data"))?;
             atomicfile::write_json(&unfinished.join(metadata::FILE), &metadata)?;
             std::fs::rename(&unfinished, self.folder(&name))?;
-            std::fs::File::open(&self.shared.volumes)?.sync_all()
+            sync(&self.shared.volumes)
         };
         made().map_err(|error| VolumeError::Failed(format!("create {name}: {error}")))?;
         tracing::info!(volume = %name, "volume created");

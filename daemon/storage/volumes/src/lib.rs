@@ -24,7 +24,6 @@
 //!          └─ mount (for a container: device, fill)
 //! ```
 
-mod anonymous;
 mod create;
 mod device;
 mod fill;
@@ -42,10 +41,9 @@ mod staged_restore;
 mod transfers;
 mod uses;
 
-pub use anonymous::anonymous_id;
 pub use create::NewVolume;
 pub use transfers::{Journal, Side};
-pub use uses::{TASK_FILE, Use};
+pub use uses::{TASK_FILE, Use, anonymous_id};
 
 use exec::events::EventLog;
 use exec::{Error, VolumeMounts};
@@ -301,6 +299,11 @@ fn folder_names(volumes: &Path) -> impl Iterator<Item = String> {
 
 fn is_empty(folder: &Path) -> bool {
     std::fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_none())
+}
+
+/// Syncs a folder, so that renames in it survive a power cut.
+fn sync(folder: &Path) -> std::io::Result<()> {
+    std::fs::File::open(folder)?.sync_all()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@
 //! After a power cut only managers can tell which, so a volume that was being converted waits for them.
 
 use super::remove::{UNFINISHED, discard, failed};
-use super::{Journal, VolumeError, Volumes, anonymous_id};
+use super::{Journal, VolumeError, Volumes, anonymous_id, sync};
 use exec::VolumeMounts;
 use fsutil::aside;
 use fsutil::mounts::is_in_container;
@@ -280,10 +280,6 @@ pub(crate) fn recover(
         }
     }
     undecided
-}
-
-fn sync(folder: &Path) -> Result<()> {
-    std::fs::File::open(folder)?.sync_all()
 }
 
 #[cfg(test)]

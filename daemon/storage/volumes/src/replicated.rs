@@ -1,4 +1,4 @@
-//! Replicated volumes, as containers of this board use them: the crate `replication` mounts them.
+//! Replicated volumes, as containers of this board use them: the crate `drbd` mounts them.
 
 use super::{Use, Volumes};
 use exec::{Error, VolumeMount, VolumeMounts};

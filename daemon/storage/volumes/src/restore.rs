@@ -4,7 +4,7 @@
 use super::held::is_anonymous;
 use super::metadata::{self, Metadata};
 use super::remove::{UNFINISHED, discard, failed};
-use super::{VolumeError, Volumes, anonymous_id};
+use super::{VolumeError, Volumes, anonymous_id, sync};
 use exec::{UNFINISHED_RESTORE, VolumeMount};
 use fsutil::mounts::is_in_container;
 use model::{ANONYMOUS, Timestamp};
@@ -206,10 +206,6 @@ fn exchange(one: &Path, other: &Path) -> IoResult<()> {
         other,
         RenameFlags::RENAME_EXCHANGE,
     )?)
-}
-
-fn sync(folder: &Path) -> IoResult<()> {
-    std::fs::File::open(folder)?.sync_all()
 }
 
 #[cfg(test)]

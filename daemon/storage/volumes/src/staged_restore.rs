@@ -3,7 +3,7 @@
 //! The journal holds the volume's name from the start of the restore. The staged files survive a power cut, as the store relies on them.
 
 use super::remove::discard;
-use super::{Journal, Side, VolumeError, Volumes};
+use super::{Journal, Side, VolumeError, Volumes, sync};
 use fsutil::mounts::is_in_container;
 use model::OperationId;
 use std::os::unix::fs::MetadataExt as _;
@@ -67,7 +67,7 @@ impl Volumes {
             }
             let staged = journal(name, inode(folder));
             let moved = std::fs::rename(folder, self.staged_folder(id));
-            let moved = moved.and_then(|()| std::fs::File::open(&self.shared.volumes)?.sync_all());
+            let moved = moved.and_then(|()| sync(&self.shared.volumes));
             moved.map_err(|error| VolumeError::Failed(format!("restore {name}: {error}")))?;
             self.write_journal(id, &staged)?;
             self.hold(id, staged);

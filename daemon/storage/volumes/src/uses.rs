@@ -198,3 +198,8 @@ fn mounts_volumes(folder: &Path) -> Result<bool> {
     let mut mounts = spec.iter().flat_map(|spec| spec.mounts.iter().flatten());
     Ok(mounts.any(|mount| mount.kind.as_deref() == Some("volume")))
 }
+
+/// Names what belongs to one container alone: 64 hexadecimal digits, the same for the same place for ever.
+pub fn anonymous_id(container: &str, target: &str) -> String {
+    model::container_id(&format!("{container} {target}").as_str().into())
+}

@@ -1,8 +1,8 @@
 //! Mounting a volume's file system, after checking and repairing it.
 
 use super::Driver;
-use crate::desired_copy::DesiredCopy;
 use crate::file_system::{self, unless_frozen};
+use crate::shared::DesiredCopy;
 use exec::Error;
 use model::VolumeAssignment;
 use std::time::Duration;
