@@ -4,7 +4,7 @@ use crate::http::HttpError;
 use axum::body::Body;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, header};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use bytes::{Bytes, BytesMut};
 use containers::Stream;
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -41,6 +41,21 @@ pub async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, Error> {
             BODY_TIMEOUT.as_secs()
         ))),
     }
+}
+
+/// Reads the body of a request, and discards its head.
+///
+/// # Errors
+/// Those of [`read`].
+pub(crate) async fn of(request: Request) -> Result<Bytes, Error> {
+    let (parts, body) = request.into_parts();
+    read(&parts.headers, body).await
+}
+
+/// The refusal of a request, which is read to its end: a client whose sending fails does not look at the answer.
+pub(crate) async fn refused(request: Request, error: &Error) -> Response {
+    let _ = of(request).await;
+    HttpError(error.clone()).into_response()
 }
 
 /// The length that a body announces, in bytes.

@@ -3,7 +3,7 @@
 //! It serves the Engine API and the web page. This module must not know routes or roles.
 
 pub mod body;
-pub mod form;
+pub(crate) mod form;
 mod gate;
 pub mod hijack;
 mod http_error;

@@ -3,30 +3,27 @@
 pub(crate) mod backups;
 pub(crate) mod compressed;
 pub(crate) mod container;
-pub(crate) mod container_sizes;
+mod container_sizes;
 mod events;
-pub(crate) mod fallback;
-pub(crate) mod hardware;
 pub(crate) mod images;
-pub(crate) mod info;
-pub(crate) mod on_node;
+mod info;
+mod on_node;
 pub(crate) mod operations;
-pub(crate) mod plugins;
-pub(crate) mod portainer_agent;
-pub(crate) mod registry;
+mod plugins;
+mod portainer_agent;
+mod registry;
 pub(crate) mod swarm;
-pub(crate) mod system;
-pub(crate) mod updates;
-pub(crate) mod usage;
+mod system;
+mod updates;
+mod usage;
 pub(crate) mod version;
 pub(crate) mod volumes;
 
 use crate::Error;
 use crate::backend::{Backend, Stream};
 use crate::builds::{Builds, NoBuilds};
-use crate::http::body::{incoming, stream};
+use crate::http::body::{incoming, refused, stream};
 use crate::http::{HttpError, form, hijack, parse_uri};
-use crate::membership::{ensure_store, in_swarm};
 use crate::peers::proxy::forward_to_leader;
 use crate::peers::{Forwarded, IdempotencyKey};
 use crate::roles::{Client, HEADER};
@@ -81,9 +78,9 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(volumes::routes(&state))
         .merge(operations::routes_of_leader(&state))
         .merge(board())
-        .fallback(fallback::no_such_page);
+        .fallback(no_such_page);
     let routes = routes
-        .method_not_allowed_fallback(fallback::no_such_page)
+        .method_not_allowed_fallback(no_such_page)
         .with_state(state.clone())
         .merge(state.builds.routes());
     routes
@@ -103,6 +100,26 @@ async fn identify(State(client): State<Client>, mut request: Request) -> Request
     IdempotencyKey::remove_from(request.headers_mut());
     request.extensions_mut().insert(client);
     request
+}
+
+/// Refuses requests about a swarm where there is none.
+async fn in_swarm(State(state): State<ApiState>, request: Request, next: Next) -> Response {
+    match state.backend.in_swarm() {
+        Ok(()) => next.run(request).await,
+        Err(error) => refused(request, &error).await,
+    }
+}
+
+/// Lets a board outside of a swarm have containers and networks.
+async fn ensure_store(State(state): State<ApiState>, request: Request, next: Next) -> Response {
+    match state.backend.ensure_store().await {
+        Ok(()) => next.run(request).await,
+        Err(error) => refused(request, &error).await,
+    }
+}
+
+async fn no_such_page() -> HttpError {
+    Error::unknown_route().into()
 }
 
 /// Routes that this board answers for itself.

@@ -4,10 +4,11 @@
 use crate::Error;
 use crate::http::{HttpError, parse_uri};
 use crate::peers::proxy;
-use crate::routes::{backups, hardware, operations, updates};
+use crate::routes::{backups, operations, updates};
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Request, State};
+use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{any, post};
 use tower::ServiceExt as _;
@@ -24,7 +25,9 @@ pub(crate) fn routes() -> Router<ApiState> {
 }
 
 fn of_this_board() -> Router<ApiState> {
-    hardware::routes()
+    Router::new()
+        .route("/bramble/board/blink", post(blink))
+        .route("/bramble/board/restart", post(restart))
         .merge(updates::routes())
         .merge(backups::routes())
         .merge(operations::routes())
@@ -51,4 +54,14 @@ async fn answer(State(state): State<ApiState>, mut request: Request) -> Result<R
         Ok(answer) => Ok(answer),
         Err(never) => match never {},
     }
+}
+
+async fn blink(State(state): State<ApiState>) -> StatusCode {
+    state.backend.blink();
+    StatusCode::NO_CONTENT
+}
+
+async fn restart(State(state): State<ApiState>) -> Result<StatusCode, HttpError> {
+    state.backend.restart().await?;
+    Ok(StatusCode::NO_CONTENT)
 }

@@ -3,20 +3,16 @@
 
 use crate::Error;
 use crate::http::HttpError;
-use crate::routes::fallback;
 use crate::state::ApiState;
-use axum::extract::{Path, Request};
+use axum::extract::Path;
 use axum::routing::get;
 use axum::{Json, Router};
 use serde_json::Value;
 
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route("/plugins", get(list).fallback(fallback::not_implemented))
-        .route(
-            "/plugins/{*rest}",
-            get(inspect).fallback(fallback::not_implemented),
-        )
+        .route("/plugins", get(list).fallback(not_implemented))
+        .route("/plugins/{*rest}", get(inspect).fallback(not_implemented))
 }
 
 /// `GET /plugins`
@@ -25,9 +21,13 @@ async fn list() -> Json<Vec<Value>> {
 }
 
 /// `GET /plugins/{name}/json`; a name may hold slashes.
-async fn inspect(Path(rest): Path<String>, request: Request) -> HttpError {
+async fn inspect(Path(rest): Path<String>) -> HttpError {
     match rest.strip_suffix("/json") {
         Some(name) => Error::NotFound(format!("plugin {name:?} not found")).into(),
-        None => fallback::not_implemented(request).await,
+        None => not_implemented().await,
     }
+}
+
+async fn not_implemented() -> HttpError {
+    Error::Unimplemented("plugins is not implemented".to_owned()).into()
 }

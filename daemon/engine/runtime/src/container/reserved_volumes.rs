@@ -1,4 +1,4 @@
-//! Volumes that tasks of the role `deploy` don't get (`syntax/src/confinement.rs`).
+//! Volumes that tasks of the role `deploy` don't get (`spec/src/confinement.rs`).
 
 use super::Container;
 use exec::Error;

@@ -25,9 +25,9 @@ mod remove;
 mod stats;
 mod update;
 
-use crate::membership::ensure_store;
 use crate::peers::calls;
 use crate::peers::proxy::{forward_if_led, forward_to_leader};
+use crate::routes::ensure_store;
 use crate::state::ApiState;
 use axum::Router;
 use axum::middleware::{from_fn, from_fn_with_state as layer};

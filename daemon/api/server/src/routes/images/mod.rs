@@ -79,7 +79,7 @@ async fn one(
         ("GET", "json" | "history") | ("POST", "tag") => at_its_board(&state, request, name, verb).await,
         ("GET", "get") => archive::save(&state, &[name.to_owned()], &query, forwarded).await,
         ("POST", "push") => push::push(&state, name, &query, request.headers(), forwarded),
-        _ => return Err(crate::routes::fallback::no_such_page().await),
+        _ => Err(Error::unknown_route()),
     };
     Ok(answer?)
 }

@@ -1,4 +1,4 @@
-//! `/swarm`
+//! `/swarm`, and `/bramble/keys`: the cluster's keys and their rotation, for `bramble swarm join-key` and `lock-out`.
 
 use crate::Error;
 use crate::backend::{InitRequest, JoinRequest, UnlockRequest};
@@ -10,7 +10,8 @@ use axum::Json;
 use axum::extract::State;
 use controlapi::Request;
 use controlapi::cluster::Rotate;
-use model::{AccessRole, Cluster, ClusterSpec, JoinTokens};
+use controlapi::key_rotation::Keys;
+use model::{AccessRole, Cluster, ClusterSpec, JoinTokens, KeyStatus};
 use serde_json::{Value, json};
 
 /// `POST /swarm/init`
@@ -76,4 +77,23 @@ pub(crate) async fn unlock(
     JsonBody(wanted): JsonBody<UnlockRequest>,
 ) -> Result<(), HttpError> {
     Ok(state.backend.unlock(wanted.unlock_key).await?)
+}
+
+/// `GET /bramble/keys`
+pub(crate) async fn key_status(State(state): State<ApiState>) -> Result<Json<KeyStatus>, HttpError> {
+    Ok(Json(state.backend.view().await?.reveal_key_status()?))
+}
+
+/// `POST /bramble/keys/rotate`. The answer has the new keys: with `all`, the client's own certificate ends.
+pub(crate) async fn rotate_keys(
+    State(state): State<ApiState>,
+    query: Query,
+) -> Result<Json<KeyStatus>, HttpError> {
+    let keys = if query.flag("all") {
+        Keys::All
+    } else {
+        Keys::JoinKey
+    };
+    state.submit_to_swarm(Request::RotateKeys(keys)).await?;
+    key_status(State(state)).await
 }

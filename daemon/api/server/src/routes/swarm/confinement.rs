@@ -1,4 +1,4 @@
-//! What the role `deploy` may ask for in a service, and the mark by which boards know its services (`syntax/src/confinement.rs`).
+//! What the role `deploy` may ask for in a service, and the mark by which boards know its services (`spec/src/confinement.rs`).
 
 use crate::Error;
 use crate::roles::Client;

@@ -1,10 +1,8 @@
-//! The Engine API's requests about the cluster: services, tasks, nodes, networks, secrets, configs, certificates, and the swarm itself. `api`
-//! serves them beside those about containers, images and volumes. This crate must not know the store, Raft or containerd.
+//! Swarm's part of the API: services, tasks, nodes, networks, secrets, configs, certificates, and the swarm itself.
 
 mod cluster;
 mod confinement;
 mod contexts;
-mod keys;
 mod logs;
 pub mod networks;
 mod nodes;
@@ -19,7 +17,7 @@ pub use nodes::show_as_manager;
 
 use crate::state::ApiState;
 use axum::Router;
-use axum::routing::{delete, get, post};
+use axum::routing::{get, post};
 
 /// Routes that only the leader of a swarm answers.
 pub fn routes_of_leader() -> Router<ApiState> {
@@ -27,16 +25,14 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .route("/swarm", get(cluster::inspect))
         .route("/swarm/update", post(cluster::update))
         .route("/swarm/unlockkey", get(cluster::unlock_key))
-        .route("/bramble/keys", get(keys::status))
-        .route("/bramble/keys/rotate", post(keys::rotate))
+        .route("/bramble/keys", get(cluster::key_status))
+        .route("/bramble/keys/rotate", post(cluster::rotate_keys))
         .route("/nodes", get(nodes::list))
-        .route("/nodes/{id}", get(nodes::inspect))
-        .route("/nodes/{id}", delete(nodes::remove))
+        .route("/nodes/{id}", get(nodes::inspect).delete(nodes::remove))
         .route("/nodes/{id}/update", post(nodes::update))
         .route("/services", get(services::list))
         .route("/services/create", post(services::create))
-        .route("/services/{id}", get(services::inspect))
-        .route("/services/{id}", delete(services::remove))
+        .route("/services/{id}", get(services::inspect).delete(services::remove))
         .route("/services/{id}/update", post(services::update))
         .route("/services/{id}/logs", get(logs::of_service))
         .route("/tasks", get(tasks::list))

@@ -2,9 +2,9 @@
 
 use crate::Error;
 use crate::find::find;
+use crate::headers::is_own_client;
 use crate::http::body::{self, JsonBody};
 use crate::http::{HttpError, Query};
-use crate::is_own_client;
 use crate::peers::{Target, calls};
 use crate::state::ApiState;
 use axum::Json;

@@ -1,6 +1,6 @@
 //! Volumes as Docker's clients read them.
 
-use crate::is_own_client;
+use crate::headers::is_own_client;
 use axum::http::HeaderMap;
 use model::{Volume, VolumeCopyStatus, VolumeStatus};
 use serde_json::{Map, Value, json};
