@@ -83,8 +83,7 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, HttpError> {
-        let (parts, body) = request.into_parts();
-        Ok(Self(json(&read(&parts.headers, body).await?)?))
+        Ok(Self(json(&of(request).await?)?))
     }
 }
 
@@ -95,8 +94,7 @@ impl<S: Sync, T: DeserializeOwned> FromRequest<S> for ExactJson<T> {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, HttpError> {
-        let (parts, body) = request.into_parts();
-        let value = serde_json::from_slice(&read(&parts.headers, body).await?);
+        let value = serde_json::from_slice(&of(request).await?);
         Ok(Self(value.map_err(|error| {
             Error::Invalid(format!("invalid JSON: {error}"))
         })?))

@@ -57,6 +57,11 @@ impl Query {
         self.values(key).next().filter(|value| !value.is_empty())
     }
 
+    /// A value, or the empty string.
+    pub fn text_or_empty(&self, key: &str) -> &str {
+        self.text(key).unwrap_or_default()
+    }
+
     /// True for anything but `0`, `false`, `no`, `none` and nothing (Docker's `BoolValue`).
     pub fn flag(&self, key: &str) -> bool {
         self.text(key).is_some_and(|value| {
@@ -80,7 +85,7 @@ impl Query {
     /// # Errors
     /// 400 if it is absent or not a number.
     pub fn version(&self) -> Result<model::Version, Error> {
-        let text = self.text("version").unwrap_or_default();
+        let text = self.text_or_empty("version");
         let index = text
             .parse()
             .map_err(|_| Error::Invalid(format!("invalid version '{text}': expected a number")))?;
@@ -93,7 +98,7 @@ impl Query {
     /// 400 if they are not numbers.
     pub fn terminal_size(&self) -> Result<(u32, u32), Error> {
         let number = |key: &str| {
-            let text = self.text(key).unwrap_or_default();
+            let text = self.text_or_empty(key);
             text.parse()
                 .map_err(|_| Error::Invalid(format!("invalid resize {key} '{text}': expected a number")))
         };

@@ -6,7 +6,7 @@ use crate::roles::Client;
 use crate::routes::version::{ENGINE_VERSION, RELEASE};
 use crate::state::ApiState;
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use ipnet::IpNet;
 use model::{AccessRole, Condition, LocalState};
 use serde_json::{Value, json};
@@ -18,7 +18,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(3);
 const INDEX_SERVER: &str = "https://index.docker.io/v1/";
 
 /// `GET /info`
-pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Json<Value> {
+pub(crate) async fn info(State(state): State<ApiState>, client: Client) -> Json<Value> {
     let backend = &state.backend;
     let (mut facts, conditions, counts) =
         futures::join!(backend.facts(), backend.conditions(), counts(&state));
@@ -26,9 +26,9 @@ pub(crate) async fn info(State(state): State<ApiState>, request: Request) -> Jso
         .iter()
         .map(|one| warning(one, &facts.node_id))
         .collect();
-    facts.cluster = facts.cluster.map(|cluster| Client::of(&request).visible(cluster));
+    facts.cluster = facts.cluster.map(|cluster| client.visible(cluster));
     // Its URL may contain a password.
-    let is_admin = Client::of(&request).role == AccessRole::Admin;
+    let is_admin = client.role == AccessRole::Admin;
     facts
         .registry_mirror
         .take_if(|url| !is_admin && url.contains('@'));

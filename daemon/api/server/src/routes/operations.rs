@@ -100,14 +100,14 @@ async fn local_volumes(State(state): State<ApiState>) -> JsonList<LocalVolume> {
 }
 
 async fn use_copy(State(state): State<ApiState>, query: Query) -> Result<StatusCode, HttpError> {
-    let (name, node) = (query.text("name"), query.text("node").unwrap_or_default().into());
-    let request = controlapi::Request::UseCopy(name.unwrap_or_default().to_owned(), node);
+    let (name, node) = (query.text_or_empty("name"), query.text_or_empty("node"));
+    let request = controlapi::Request::UseCopy(name.to_owned(), node.into());
     state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn start_empty(State(state): State<ApiState>, query: Query) -> Result<StatusCode, HttpError> {
-    let name = query.text("name").unwrap_or_default();
+    let name = query.text_or_empty("name");
     let request = controlapi::Request::StartEmpty(name.to_owned());
     state.submit_to_swarm(request).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -21,8 +21,7 @@ struct Login {
 
 /// `POST /auth`: `docker login`.
 pub(crate) async fn auth(State(state): State<ApiState>, request: Request) -> Result<Json<Value>, HttpError> {
-    let (parts, body) = request.into_parts();
-    let body = body::read(&parts.headers, body).await?;
+    let body = body::of(request).await?;
     let sent: Login = body::json(&body)?;
     let encoded = RegistryAuth::new(BASE64_URL_SAFE.encode(&body));
     state.runtime.log_in(&sent.serveraddress, encoded).await?;

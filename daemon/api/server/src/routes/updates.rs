@@ -6,7 +6,7 @@ use crate::Error;
 use crate::backend::updates::{Manifest, Source, Step};
 use crate::http::body::{self, incoming};
 use crate::http::json_lines::{error_line, line, lines};
-use crate::http::{HttpError, Query, query};
+use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -20,8 +20,11 @@ pub(crate) fn routes() -> Router<ApiState> {
     Router::new().route("/bramble/board/update", post(install).get(look))
 }
 
-async fn install(State(state): State<ApiState>, request: Request) -> Result<Response, HttpError> {
-    let query = query(request.uri());
+async fn install(
+    State(state): State<ApiState>,
+    query: Query,
+    request: Request,
+) -> Result<Response, HttpError> {
     let bundle = match query.text("remote") {
         Some(url) => Source::Remote {
             url: url.to_owned(),
@@ -39,7 +42,7 @@ async fn install(State(state): State<ApiState>, request: Request) -> Result<Resp
 }
 
 async fn look(State(state): State<ApiState>, query: Query) -> Result<Json<Manifest>, HttpError> {
-    let url = query.text("remote").unwrap_or_default();
+    let url = query.text_or_empty("remote");
     Ok(Json(state.backend.bundle_manifest(url).await?))
 }
 

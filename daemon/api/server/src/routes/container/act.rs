@@ -24,7 +24,7 @@ pub(super) async fn top(
 ) -> Result<Json<Value>, HttpError> {
     let shown = state
         .runtime
-        .processes(&container, query.text("ps_args").unwrap_or_default())
+        .processes(&container, query.text_or_empty("ps_args"))
         .await?;
     Ok(Json(json!({ "Titles": shown.titles, "Processes": shown.rows })))
 }
@@ -35,7 +35,7 @@ pub(super) async fn kill(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<StatusCode, HttpError> {
-    let signal = query.text("signal").unwrap_or_default().to_owned();
+    let signal = query.text_or_empty("signal").to_owned();
     state.local.kill(&id, signal).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -52,7 +52,7 @@ fn stopping(query: &Query) -> Result<(String, Option<Duration>), Error> {
             Some(Duration::from_secs(seconds.min(24 * 3600)))
         }
     };
-    Ok((query.text("signal").unwrap_or_default().to_owned(), grace))
+    Ok((query.text_or_empty("signal").to_owned(), grace))
 }
 
 /// `POST /containers/{id}/stop`
@@ -129,7 +129,7 @@ pub(super) async fn wait(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Response, HttpError> {
-    let until = match query.text("condition").unwrap_or_default() {
+    let until = match query.text_or_empty("condition") {
         "" | "not-running" => WaitCondition::NotRunning,
         "next-exit" => WaitCondition::NextExit,
         "removed" => WaitCondition::Removed,

@@ -73,7 +73,7 @@ fn attach_options(query: &Query) -> Result<AttachOptions, Error> {
         stdin: query.flag("stdin"),
         stdout: query.flag("stdout"),
         stderr: query.flag("stderr"),
-        detach_keys: DetachKeys::read(query.text("detachKeys").unwrap_or_default())?,
+        detach_keys: DetachKeys::read(query.text_or_empty("detachKeys"))?,
     })
 }
 

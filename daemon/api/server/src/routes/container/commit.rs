@@ -36,18 +36,14 @@ pub(super) async fn commit(
     query: Query,
     request: Request,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
-    let (parts, content) = request.into_parts();
-    let content = body::read(&parts.headers, content).await?;
+    let content = body::of(request).await?;
     let config: Option<CreateRequest> = match content.is_empty() {
         true => None,
         false => body::json(&content)?,
     };
     let changes = images::changes(&query)?;
-    let container = state
-        .local
-        .find(query.text("container").unwrap_or_default())
-        .await?;
-    let text = |key: &str| query.text(key).unwrap_or_default().to_owned();
+    let container = state.local.find(query.text_or_empty("container")).await?;
+    let text = |key: &str| query.text_or_empty(key).to_owned();
     let config = json!(changed_config(&container, config, changes)?);
     let commit = Commit {
         name: name(&query),
@@ -78,11 +74,7 @@ pub(super) async fn on_untrusted(state: &ApiState, node: &Node, request: Request
     }
     let made: Value = body::read_json(answer).await?;
     // Anything but an id would be pulled as a name.
-    let is_id = |id: &&str| {
-        id.strip_prefix("sha256:")
-            .is_some_and(|hex| hex.len() == 64 && hex.bytes().all(|digit| digit.is_ascii_hexdigit()))
-    };
-    let id = made["Id"].as_str().filter(is_id);
+    let id = made["Id"].as_str().filter(|id| model::is_digest(id));
     let id = id.ok_or_else(|| {
         Error::Internal(format!(
             "{} did not return the new image's ID",

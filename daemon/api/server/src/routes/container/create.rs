@@ -4,14 +4,14 @@
 //! client disconnects, no container is left.
 
 use crate::backend::RegistryAuth;
-use crate::http::body::{self, ExactJson};
-use crate::http::{HttpError, query};
+use crate::http::body::{ExactJson, JsonBody};
+use crate::http::{HttpError, Query};
 use crate::peers::{IdempotencyKey, calls};
 use crate::routes::images;
 use crate::state::ApiState;
 use crate::{Error, registry_auth};
 use axum::Json;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use containers::{ContainerCreateConfig, CreatedContainer};
 use model::{CreateRequest, EndpointSettings, ServiceId};
@@ -20,15 +20,15 @@ use tokio::sync::oneshot;
 /// `POST /containers/create`
 pub(super) async fn create(
     State(state): State<ApiState>,
-    request: Request,
+    query: Query,
+    headers: HeaderMap,
+    JsonBody(mut config): JsonBody<CreateRequest>,
 ) -> Result<(StatusCode, Json<CreatedContainer>), HttpError> {
-    let (parts, content) = request.into_parts();
-    let mut config: CreateRequest = body::json(&body::read(&parts.headers, content).await?)?;
     let endpoints = config.networking_config.endpoints_config.values_mut();
     endpoints.flatten().for_each(EndpointSettings::forget_usual_mac);
-    let (query, node) = (query(&parts.uri), state.backend.facts().await.node_id);
+    let node = state.backend.facts().await.node_id;
     let config = ContainerCreateConfig {
-        name: query.text("name").unwrap_or_default().to_owned(),
+        name: query.text_or_empty("name").to_owned(),
         platform: images::platform(&query)?,
         asked: Some(state.containers.asked_board(node, &config.image).await),
         config,
@@ -36,12 +36,7 @@ pub(super) async fn create(
     };
     // A task of its own, as the clean-up outlives the client's connection.
     let (reply, created) = oneshot::channel();
-    tokio::spawn(create_and_clean_up(
-        state,
-        config,
-        registry_auth(&parts.headers),
-        reply,
-    ));
+    tokio::spawn(create_and_clean_up(state, config, registry_auth(&headers), reply));
     let stopping = |_| Error::Unavailable("this board's daemon is stopping".to_owned());
     Ok((StatusCode::CREATED, Json(created.await.map_err(stopping)??)))
 }

@@ -72,8 +72,7 @@ pub(super) async fn start(
     mut request: Request,
 ) -> Result<Response, HttpError> {
     let upgrade = hijack::upgrade(&mut request).await;
-    let (parts, content) = request.into_parts();
-    let content = body::read(&parts.headers, content).await?;
+    let content = body::of(request).await?;
     let wanted: Start = if content.is_empty() {
         Start::default()
     } else {

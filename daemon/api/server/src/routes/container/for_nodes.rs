@@ -45,6 +45,6 @@ pub(super) async fn status(
 ) -> Result<Json<BoardContainer>, HttpError> {
     let edition = query.text("edition").unwrap_or("0").parse();
     let edition = edition.map_err(|error| Error::Invalid(format!("invalid edition: {error}")))?;
-    let id = query.text("id").unwrap_or_default();
+    let id = query.text_or_empty("id");
     Ok(Json(state.containers.status(None, id, edition).await?))
 }

@@ -67,7 +67,7 @@ async fn elsewhere(state: &ApiState, uri: &Uri) -> Result<Option<ClusterContaine
     let query = query(uri);
     let id = match (parts.next(), parts.next(), parts.next()) {
         (Some("containers"), Some(id), Some(_)) => id,
-        (Some("commit"), None, _) => query.text("container").unwrap_or_default(),
+        (Some("commit"), None, _) => query.text_or_empty("container"),
         // A command's id begins like its container's.
         (Some("exec"), Some(id), _) => id.get(..model::EXEC_KIN).unwrap_or_default(),
         _ => "",

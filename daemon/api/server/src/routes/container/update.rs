@@ -16,7 +16,7 @@ pub(super) async fn rename(
     query: Query,
 ) -> Result<StatusCode, HttpError> {
     let container = state.local.find_standalone(&id, "changed").await?;
-    let name = query.text("name").unwrap_or_default();
+    let name = query.text_or_empty("name");
     state.containers.rename(&container, name).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -43,8 +43,7 @@ pub(super) async fn update(
     request: Request,
 ) -> Result<Json<Value>, HttpError> {
     let container = state.local.find_standalone(&id, "changed").await?;
-    let (parts, content) = request.into_parts();
-    let content = body::read(&parts.headers, content).await?;
+    let content = body::of(request).await?;
     let (config, policy): (HostConfig, Policy) = (body::json(&content)?, body::json(&content)?);
     let names_policy = !policy.restart_policy.name.is_empty();
     let warnings = state.containers.update(&container, &config, names_policy).await?;

@@ -110,7 +110,7 @@ async fn at_its_board(
 
 /// `POST /images/{name}/tag`
 async fn tag(state: &ApiState, image: &LocalImage, query: &Query) -> Result<Response, Error> {
-    let repo = query.text("repo").unwrap_or_default();
+    let repo = query.text_or_empty("repo");
     let to = match query.text("tag") {
         Some(tag) => format!("{repo}:{tag}"),
         None => repo.to_owned(),

@@ -54,7 +54,7 @@ fn may_import(client: &Client) -> Result<(), Error> {
 async fn pull(state: ApiState, name: &str, query: &Query, headers: &HeaderMap) -> Result<Response, Error> {
     let mut wanted = Reference::lenient(name);
     // As with Docker, the parameter replaces a tag or a digest in the name. Without any, Docker would pull all tags; its CLI always sends one.
-    match query.text("tag").unwrap_or_default() {
+    match query.text_or_empty("tag") {
         "" => {}
         digest if digest.starts_with("sha256:") => wanted.digest = Some(digest.to_owned()),
         tag => (wanted.tag, wanted.digest) = (Some(tag.to_owned()), None),

@@ -1,7 +1,7 @@
 //! `/services`
 
 use crate::find::find;
-use crate::http::{HttpError, JsonList, Query, body, query};
+use crate::http::{HttpError, JsonList, Query, body};
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::routes::swarm::unfolded::Unfolded;
@@ -11,7 +11,7 @@ use crate::unconfirmed_images;
 use crate::{Error, registry_auth};
 use axum::Json;
 use axum::extract::{Path, Request, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
 use controlapi::PublicView;
 use controlapi::services::{ServiceRequest, SpecSource};
@@ -102,11 +102,11 @@ fn status<'a>(service: &Service, tasks: impl Iterator<Item = &'a Task>) -> Servi
         if wanted <= TaskState::Complete && state == TaskState::Running {
             status.running_tasks += 1;
         }
-        if service.spec.is_job() && state == TaskState::Complete {
+        let is_done = service.spec.is_job() && state == TaskState::Complete;
+        if is_done {
             status.completed_tasks += 1;
         }
         // The docker command adds those of a job that are done itself: `0/0 (3/3 completed)`.
-        let is_done = service.spec.is_job() && state == TaskState::Complete;
         if service.spec.is_global()
             && wanted <= TaskState::Complete
             && state <= TaskState::Complete
@@ -154,21 +154,19 @@ async fn volume_warning(state: &ApiState, mut spread: Vec<String>) -> Option<Str
 /// `POST /services/create`
 pub(crate) async fn create(
     State(state): State<ApiState>,
+    client: Client,
+    headers: HeaderMap,
     request: Request,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
-    let client = Client::of(&request);
-    let (parts, body) = request.into_parts();
-    let mut spec = spec_in(&body::read(&parts.headers, body).await?)?;
+    let mut spec = spec_in(&body::of(request).await?)?;
     confinement::admit(&state, &client, &mut spec, None).await?;
-    let (mut warnings, spread) = (
-        warnings::of(&spec, Timestamp::now()),
-        warnings::spread_volumes(&spec),
-    );
-    warnings.extend(unconfirmed_images::settle(&parts.headers, &mut spec, None));
-    let id: ServiceId = IdempotencyKey::of(&parts.headers).id.into();
+    let mut warnings = warnings::of(&spec, Timestamp::now());
+    let spread = warnings::spread_volumes(&spec);
+    warnings.extend(unconfirmed_images::settle(&headers, &mut spec, None));
+    let id: ServiceId = IdempotencyKey::of(&headers).id.into();
     let service = ServiceRequest {
         id: Some(id.clone()),
-        registry_auth: registry_auth(&parts.headers),
+        registry_auth: registry_auth(&headers),
         ..spec.into()
     };
     let request = controlapi::Request::CreateService(Box::new(service));
@@ -232,15 +230,15 @@ fn with_defaults(mut spec: ServiceSpec) -> ServiceSpec {
 pub(crate) async fn update(
     State(state): State<ApiState>,
     Path(id): Path<String>,
+    client: Client,
+    query: Query,
+    headers: HeaderMap,
     request: Request,
 ) -> Result<Json<Value>, HttpError> {
-    let client = Client::of(&request);
-    let (parts, body) = request.into_parts();
-    let query = query(&parts.uri);
     let version = query.version()?;
-    let back = match query.text("rollback") {
-        None => false,
-        Some("previous") => true,
+    let source = match query.text("rollback") {
+        None => SpecSource::Given,
+        Some("previous") => SpecSource::Previous,
         Some(other) => return Err(Error::Invalid(format!("unrecognized rollback option {other}")).into()),
     };
     if let Some(other) = query.text("registryAuthFrom")
@@ -248,11 +246,12 @@ pub(crate) async fn update(
     {
         return Err(Error::Invalid(format!("unsupported registryAuthFrom {other}")).into());
     }
-    let auth = registry_auth(&parts.headers);
-    let body = body::read(&parts.headers, body).await?;
-    let mut spec = (!back).then(|| spec_in(&body)).transpose()?;
+    let body = body::of(request).await?;
+    let mut spec = (source == SpecSource::Given)
+        .then(|| spec_in(&body))
+        .transpose()?;
     let service = find(all(&state.backend.view().await?), &id)?;
-    let settle = |spec| unconfirmed_images::settle(&parts.headers, spec, Some(&service));
+    let settle = |spec| unconfirmed_images::settle(&headers, spec, Some(&service));
     let unconfirmed = spec.as_mut().and_then(settle);
     match (&mut spec, &service.previous_spec) {
         (Some(spec), _) => confinement::admit(&state, &client, spec, Some(&service.spec)).await?,
@@ -273,13 +272,8 @@ pub(crate) async fn update(
     let mut spread: Vec<String> = spec.iter().flat_map(warnings::spread_volumes).collect();
     let before = warnings::spread_volumes(&service.spec);
     spread.retain(|name| !before.contains(name));
-    let source = if back {
-        SpecSource::Previous
-    } else {
-        SpecSource::Given
-    };
     let changed = ServiceRequest {
-        registry_auth: auth,
+        registry_auth: registry_auth(&headers),
         ..spec.unwrap_or_default().into()
     };
     let request = controlapi::Request::UpdateService(service.id, version, Box::new(changed), source);

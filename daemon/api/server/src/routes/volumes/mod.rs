@@ -10,13 +10,13 @@ pub use replicated::REPLICATED_VOLUMES;
 pub(crate) use replicated::usage as usage_of_replicated;
 
 use crate::Error;
-use crate::http::{HttpError, body, query};
-use crate::peers::Forwarded;
-use crate::peers::IdempotencyKey;
+use crate::http::body::JsonBody;
+use crate::http::{HttpError, Query};
+use crate::peers::{Forwarded, IdempotencyKey};
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
-use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
@@ -68,9 +68,9 @@ async fn list(
     State(state): State<ApiState>,
     forwarded: MaybeForwarded,
     headers: HeaderMap,
-    uri: Uri,
+    query: Query,
 ) -> Result<Json<Value>, HttpError> {
-    let filters = query(&uri).filters(&["dangling", "driver", "label", "name"])?;
+    let filters = query.filters(&["dangling", "driver", "label", "name"])?;
     let (dangling, names) = (parse_bool_filter(&filters, "dangling")?, filters.names("name")?);
     // Scripts remove what this filter lists.
     let references = match dangling {
@@ -99,10 +99,9 @@ async fn list(
 
 async fn create(
     State(state): State<ApiState>,
-    request: Request,
+    headers: HeaderMap,
+    JsonBody(asked): JsonBody<Create>,
 ) -> Result<(StatusCode, Json<Value>), HttpError> {
-    let (parts, body) = request.into_parts();
-    let asked: Create = body::json(&body::read(&parts.headers, body).await?)?;
     if asked.cluster_volume_spec.is_some() {
         return Err(no_cluster_volumes().into());
     }
@@ -112,13 +111,13 @@ async fn create(
         options: asked.driver_opts,
         labels: asked.labels,
     };
-    let shown = match asked_board::read(&parts.headers) {
+    let shown = match asked_board::read(&headers) {
         // A forwarded request lacks the client's `Host` header, by which `shown::to` chooses the form.
         Some(node) => {
-            let id = VolumeId::from(IdempotencyKey::of(&parts.headers).id);
+            let id = VolumeId::from(IdempotencyKey::of(&headers).id);
             shown::for_docker(&state.containers.create_volume(node, &id, new).await?)
         }
-        None => shown::to(&parts.headers, &state.backend.volumes().create(new).await?),
+        None => shown::to(&headers, &state.backend.volumes().create(new).await?),
     };
     Ok((StatusCode::CREATED, Json(shown)))
 }
@@ -146,9 +145,9 @@ async fn remove(
     State(state): State<ApiState>,
     forwarded: MaybeForwarded,
     Path(name): Path<String>,
-    uri: Uri,
+    query: Query,
 ) -> Result<StatusCode, HttpError> {
-    let force = query(&uri).flag("force");
+    let force = query.flag("force");
     if forwarded.is_some() {
         state.backend.volumes().remove(&name, force).await?;
         return Ok(StatusCode::NO_CONTENT);
@@ -180,9 +179,8 @@ async fn prune(
     State(state): State<ApiState>,
     forwarded: MaybeForwarded,
     Extension(client_version): Extension<ClientVersion>,
-    uri: Uri,
+    query: Query,
 ) -> Result<Json<Value>, HttpError> {
-    let query = query(&uri);
     let filters = query.filters(&["all", "label", "label!"])?;
     // Before API 1.42 volumes with names went as well.
     let all = parse_bool_filter(&filters, "all")?.unwrap_or(client_version < ClientVersion((1, 42)));

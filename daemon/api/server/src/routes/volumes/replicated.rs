@@ -43,7 +43,7 @@ async fn accept_outdated(
     Path(name): Path<String>,
     query: Query,
 ) -> Result<StatusCode, HttpError> {
-    let board = query.text("board").unwrap_or_default();
+    let board = query.text_or_empty("board");
     state.containers.accept_outdated_copy(&name, board).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -54,7 +54,7 @@ async fn replace_lost(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<StatusCode, HttpError> {
-    let lost = query.text("lost").unwrap_or_default();
+    let lost = query.text_or_empty("lost");
     let request = controlapi::Request::ReplaceLostVolume {
         lost: lost.into(),
         new: id.into(),
@@ -69,7 +69,7 @@ async fn move_to(
     Path(name): Path<String>,
     query: Query,
 ) -> Result<StatusCode, HttpError> {
-    let board = query.text("board").unwrap_or_default();
+    let board = query.text_or_empty("board");
     state.containers.move_replicated_volume(&name, board).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -84,7 +84,7 @@ async fn rename(
     Path(old): Path<String>,
     query: Query,
 ) -> Result<StatusCode, HttpError> {
-    let name = query.text("name").unwrap_or_default();
+    let name = query.text_or_empty("name");
     state.containers.rename_replicated_volume(&old, name).await?;
     Ok(StatusCode::NO_CONTENT)
 }

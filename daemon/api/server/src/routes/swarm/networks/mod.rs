@@ -136,7 +136,7 @@ async fn inspect(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
-    let scope = query.text("scope").unwrap_or_default();
+    let scope = query.text_or_empty("scope");
     if !matches!(scope, "" | "swarm" | "local" | "global") {
         return Err(Error::Invalid(format!("invalid scope '{scope}'")).into());
     }
