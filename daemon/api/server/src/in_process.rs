@@ -47,7 +47,7 @@ impl Engine {
     /// In the API's words.
     pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
         let answer = self.ask(Method::GET, path, None).await?;
-        serde_json::from_slice(&answer).map_err(|error| Error::Internal(format!("{path}: {error}")))
+        serde_json::from_slice(&answer).map_err(|error| failed(path, error))
     }
 
     /// Asks for a list in JSON, however much the cluster has of it.
@@ -92,11 +92,8 @@ impl Engine {
             .uri(path)
             .header(header::CONTENT_TYPE, media_type)
             .body(Body::from(content));
-        self.call(
-            path,
-            request.map_err(|error| Error::Internal(format!("{path}: {error}")))?,
-        )
-        .await
+        let request = request.map_err(|error| failed(path, error))?;
+        self.call(path, request).await
     }
 
     /// Creates a command in the container at a path (`/containers/{id}`). Returns the command's id.
@@ -111,10 +108,8 @@ impl Engine {
         }
         let path = format!("{container}/exec");
         let created = self.ask(Method::POST, &path, Some(exec)).await?;
-        let created: Result<Created, _> = serde_json::from_slice(&created);
-        created
-            .map(|created| created.id)
-            .map_err(|error| Error::Internal(format!("{path}: {error}")))
+        let created: Created = serde_json::from_slice(&created).map_err(|error| failed(&path, error))?;
+        Ok(created.id)
     }
 
     /// Starts a command by its path (`…/exec/{id}/start`). It reads `input`; its output comes as on a client's connection, also if it can't
@@ -131,7 +126,7 @@ impl Engine {
         let request = Request::post(path)
             .header(header::CONTENT_TYPE, "application/json")
             .body(Body::from(options.to_string()));
-        let mut request = request.map_err(|error| Error::Internal(format!("{path}: {error}")))?;
+        let mut request = request.map_err(|error| failed(path, error))?;
         hijack::set_input(request.extensions_mut(), input);
         Ok(incoming(self.call(path, request).await?.into_body()))
     }
@@ -141,10 +136,7 @@ impl Engine {
             role: self.role,
             certificate: None,
         });
-        let answer = match self.router.clone().oneshot(request).await {
-            Ok(answer) => answer,
-            Err(never) => match never {},
-        };
+        let Ok(answer) = self.router.clone().oneshot(request).await;
         let reason = answer.headers().get(REASON_HEADER).cloned();
         let status = answer.status();
         // Nothing had to be done: a container that is to stop does not run, for example.
@@ -161,5 +153,9 @@ impl Engine {
 
 async fn read(path: &str, answer: Response) -> Result<Bytes, Error> {
     let body = axum::body::to_bytes(answer.into_body(), MAX_ANSWER).await;
-    body.map_err(|error| Error::Internal(format!("{path}: {error}")))
+    body.map_err(|error| failed(path, error))
+}
+
+fn failed(path: &str, error: impl std::fmt::Display) -> Error {
+    Error::Internal(format!("{path}: {error}"))
 }

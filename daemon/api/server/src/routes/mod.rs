@@ -32,7 +32,7 @@ use crate::unconfirmed_images;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::http::{HeaderValue, header};
-use axum::middleware::{self, Next};
+use axum::middleware::{self, Next, from_fn_with_state as layer};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
@@ -56,22 +56,14 @@ pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router
 pub(crate) fn routes(state: ApiState) -> Router {
     let swarm = swarm::routes_of_leader()
         .merge(backups::routes_of_leader())
-        .layer(middleware::from_fn_with_state(state.clone(), forward_to_leader))
-        .layer(middleware::from_fn_with_state(
-            state.clone(),
-            unconfirmed_images::pass_on,
-        ))
-        .layer(middleware::from_fn_with_state(state.clone(), show_as_manager))
-        .layer(middleware::from_fn_with_state(state.clone(), in_swarm));
+        .layer(layer(state.clone(), forward_to_leader))
+        .layer(layer(state.clone(), unconfirmed_images::pass_on))
+        .layer(layer(state.clone(), show_as_manager))
+        .layer(layer(state.clone(), in_swarm));
     let networks = networks::routes()
-        .layer(middleware::from_fn_with_state(state.clone(), forward_to_leader))
-        .layer(middleware::from_fn_with_state(state.clone(), ensure_store))
-        .merge(
-            networks::routes_without_leader().layer(middleware::from_fn_with_state(
-                state.clone(),
-                networks::to_leader_if_led,
-            )),
-        );
+        .layer(layer(state.clone(), forward_to_leader))
+        .layer(layer(state.clone(), ensure_store))
+        .merge(networks::routes_without_leader().layer(layer(state.clone(), networks::to_leader_if_led)));
     let routes = swarm
         .merge(networks)
         .merge(container::routes(&state))
@@ -85,7 +77,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(state.builds.routes());
     routes
         .layer(middleware::from_fn(portainer_agent::list_own))
-        .layer(middleware::from_fn_with_state(state, admit))
+        .layer(layer(state, admit))
 }
 
 /// The API for requests of one client. Its role follows from the connection alone, and from nothing that the client says.
@@ -143,26 +135,16 @@ fn board() -> Router<ApiState> {
 }
 
 /// Takes the version off the path.
-async fn strip(mut request: Request, next: Next) -> Response {
+async fn strip(mut request: Request, next: Next) -> Result<Response, HttpError> {
     let client_version = version::ClientVersion::of(request.uri().path());
     request.extensions_mut().insert(client_version);
-    match version::strip(request.uri().path()).map(version::without_empty_parts) {
-        Ok(path) if path != request.uri().path() => {
-            let query = request
-                .uri()
-                .query()
-                .map(|query| format!("?{query}"))
-                .unwrap_or_default();
-            let path = if path.is_empty() { "/" } else { path.as_str() };
-            match parse_uri(&format!("{path}{query}")) {
-                Ok(uri) => *request.uri_mut() = uri,
-                Err(error) => return HttpError(error).into_response(),
-            }
-        }
-        Ok(_) => {}
-        Err(error) => return HttpError(error).into_response(),
+    let path = version::without_empty_parts(version::strip(request.uri().path())?);
+    if path != request.uri().path() {
+        let query = request.uri().query().map(|query| format!("?{query}"));
+        let path = if path.is_empty() { "/" } else { path.as_str() };
+        *request.uri_mut() = parse_uri(&format!("{path}{}", query.unwrap_or_default()))?;
     }
-    next.run(request).await
+    Ok(next.run(request).await)
 }
 
 /// Limits concurrency, rejects unauthorized clients, and identifies the responding board.
@@ -210,18 +192,11 @@ pub async fn answer(
     let client = Client::forwarded(request.headers());
     request.extensions_mut().insert(client);
     request.extensions_mut().insert(Forwarded);
-    let response = match tower::ServiceExt::oneshot(router.clone(), request).await {
-        Ok(response) => response,
-        Err(never) => match never {},
-    };
-    streamed(response)
+    let Ok(response) = tower::ServiceExt::oneshot(router.clone(), request).await;
+    response.map(incoming)
 }
 
 /// An error as the answer to such a request.
 pub fn refusal(error: Error) -> axum::http::Response<Stream<Bytes>> {
-    streamed(HttpError(error).into_response())
-}
-
-fn streamed(response: Response) -> axum::http::Response<Stream<Bytes>> {
-    response.map(incoming)
+    HttpError(error).into_response().map(incoming)
 }

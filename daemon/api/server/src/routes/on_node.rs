@@ -50,10 +50,8 @@ async fn answer(State(state): State<ApiState>, mut request: Request) -> Result<R
     let mut here = Request::new(body);
     *here.uri_mut() = there;
     (*here.method_mut(), *here.headers_mut()) = (parts.method, parts.headers);
-    match of_this_board().with_state(state).oneshot(here).await {
-        Ok(answer) => Ok(answer),
-        Err(never) => match never {},
-    }
+    let Ok(answer) = of_this_board().with_state(state).oneshot(here).await;
+    Ok(answer)
 }
 
 async fn blink(State(state): State<ApiState>) -> StatusCode {

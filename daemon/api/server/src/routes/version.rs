@@ -26,19 +26,9 @@ pub(crate) fn text(version: (u32, u32)) -> String {
 /// # Errors
 /// 400 in Docker's words if the version is not spoken.
 pub(crate) fn strip(path: &str) -> Result<&str, Error> {
-    let Some((first, _)) = path
-        .strip_prefix("/v")
-        .map(|rest| rest.split_once('/').unwrap_or((rest, "")))
-    else {
+    let Some((version, rest)) = split(path) else {
         return Ok(path);
     };
-    let Some((major, minor)) = first.split_once('.') else {
-        return Ok(path);
-    };
-    let (Ok(major), Ok(minor)) = (major.parse::<u32>(), minor.parse::<u32>()) else {
-        return Ok(path);
-    };
-    let version = (major, minor);
     if version > API_VERSION {
         return Err(Error::Invalid(format!(
             "client version {} is too new. Maximum supported API version is {}",
@@ -54,7 +44,15 @@ pub(crate) fn strip(path: &str) -> Result<&str, Error> {
             text(MIN_API_VERSION)
         )));
     }
-    Ok(&path["/v".len() + first.len()..])
+    Ok(rest)
+}
+
+/// The version in front of a path, and the rest of the path.
+fn split(path: &str) -> Option<((u32, u32), &str)> {
+    let first = path.strip_prefix("/v")?.split('/').next()?;
+    let (major, minor) = first.split_once('.')?;
+    let version = (major.parse().ok()?, minor.parse().ok()?);
+    Some((version, &path["/v".len() + first.len()..]))
 }
 
 /// The path without empty parts: clients put a container's name into it as `inspect` shows it, with a slash before it. Docker redirects
@@ -76,11 +74,7 @@ pub(crate) struct ClientVersion(pub (u32, u32));
 impl ClientVersion {
     /// Of a path that still has its prefix; without one it is the newest.
     pub fn of(path: &str) -> Self {
-        let number = || {
-            let (major, minor) = path.strip_prefix("/v")?.split('/').next()?.split_once('.')?;
-            Some((major.parse().ok()?, minor.parse().ok()?))
-        };
-        Self(number().unwrap_or(API_VERSION))
+        Self(split(path).map_or(API_VERSION, |(version, _)| version))
     }
 
     /// A path with the version before it, as the client sent it.

@@ -26,29 +26,26 @@ pub(super) async fn to_leader(State(state): State<ApiState>, request: Request, n
 }
 
 /// Lets a standalone container's own board answer.
-pub(super) async fn to_its_board(State(state): State<ApiState>, request: Request, next: Next) -> Response {
+pub(super) async fn to_its_board(
+    State(state): State<ApiState>,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
     if Forwarded::is(&request) {
-        return next.run(request).await;
+        return Ok(next.run(request).await);
     }
     let there = elsewhere(&state, request.uri()).await;
     if let Some(id) = to_start(&request) {
-        let mut ready = state.containers.check_start(id).await;
-        if ready.is_ok() {
-            ready = put_back(&state, id).await;
-        }
-        if let Err(error) = ready {
-            return HttpError(error).into_response();
-        }
+        state.containers.check_start(id).await?;
+        put_back(&state, id).await?;
     }
-    let answer = match there {
-        Ok(Some(container)) if request.uri().path() == "/commit" && !container.node.is_trusted() => {
-            super::commit::on_untrusted(&state, &container.node, request).await
+    Ok(match there? {
+        Some(container) if request.uri().path() == "/commit" && !container.node.is_trusted() => {
+            super::commit::on_untrusted(&state, &container.node, request).await?
         }
-        Ok(Some(container)) => to_node(&state, &container.node, request).await,
-        Ok(None) => return next.run(request).await,
-        Err(error) => Err(error),
-    };
-    answer.unwrap_or_else(|error| HttpError(error).into_response())
+        Some(container) => to_node(&state, &container.node, request).await?,
+        None => next.run(request).await,
+    })
 }
 
 /// The container that a request is to start.
