@@ -50,15 +50,20 @@ impl Framing {
 
     /// A piece as it goes over the wire.
     pub fn write(self, (source, data): &Output) -> Bytes {
-        if self == Self::Raw {
-            return data.clone();
+        match self {
+            Self::Raw => data.clone(),
+            Self::Multiplexed => frame(if *source == Source::Stderr { 2 } else { 1 }, data),
         }
-        let mut out = BytesMut::with_capacity(8 + data.len());
-        out.put_slice(&[if *source == Source::Stderr { 2 } else { 1 }, 0, 0, 0]);
-        out.put_u32(u32::try_from(data.len()).unwrap_or(u32::MAX));
-        out.put_slice(data);
-        out.freeze()
     }
+}
+
+/// A frame of a multiplexed stream. The kinds are 1 for standard output, 2 for standard error, and 3 for an error of the daemon.
+pub(crate) fn frame(kind: u8, data: &[u8]) -> Bytes {
+    let mut out = BytesMut::with_capacity(8 + data.len());
+    out.put_slice(&[kind, 0, 0, 0]);
+    out.put_u32(u32::try_from(data.len()).unwrap_or(u32::MAX));
+    out.put_slice(data);
+    out.freeze()
 }
 
 /// With a request that another manager passes on: its client's connection will become a stream. The value is the length of the
@@ -154,11 +159,8 @@ pub fn answer(
                 tokio::spawn(feed(written, session.input));
                 session.output
             };
-            let mut response = body(Box::pin(output.flatten_stream()), framing);
-            response
-                .headers_mut()
-                .insert(STREAM, HeaderValue::from_static("1"));
-            return response;
+            let response = body(Box::pin(output.flatten_stream()), framing);
+            return ([(STREAM, "1")], response).into_response();
         }
         None => {
             let output = async { session.await.output };
@@ -171,11 +173,7 @@ pub fn answer(
             Err(error) => tracing::debug!(%error, "opening a stream failed"),
         }
     });
-    let mut response = switching("tcp");
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, framing.media_type());
-    response
+    ([(header::CONTENT_TYPE, framing.media_type())], switching("tcp")).into_response()
 }
 
 /// True of an answer to `POST` whose body is a session: Docker's engine sends it as it is, without chunks.
@@ -187,13 +185,11 @@ pub(crate) fn is_session(answer: &Response) -> bool {
             .any(|framing| kind == Some(&framing.media_type()))
 }
 
-fn body(output: Stream<Output>, framing: Framing) -> Response {
+/// Responds with framed output as the body.
+pub(crate) fn body(output: Stream<Output>, framing: Framing) -> Response {
     let pieces = output.map(move |piece| piece.map(|piece| framing.write(&piece)));
-    let mut response = crate::http::body::stream(Box::pin(pieces)).into_response();
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, framing.media_type());
-    response
+    let body = crate::http::body::stream(Box::pin(pieces));
+    ([(header::CONTENT_TYPE, framing.media_type())], body).into_response()
 }
 
 /// Passes on what a client writes that another manager stands for, until one of them is done.

@@ -1,7 +1,7 @@
 //! Answers that are lines of JSON, as those of a pull: progress, and errors in the middle of it.
 
 use crate::http::body::stream;
-use axum::http::{HeaderValue, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use containers::Stream;
@@ -10,11 +10,7 @@ use serde_json::{Value, json};
 
 /// Lines of JSON as they come.
 pub fn lines(pieces: Stream<Bytes>) -> Response {
-    let mut response = stream(pieces).into_response();
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    response
+    ([(header::CONTENT_TYPE, "application/json")], stream(pieces)).into_response()
 }
 
 /// A line of JSON.

@@ -2,7 +2,7 @@
 
 use crate::http::body::stream;
 use axum::body::Body;
-use axum::http::{HeaderValue, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use containers::Stream;
@@ -30,11 +30,7 @@ impl<T: Serialize + Send + 'static> IntoResponse for JsonList<T> {
             Some(Ok(first)) if pieces.ended => Body::from(first),
             first => stream(Box::pin(futures::stream::iter(first.into_iter().chain(pieces)))),
         };
-        let mut response = body.into_response();
-        response
-            .headers_mut()
-            .insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        response
+        ([(header::CONTENT_TYPE, "application/json")], body).into_response()
     }
 }
 

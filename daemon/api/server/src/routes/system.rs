@@ -21,23 +21,14 @@ pub(crate) async fn ping(State(state): State<ApiState>, method: Method) -> Respo
         ("active", false) => "active/worker".to_owned(),
         (state, _) => state.to_owned(),
     };
-    let mut response = if method == Method::HEAD {
-        "".into_response()
-    } else {
-        "OK".into_response()
-    };
-    let headers = response.headers_mut();
-    headers.insert(
-        "swarm",
-        HeaderValue::from_str(&swarm).unwrap_or(HeaderValue::from_static("error")),
-    );
-    headers.insert("builder-version", HeaderValue::from_static("2"));
-    headers.insert(
-        header::CACHE_CONTROL,
-        HeaderValue::from_static("no-cache, no-store, must-revalidate"),
-    );
-    headers.insert(header::PRAGMA, HeaderValue::from_static("no-cache"));
-    response
+    let swarm = HeaderValue::from_str(&swarm).unwrap_or(HeaderValue::from_static("error"));
+    let fixed = [
+        ("builder-version", "2"),
+        ("cache-control", "no-cache, no-store, must-revalidate"),
+        ("pragma", "no-cache"),
+    ];
+    let body = if method == Method::HEAD { "" } else { "OK" };
+    ([("swarm", swarm)], fixed, body).into_response()
 }
 
 /// `GET /version`

@@ -52,11 +52,8 @@ pub(super) async fn read(
     query: Query,
 ) -> Result<Response, HttpError> {
     let (found, archive) = state.runtime.read(&container, path(&query)?).await?;
-    let kind = (
-        header::CONTENT_TYPE,
-        HeaderValue::from_static("application/x-tar"),
-    );
-    Ok(([stat_header(&found), kind], stream(archive)).into_response())
+    let kind = [(header::CONTENT_TYPE, "application/x-tar")];
+    Ok(([stat_header(&found)], kind, stream(archive)).into_response())
 }
 
 /// `PUT /containers/{id}/archive`
@@ -84,11 +81,8 @@ pub(super) async fn export(
     OwnContainer(container): OwnContainer,
 ) -> Result<Response, HttpError> {
     let archive = state.runtime.export(&container).await?;
-    let kind = (
-        header::CONTENT_TYPE,
-        HeaderValue::from_static("application/octet-stream"),
-    );
-    Ok(([kind], stream(archive)).into_response())
+    let kind = [(header::CONTENT_TYPE, "application/octet-stream")];
+    Ok((kind, stream(archive)).into_response())
 }
 
 /// `GET /containers/{id}/changes`

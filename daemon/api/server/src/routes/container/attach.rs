@@ -1,7 +1,6 @@
 //! `/containers/{id}/logs` and `/containers/{id}/attach`: what one container writes.
 
 use crate::Error;
-use crate::http::body::stream;
 use crate::http::hijack::{self, Framing};
 use crate::http::{HttpError, Query};
 use crate::routes::swarm::log_options;
@@ -9,8 +8,7 @@ use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::Extension;
 use axum::extract::{Path, Request, State};
-use axum::http::header;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use containers::local::{AttachOptions, DetachKeys};
 use futures::StreamExt as _;
 
@@ -42,14 +40,10 @@ pub(super) async fn logs(
                 true => line.data,
                 false => [before.as_bytes(), &line.data].concat().into(),
             };
-            framing.write(&(line.source, data))
+            (line.source, data)
         })
     });
-    let mut response = stream(Box::pin(pieces)).into_response();
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, framing.media_type());
-    Ok(response)
+    Ok(hijack::body(Box::pin(pieces), framing))
 }
 
 /// `POST /containers/{id}/attach`: its output from now on, and its input if it is a standalone one. `logs` asks for what it wrote before.

@@ -3,16 +3,16 @@
 use crate::Error;
 use crate::find::find;
 use crate::http::body::stream;
+use crate::http::hijack::{Framing, frame};
 use crate::http::{HttpError, Query};
 use crate::routes::swarm::services;
 use crate::state::ApiState;
 use axum::extract::{Path, State};
-use axum::http::{HeaderValue, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use bytes::{BufMut as _, Bytes, BytesMut};
+use bytes::Bytes;
 use futures::StreamExt as _;
-use model::log::Source;
-use model::{LogLine, LogOptions, LogSelector};
+use model::{LogLine, LogOptions, LogSelector, TaskSpec};
 
 /// `GET /services/{id}/logs`
 pub(crate) async fn of_service(
@@ -22,15 +22,9 @@ pub(crate) async fn of_service(
 ) -> Result<Response, HttpError> {
     let options = options(&query)?;
     let service = find(services::all(&state.backend.view().await?), &id)?;
-    let tty = service
-        .spec
-        .task_template
-        .container_spec
-        .as_ref()
-        .and_then(|spec| spec.tty)
-        .unwrap_or(false);
+    let format = Format::read(&query, &service.spec.task_template);
     let selector = LogSelector::Service(service.id);
-    Ok(answer(&state, selector, options, Format::read(&query, tty)).await?)
+    Ok(answer(&state, selector, options, format).await?)
 }
 
 /// `GET /tasks/{id}/logs`
@@ -41,14 +35,9 @@ pub(crate) async fn of_task(
 ) -> Result<Response, HttpError> {
     let options = options(&query)?;
     let task = find(state.backend.view().await?.tasks(), &id)?;
-    let tty = task
-        .spec
-        .container_spec
-        .as_ref()
-        .and_then(|spec| spec.tty)
-        .unwrap_or(false);
+    let format = Format::read(&query, &task.spec);
     let selector = LogSelector::Task(task.id);
-    Ok(answer(&state, selector, options, Format::read(&query, tty)).await?)
+    Ok(answer(&state, selector, options, format).await?)
 }
 
 /// Reads which lines are asked for.
@@ -88,11 +77,12 @@ struct Format {
 }
 
 impl Format {
-    fn read(query: &Query, tty: bool) -> Self {
+    fn read(query: &Query, task: &TaskSpec) -> Self {
+        let tty = task.container_spec.as_ref().and_then(|spec| spec.tty);
         Self {
             timestamps: query.flag("timestamps"),
             details: query.flag("details"),
-            raw: tty,
+            raw: tty == Some(true),
         }
     }
 
@@ -107,15 +97,8 @@ impl Format {
                 line.node, line.service, line.task
             ));
         }
-        let length = text.len() + line.data.len();
-        let mut out = BytesMut::with_capacity(8 + length);
-        if !self.raw {
-            out.put_slice(&[if line.source == Source::Stderr { 2 } else { 1 }, 0, 0, 0]);
-            out.put_u32(u32::try_from(length).unwrap_or(u32::MAX));
-        }
-        out.put_slice(text.as_bytes());
-        out.put_slice(&line.data);
-        out.freeze()
+        let data = [text.as_bytes(), &line.data].concat();
+        Framing::of(self.raw).write(&(line.source, data.into()))
     }
 }
 
@@ -129,15 +112,8 @@ async fn answer(
     let pieces = lines.map(move |line| {
         Ok(line.map_or_else(|error| error_piece(&error, format), |line| format.write(&line)))
     });
-    let mut response = stream(Box::pin(pieces)).into_response();
-    let kind = match format.raw {
-        true => "application/vnd.docker.raw-stream",
-        false => "application/vnd.docker.multiplexed-stream",
-    };
-    response
-        .headers_mut()
-        .insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
-    Ok(response)
+    let kind = Framing::of(format.raw).media_type();
+    Ok(([(header::CONTENT_TYPE, kind)], stream(Box::pin(pieces))).into_response())
 }
 
 /// An error at the end of a stream: Docker's stream type 3, at which the docker command stops, with its own words before ours. A
@@ -146,16 +122,13 @@ fn error_piece(error: &str, format: Format) -> Bytes {
     if format.raw {
         return format!("error from daemon in stream: {error}\n").into();
     }
-    let mut out = BytesMut::with_capacity(8 + error.len());
-    out.put_slice(&[3, 0, 0, 0]);
-    out.put_u32(u32::try_from(error.len()).unwrap_or(u32::MAX));
-    out.put_slice(error.as_bytes());
-    out.freeze()
+    frame(3, error.as_bytes())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use model::log::Source;
 
     fn line() -> LogLine {
         LogLine {
