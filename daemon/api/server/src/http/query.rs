@@ -80,6 +80,13 @@ impl Query {
         Filters::read(self.text("filters"), known)
     }
 
+    /// The filters as JSON, to pass them on to other nodes.
+    pub(crate) fn raw_filters(&self) -> Result<serde_json::Map<String, serde_json::Value>, Error> {
+        let text = self.text("filters").filter(|text| *text != "null");
+        serde_json::from_str(text.unwrap_or("{}"))
+            .map_err(|error| Error::Invalid(format!("invalid filters: {error}")))
+    }
+
     /// An object's version.
     ///
     /// # Errors

@@ -8,7 +8,7 @@ use crate::state::ApiState;
 use containers::ClusterContainer;
 use futures::future::join_all;
 use model::{LocalContainer, LocalState, Node, NodeState};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
@@ -53,28 +53,22 @@ pub(super) async fn of_others(
         let (query, patience) = (&query, patience(there.len(), query.size));
         let most = there.len().saturating_mul(MAX_CONTAINER).max(MIN_LIST_LIMIT);
         async move {
-            let Some(first) = there.first() else {
-                return Others::default();
+            let node = there.first().map(|first| &first.node);
+            let shown = match node.filter(|node| node.status.state != NodeState::Down) {
+                Some(node) => tokio::time::timeout(patience, listed(state, node, query, most))
+                    .await
+                    .ok(),
+                None => None,
             };
-            if first.node.status.state != NodeState::Down
-                && let Ok(Ok(shown)) =
-                    tokio::time::timeout(patience, listed(state, &first.node, query, most)).await
-            {
-                return Others {
-                    shown,
-                    unreachable: Vec::new(),
-                };
-            }
-            Others {
-                shown: Vec::new(),
-                unreachable: there.into_iter().map(unreachable).collect(),
-            }
+            (there, shown)
         }
     });
     let mut all = Others::default();
-    for others in join_all(asked).await {
-        all.shown.extend(others.shown);
-        all.unreachable.extend(others.unreachable);
+    for (there, shown) in join_all(asked).await {
+        match shown {
+            Some(Ok(shown)) => all.shown.extend(shown),
+            _ => all.unreachable.extend(there.into_iter().map(unreachable)),
+        }
     }
     Ok(all)
 }
@@ -117,12 +111,7 @@ fn unreachable(container: &ClusterContainer) -> LocalContainer {
 
 /// The same query for standalone containers only; none if it is for tasks'.
 fn query_for_others(query: &Query) -> Result<Option<ContainerQuery>, Error> {
-    let mut filters: Map<String, Value> = match query.text("filters") {
-        None | Some("null") => Map::new(),
-        Some(text) => {
-            serde_json::from_str(text).map_err(|error| Error::Invalid(format!("invalid filters: {error}")))?
-        }
-    };
+    let mut filters = query.raw_filters()?;
     let asks = |value: &Value| match value {
         Value::Array(list) => list.iter().any(|value| value == "true" || value == "1"),
         Value::Object(map) => map.contains_key("true") || map.contains_key("1"),

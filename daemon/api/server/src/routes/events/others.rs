@@ -124,12 +124,8 @@ impl RemoteEvents {
         since: Option<Timestamp>,
         until: Option<Timestamp>,
     ) -> Call<Stream<String>> {
-        calls::events(
-            self.filters.as_deref(),
-            since,
-            until,
-            matches!(source, Source::Leader),
-        )
+        let of_cluster = matches!(source, Source::Leader);
+        calls::events(self.filters.as_deref(), since, until, of_cluster)
     }
 }
 

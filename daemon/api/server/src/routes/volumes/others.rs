@@ -6,7 +6,7 @@ use crate::peers::Call;
 use crate::peers::calls::{self, PrunedVolumes};
 use crate::state::ApiState;
 use model::{Node, Protocol, Volume};
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use spec::ServiceReferences;
 use std::time::Duration;
 
@@ -27,10 +27,7 @@ pub(super) async fn prune(
     all: bool,
     references: &ServiceReferences,
 ) -> Result<Vec<PrunedVolumes>, Error> {
-    let filters = query.text("filters").filter(|text| *text != "null");
-    let filters = filters.unwrap_or("{}");
-    let mut filters: Map<String, Value> =
-        serde_json::from_str(filters).map_err(|error| Error::Invalid(format!("invalid filters: {error}")))?;
+    let mut filters = query.raw_filters()?;
     // Without the client's version of the API: they answer with the newest.
     filters.insert("all".to_owned(), json!([all.to_string()]));
     let mut at_risk = state.containers.volumes().await?;

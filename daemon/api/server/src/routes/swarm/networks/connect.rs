@@ -1,12 +1,11 @@
 //! `POST /networks/{id}/connect` and `disconnect`, of standalone containers.
 
-use crate::Error;
-use crate::Place;
 use crate::find::find;
 use crate::http::HttpError;
 use crate::http::body::JsonBody;
 use crate::peers::calls;
 use crate::state::ApiState;
+use crate::{Error, Place};
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use containers::ClusterContainer;

@@ -1,10 +1,9 @@
 //! `POST /networks/prune`
 
-use crate::Error;
-use crate::Place;
 use crate::http::{HttpError, Query};
 use crate::routes::swarm::services;
 use crate::state::ApiState;
+use crate::{Error, Place};
 use axum::Json;
 use axum::extract::State;
 use controlapi::Request;

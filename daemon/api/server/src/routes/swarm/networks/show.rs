@@ -2,7 +2,9 @@
 
 use containers::networks;
 use controlapi::PublicView;
-use model::{BOARD_SUBNET, LocalContainer, Network, Node, Service, Subnet, Task, TaskState, usual_mac};
+use model::{
+    BOARD_SUBNET, IpamConfig, LocalContainer, Network, Node, Service, Subnet, Task, TaskState, usual_mac,
+};
 use serde_json::{Map, Value, json};
 
 /// The driver of a network that every board has.
@@ -82,22 +84,7 @@ pub(super) fn overlay(network: &Network) -> Value {
     let configs: Vec<Value> = ipam
         .iter()
         .flat_map(|ipam| ipam.configs.iter().flatten())
-        .map(|config| {
-            let mut shown = Map::new();
-            for (key, value) in [
-                ("Subnet", &config.subnet),
-                ("IPRange", &config.range),
-                ("Gateway", &config.gateway),
-            ] {
-                if let Some(value) = value {
-                    shown.insert(key.to_owned(), json!(value));
-                }
-            }
-            if let Some(others) = &config.auxiliary {
-                shown.insert("AuxiliaryAddresses".to_owned(), json!(others));
-            }
-            Value::Object(shown)
-        })
+        .map(ipam_config)
         .collect();
     let is_of_board = network.is_of_board();
     let attachable = match is_of_board {
@@ -137,6 +124,20 @@ pub(super) fn overlay(network: &Network) -> Value {
         "Options": options,
         "Labels": labels,
     })
+}
+
+/// An entry of `IPAM.Config`, without the fields that are not set.
+fn ipam_config(config: &IpamConfig) -> Value {
+    let mut shown = json!({
+        "Subnet": config.subnet,
+        "IPRange": config.range,
+        "Gateway": config.gateway,
+        "AuxiliaryAddresses": config.auxiliary,
+    });
+    if let Some(fields) = shown.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
+    shown
 }
 
 /// Nodes, services and tasks in a network.
