@@ -1,8 +1,8 @@
 //! Standalone containers and volumes of the whole cluster: finds the board that has one, and creates, changes and removes them.
 //!
 //! ```text
-//!  docker run      api → [`Containers::create`] at the leader → [`Cluster::create_container`] → the board makes it ready
-//!                  api → [`Containers::check_start`] at the board that was asked → the container's board starts its process
+//!  docker run      server → [`Containers::create`] at the leader → [`Cluster::create_container`] → the board makes it ready
+//!                  server → [`Containers::check_start`] at the board that was asked → the container's board starts its process
 //!  rename, update  [`Containers`] at the leader → [`Cluster`] → the container's [`Board`] answers when it has taken the change
 //! ```
 //!
@@ -33,6 +33,7 @@ pub use list::{CreationTime, LIST_FILTERS, ListOptions};
 pub use model::errdefs::Error;
 pub use remove::PrunedContainers;
 
+use model::LocalState;
 use std::sync::Arc;
 
 /// The containers and volumes of a cluster. Cheap to clone.
@@ -47,4 +48,12 @@ impl Containers {
     pub fn new(cluster: Arc<dyn Cluster>, boards: Arc<dyn Boards>) -> Self {
         Self { cluster, boards }
     }
+}
+
+/// True in the states that Docker counts as running: also while a container is paused, or about to be restarted.
+fn is_live(state: LocalState) -> bool {
+    matches!(
+        state,
+        LocalState::Running | LocalState::Paused | LocalState::Restarting
+    )
 }

@@ -1,10 +1,8 @@
 //! Options of `docker ps`.
 
 use crate::local::choose;
-use crate::{ClusterContainer, Error, inspect};
-use model::PortSpan;
-use model::familiar;
-use model::{LocalContainer, LocalState, Timestamp};
+use crate::{ClusterContainer, Error, inspect, is_live};
+use model::{LocalContainer, LocalState, PortSpan, Timestamp, familiar};
 use spec::{Filters, Names};
 
 /// Names of the filters of `docker ps`.
@@ -59,17 +57,7 @@ impl ListOptions {
     /// 400 for a value that a filter or the limit can't have.
     pub fn new(filters: Filters, all: bool, limit: Option<&str>) -> Result<Self, Error> {
         for status in filters.values("status") {
-            if ![
-                "created",
-                "running",
-                "paused",
-                "restarting",
-                "removing",
-                "exited",
-                "dead",
-            ]
-            .contains(&status)
-            {
+            if status != "removing" && LocalState::parse(status).is_none() {
                 return Err(Error::Invalid(format!("invalid filter 'status={status}'")));
             }
         }
@@ -137,13 +125,7 @@ impl ListOptions {
     ) -> Vec<LocalContainer> {
         let mut chosen: Vec<LocalContainer> = all
             .into_iter()
-            .filter(|container| {
-                self.all
-                    || matches!(
-                        container.state,
-                        LocalState::Running | LocalState::Paused | LocalState::Restarting
-                    )
-            })
+            .filter(|container| self.all || is_live(container.state))
             .filter(|container| time.fits(container.created))
             .filter(|container| self.fits(container, ancestors))
             .collect();

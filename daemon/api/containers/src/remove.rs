@@ -1,9 +1,9 @@
 //! Removes standalone containers, by name or all stopped ones. Runs on the leader.
 
-use crate::{ClusterContainer, Containers, Error};
+use crate::{ClusterContainer, Containers, Error, is_live};
 use controlapi::Request;
 use futures::stream::{self, StreamExt as _};
-use model::{LocalState, NodeState, ServiceId, Task, Timestamp};
+use model::{NodeState, ServiceId, Task, Timestamp};
 use std::time::Duration;
 
 /// The timeout for a removed container to disappear from its board.
@@ -45,10 +45,7 @@ impl Containers {
     ) -> Result<(), Error> {
         let board = self.boards.of(&container.node);
         let lives = match board.container(&container.id, 0).await {
-            Ok(status) => matches!(
-                status.state,
-                LocalState::Running | LocalState::Paused | LocalState::Restarting
-            ),
+            Ok(status) => is_live(status.state),
             // It is not there any more, or its board is not.
             Err(Error::NotFound(_)) => false,
             Err(_) if force => false,
@@ -171,6 +168,7 @@ impl Containers {
 mod tests {
     use super::*;
     use crate::fake::Fake;
+    use model::LocalState;
     use std::sync::Arc;
 
     async fn removed(fake: Fake, force: bool) -> (Result<(), Error>, Vec<String>) {

@@ -4,7 +4,7 @@ use super::links;
 use super::new_container::NewContainer;
 use crate::{ClusterContainer, Containers, Error};
 use controlapi::{ContainerChange, Request};
-use model::{Driver, EndpointSettings, NetworkAttachmentConfig, NetworkId, NetworkSpec};
+use model::{BRIDGE, Driver, EndpointSettings, NetworkAttachmentConfig, NetworkId, NetworkSpec};
 
 /// The network's name.
 const NAME: &str = "links";
@@ -36,18 +36,13 @@ impl Containers {
             .iter()
             .map(|(other, alias)| format!("{}:{alias}", other.task.name()));
         let attachment = NetworkAttachmentConfig {
-            target: Some(network),
             endpoint: Some(EndpointSettings {
                 links: Some(links.collect()),
                 ..EndpointSettings::default()
             }),
-            ..NetworkAttachmentConfig::default()
+            ..attachment_to(&network)
         };
-        let bridge = NetworkAttachmentConfig {
-            target: Some("bridge".to_owned()),
-            ..NetworkAttachmentConfig::default()
-        };
-        new.spec.task_template.networks = Some(vec![bridge, attachment]);
+        new.spec.task_template.networks = Some(vec![attachment_to(BRIDGE), attachment]);
         Ok(())
     }
 
@@ -55,12 +50,8 @@ impl Containers {
         let connected = if asks_for(other, network) {
             Ok(())
         } else {
-            let attachment = NetworkAttachmentConfig {
-                target: Some(network.to_owned()),
-                ..NetworkAttachmentConfig::default()
-            };
             let service = other.task.service_id.clone();
-            let change = ContainerChange::Connect(Box::new(attachment));
+            let change = ContainerChange::Connect(Box::new(attachment_to(network)));
             let request = Request::ChangeContainer(service, change);
             self.cluster.submit(request).await
         };
@@ -112,4 +103,11 @@ impl Containers {
 fn asks_for(container: &ClusterContainer, network: &str) -> bool {
     let mut networks = container.task.spec.networks.iter().flatten();
     networks.any(|asked| asked.target() == network)
+}
+
+fn attachment_to(network: &str) -> NetworkAttachmentConfig {
+    NetworkAttachmentConfig {
+        target: Some(network.to_owned()),
+        ..NetworkAttachmentConfig::default()
+    }
 }

@@ -154,11 +154,6 @@ impl Containers {
         let image = image.ok().and_then(Result::ok);
         AskedBoard { node, image }
     }
-
-    /// Waits a moment until this board knows a container that the leader has created, so that it can be asked about it at once.
-    pub async fn wait_for(&self, id: &str) {
-        self.cluster.wait_for_container(id).await;
-    }
 }
 
 /// Checks a container's name by Docker's rule.

@@ -166,16 +166,12 @@ impl NetworkOptions {
                 "host type networking can't be used with links. This would result in undefined behavior",
             );
         }
-        let Some(other) = self.mode.strip_prefix("container") else {
-            return Ok(());
-        };
-        match other.strip_prefix(':') {
+        match self.mode.strip_prefix(CONTAINER_MODE) {
             Some("") => {
                 return Err(Error::Invalid(
                     "Invalid network mode: invalid container format container:<name|id>".to_owned(),
                 ));
             }
-            // A network of the user's.
             None => return Ok(()),
             Some(_) => {}
         }

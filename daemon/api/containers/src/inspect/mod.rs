@@ -57,8 +57,7 @@ pub fn inspect(container: &LocalContainer, groups: &str) -> Value {
 fn state(container: &LocalContainer) -> Value {
     let mut state = json!({
         "Status": container.state.as_str(),
-        // Docker counts one that is about to be restarted as well.
-        "Running": matches!(container.state, LocalState::Running | LocalState::Paused | LocalState::Restarting),
+        "Running": crate::is_live(container.state),
         "Paused": container.state == LocalState::Paused,
         "Restarting": container.state == LocalState::Restarting,
         "OOMKilled": container.oom_killed,
@@ -137,7 +136,7 @@ pub fn summary(container: &LocalContainer, now: Timestamp) -> Value {
         "ImageID": container.image_id,
         "Command": display::command(&container.args),
         "Created": container.created.as_second(),
-        "Ports": network::ports(container).flat_map(port).collect::<Vec<_>>(),
+        "Ports": network::ports(container).map(port).collect::<Vec<_>>(),
         "Labels": request::labels(container),
         "State": container.state.as_str(),
         "Status": display::status(container, now),
@@ -155,13 +154,13 @@ pub fn summary(container: &LocalContainer, now: Timestamp) -> Value {
 }
 
 /// A port of the board is one of its IPv4 addresses: tasks have no others.
-fn port(port: &LocalPort) -> Vec<Value> {
-    match port.published {
-        None => vec![json!({ "PrivatePort": port.target, "Type": port.protocol })],
-        Some(published) => vec![
-            json!({ "IP": port.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED), "PrivatePort": port.target, "PublicPort": published, "Type": port.protocol }),
-        ],
+fn port(port: &LocalPort) -> Value {
+    let mut shown = json!({ "PrivatePort": port.target, "Type": port.protocol });
+    if let Some(published) = port.published {
+        shown["IP"] = json!(port.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED));
+        shown["PublicPort"] = published.into();
     }
+    shown
 }
 
 #[cfg(test)]

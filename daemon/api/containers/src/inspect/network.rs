@@ -16,12 +16,7 @@ pub(super) fn mode(container: &LocalContainer) -> &str {
     {
         return alone.target();
     }
-    let request = task
-        .origin
-        .standalone
-        .as_ref()
-        .and_then(|standalone| standalone.request.as_ref());
-    let asked = request.map(|request| request.host_config.network_mode.as_str());
+    let asked = task.host_config().map(|host| host.network_mode.as_str());
     match asked {
         Some("" | "default") => return "default",
         Some("bridge") => return "bridge",

@@ -2,17 +2,10 @@
 
 use super::LocalContainers;
 use super::find::of_task;
-use crate::Error;
+use crate::{Error, is_live};
 use exec::local::Action;
 use model::{LocalContainer, LocalState};
 use std::time::Duration;
-
-fn lives(container: &LocalContainer) -> bool {
-    matches!(
-        container.state,
-        LocalState::Running | LocalState::Paused | LocalState::Restarting
-    )
-}
 
 impl LocalContainers {
     /// Does something to a container, also if whoever asked for it goes away meanwhile: one that was asked to end is killed in the end.
@@ -31,7 +24,7 @@ impl LocalContainers {
     /// 404 if there is none, 409 if nothing runs in it.
     pub async fn kill(&self, id: &str, signal: String) -> Result<(), Error> {
         let container = self.find(id).await?;
-        let outcome = match lives(&container) {
+        let outcome = match is_live(container.state) {
             false => Err(Error::Conflict(format!(
                 "container {} is not running",
                 container.id
@@ -52,7 +45,7 @@ impl LocalContainers {
     /// 404 if there is none.
     pub async fn stop(&self, id: &str, signal: String, grace: Option<Duration>) -> Result<bool, Error> {
         let container = self.find(id).await?;
-        if !lives(&container) {
+        if !is_live(container.state) {
             return Ok(false);
         }
         self.act(container, Action::Stop { signal, grace }).await?;
@@ -86,7 +79,7 @@ impl LocalContainers {
         let container = self.find(id).await?;
         let action = match container.task.is_standalone() {
             true => Action::Restart { signal, grace },
-            false if !lives(&container) => return Err(of_task(&container, "started")),
+            false if !is_live(container.state) => return Err(of_task(&container, "started")),
             false => Action::Stop { signal, grace },
         };
         self.act(container, action).await

@@ -245,6 +245,11 @@ fn named(mut all: Vec<ClusterVolume>) -> Vec<ClusterVolume> {
     all
 }
 
+/// Docker's error for a missing volume.
+pub fn no_such_volume(name: &str) -> Error {
+    Error::NotFound(format!("get {name}: no such volume"))
+}
+
 /// The volume that a name means: `NAME`, or `BOARD/NAME`.
 pub fn find<'a>(all: &'a [ClusterVolume], name: &str) -> Option<&'a ClusterVolume> {
     let whole = |one: &&ClusterVolume| name.split_once('/') == Some((one.board(), one.volume.name.as_str()));

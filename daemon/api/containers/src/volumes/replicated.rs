@@ -1,6 +1,6 @@
 //! Replicated volumes, as users create, change and remove them.
 
-use super::{ClusterVolume, NewVolume, find};
+use super::{ClusterVolume, NewVolume, find, no_such_volume};
 use crate::{Containers, Error};
 use controlapi::Request;
 use model::{ReplicatedVolumeSpec, Volume, VolumeDriver, VolumeId, VolumeUsage};
@@ -115,8 +115,7 @@ impl Containers {
     async fn replicated_volume(&self, name: &str) -> Result<Volume, Error> {
         let all = self.replicated_volumes().await;
         let found = all.into_iter().find(|one| one.name == name);
-        let found = found.ok_or_else(|| Error::NotFound(format!("get {name}: no such volume")))?;
-        Ok(found.shown())
+        Ok(found.ok_or_else(|| no_such_volume(name))?.shown())
     }
 
     /// All replicated volumes.
@@ -150,12 +149,9 @@ impl Containers {
     }
 
     async fn replicated_id(&self, name: &str) -> Result<VolumeId, Error> {
-        let all = self.cluster.replicated_volumes().await.into_iter();
-        let mut named = all.filter(|one| one.volume.spec.name == name);
-        let found = named
-            .next()
-            .ok_or_else(|| Error::NotFound(format!("get {name}: no such volume")))?;
-        Ok(found.volume.id)
+        let mut all = self.cluster.replicated_volumes().await.into_iter();
+        let found = all.find(|one| one.volume.spec.name == name);
+        Ok(found.ok_or_else(|| no_such_volume(name))?.volume.id)
     }
 
     /// Gives a replicated volume another name, while nobody uses it. Only the leader does.
@@ -165,7 +161,7 @@ impl Containers {
     pub async fn rename_replicated_volume(&self, old: &str, name: &str) -> Result<(), Error> {
         let all = self.volumes().await?;
         let found = find(&all, old).and_then(|one| one.replicated.as_ref());
-        let found = found.ok_or_else(|| Error::NotFound(format!("get {old}: no such volume")))?;
+        let found = found.ok_or_else(|| no_such_volume(old))?;
         // The managers refuse the name of another replicated one.
         if let Some(other) = find(&all, name).filter(|other| other.replicated.is_none()) {
             return Err(Error::Conflict(format!(

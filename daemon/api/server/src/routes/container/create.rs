@@ -51,7 +51,7 @@ async fn create_and_clean_up(
     let creation = async {
         let here = |key| create_here(&state, config.clone(), auth.clone(), key);
         let created = state.peers().call_leader_or(&mut call, here).await?;
-        state.containers.wait_for(&created.id).await;
+        state.backend.wait_for_container(&created.id).await;
         Ok::<_, Error>(created)
     };
     let created = tokio::select! {

@@ -20,7 +20,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
-use containers::volumes::{ClusterVolume, NewVolume, find};
+use containers::volumes::{ClusterVolume, NewVolume, find, no_such_volume};
 use model::{Labels, Volume, VolumeId};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -137,7 +137,7 @@ async fn inspect(
             .cloned()
             .map(ClusterVolume::shown),
     };
-    let found = found.ok_or_else(|| no_such(&name))?;
+    let found = found.ok_or_else(|| no_such_volume(&name))?;
     Ok(Json(shown::to(&headers, &found)))
 }
 
@@ -155,7 +155,7 @@ async fn remove(
     let all = state.containers.volumes().await?;
     match find(&all, &name) {
         None if force => {}
-        None => return Err(no_such(&name).into()),
+        None => return Err(no_such_volume(&name).into()),
         Some(one) if one.away => {
             return Err(Error::Unavailable(format!(
                 "remove {name}: its board {} does not answer: try again when it is back",
@@ -169,10 +169,6 @@ async fn remove(
         Some(one) => state.containers.remove_volume(one, force).await?,
     }
     Ok(StatusCode::NO_CONTENT)
-}
-
-fn no_such(name: &str) -> Error {
-    Error::NotFound(format!("get {name}: no such volume"))
 }
 
 async fn prune(
