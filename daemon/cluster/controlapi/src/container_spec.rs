@@ -53,13 +53,11 @@ pub fn literal(spec: &ContainerSpec) -> Result<(), Error> {
             "isolation modes are only supported on Windows: use default".to_owned(),
         ));
     }
-    if spec
-        .oom_score_adj
-        .is_some_and(|score| !(-1000..=1000).contains(&score))
+    if let Some(score) = spec.oom_score_adj
+        && !(-1000..=1000).contains(&score)
     {
         return Err(invalid_container(format!(
-            "Invalid value {}, range for oom score adj is [-1000, 1000]",
-            spec.oom_score_adj.unwrap_or_default()
+            "Invalid value {score}, range for oom score adj is [-1000, 1000]"
         )));
     }
     let mut targets = BTreeSet::new();
@@ -207,13 +205,11 @@ pub fn swap(resources: &ResourceRequirements) -> Result<(), Error> {
     if resources.swap_bytes.is_some_and(|bytes| bytes > 0) && limit.unwrap_or(0) <= 0 {
         return Err(Error::invalid("a swap limit needs a memory limit"));
     }
-    if resources
-        .memory_swappiness
-        .is_some_and(|value| !(-1..=100).contains(&value))
+    if let Some(value) = resources.memory_swappiness
+        && !(-1..=100).contains(&value)
     {
         return Err(Error::invalid(format!(
-            "invalid value: {}, valid memory swappiness range is 0-100",
-            resources.memory_swappiness.unwrap_or_default()
+            "invalid value: {value}, valid memory swappiness range is 0-100"
         )));
     }
     Ok(())

@@ -176,37 +176,17 @@ pub fn filled_in(spec: ClusterSpec, name: &str) -> ClusterSpec {
             task_history_retention_limit: Some(spec.orchestration.task_history_retention_limit.unwrap_or(5)),
         },
         raft: RaftSettings {
-            snapshot_interval: Some(
-                spec.raft
-                    .snapshot_interval
-                    .filter(|entries| *entries != 0)
-                    .unwrap_or(10_000),
-            ),
+            snapshot_interval: nonzero_or(spec.raft.snapshot_interval, 10_000),
             keep_old_snapshots: Some(spec.raft.keep_old_snapshots.unwrap_or(0)),
-            log_entries_for_slow_followers: Some(
-                spec.raft
-                    .log_entries_for_slow_followers
-                    .filter(|entries| *entries != 0)
-                    .unwrap_or(500),
-            ),
-            election_tick: Some(spec.raft.election_tick.filter(|tick| *tick != 0).unwrap_or(10)),
-            heartbeat_tick: Some(spec.raft.heartbeat_tick.filter(|tick| *tick != 0).unwrap_or(1)),
+            log_entries_for_slow_followers: nonzero_or(spec.raft.log_entries_for_slow_followers, 500),
+            election_tick: nonzero_or(spec.raft.election_tick, 10),
+            heartbeat_tick: nonzero_or(spec.raft.heartbeat_tick, 1),
         },
         dispatcher: DispatcherSettings {
-            heartbeat_period: Some(
-                spec.dispatcher
-                    .heartbeat_period
-                    .filter(|period| *period != 0)
-                    .unwrap_or(5 * SECOND),
-            ),
+            heartbeat_period: nonzero_or(spec.dispatcher.heartbeat_period, 5 * SECOND),
         },
         ca_config: CaSettings {
-            node_cert_expiry: Some(
-                spec.ca_config
-                    .node_cert_expiry
-                    .filter(|expiry| *expiry != 0)
-                    .unwrap_or(90 * 24 * 3600 * SECOND),
-            ),
+            node_cert_expiry: nonzero_or(spec.ca_config.node_cert_expiry, 90 * 24 * 3600 * SECOND),
             ..spec.ca_config
         },
         task_defaults: spec.task_defaults,
@@ -214,4 +194,9 @@ pub fn filled_in(spec: ClusterSpec, name: &str) -> ClusterSpec {
             auto_lock_managers: Some(spec.encryption_config.auto_lock_managers.unwrap_or(false)),
         },
     }
+}
+
+/// A setting for which 0 means that it is not set.
+fn nonzero_or<T: Default + PartialEq>(given: Option<T>, default: T) -> Option<T> {
+    given.filter(|value| *value != T::default()).or(Some(default))
 }

@@ -16,9 +16,7 @@ pub fn use_copy(
     node: &NodeId,
     now: Timestamp,
 ) -> Result<Transaction, Error> {
-    let node = view
-        .node(node)
-        .ok_or_else(|| Error::not_found(format!("node {node}")))?;
+    let node = crate::nodes::find(view, node)?;
     let board = &node.description.hostname;
     change(view, reports, name, now, |volume| {
         if volume.is_folder() {

@@ -122,7 +122,7 @@ fn barred_until(cluster: &Cluster, now: Timestamp) -> Timestamp {
     last.checked_add(WEEK).unwrap_or(Timestamp::MAX)
 }
 
-fn find<'a>(view: &'a View, id: &NodeId) -> Result<&'a std::sync::Arc<Node>, Error> {
+pub(crate) fn find<'a>(view: &'a View, id: &NodeId) -> Result<&'a std::sync::Arc<Node>, Error> {
     view.node(id)
         .ok_or_else(|| Error::not_found(format!("node {id}")))
 }

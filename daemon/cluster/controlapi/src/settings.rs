@@ -91,31 +91,34 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
             "maximum certificate expiry time is 175200h0m0s, the validity of the root certificate",
         ));
     }
-    let labels = spec.labels.as_ref();
-    if let Some(text) = labels.and_then(|labels| labels.get(TRUSTED_WORKERS))
-        && TrustedWorkers::parse(text).is_none()
-    {
-        return Err(Error::invalid(format!(
-            "label {TRUSTED_WORKERS}={text}: must be {}",
-            TrustedWorkers::ALLOWED
-        )));
-    }
-    if let Some(text) = labels.and_then(|labels| labels.get(VOLUME_DRIVER))
-        && VolumeDriver::parse(text).is_none()
-    {
-        return Err(Error::invalid(format!(
-            "label {VOLUME_DRIVER}={text}: must be {}",
-            VolumeDriver::ALLOWED
-        )));
-    }
-    if let Some(text) = labels.and_then(|labels| labels.get(VOLUME_AFFINITY))
-        && text.parse::<bool>().is_err()
-    {
-        return Err(Error::invalid(format!(
-            "label {VOLUME_AFFINITY}={text}: must be true or false"
-        )));
-    }
+    check_label(
+        spec,
+        TRUSTED_WORKERS,
+        TrustedWorkers::parse,
+        TrustedWorkers::ALLOWED,
+    )?;
+    check_label(spec, VOLUME_DRIVER, VolumeDriver::parse, VolumeDriver::ALLOWED)?;
+    check_label(
+        spec,
+        VOLUME_AFFINITY,
+        |text| text.parse::<bool>().ok(),
+        "true or false",
+    )?;
     check_heartbeat(spec.dispatcher.heartbeat_period.unwrap_or_default())
+}
+
+fn check_label<T>(
+    spec: &ClusterSpec,
+    label: &str,
+    parse: fn(&str) -> Option<T>,
+    allowed: &str,
+) -> Result<(), Error> {
+    match spec.labels.as_ref().and_then(|labels| labels.get(label)) {
+        Some(text) if parse(text).is_none() => {
+            Err(Error::invalid(format!("label {label}={text}: must be {allowed}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn check_heartbeat(period: i64) -> Result<(), Error> {

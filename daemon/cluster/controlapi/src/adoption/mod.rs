@@ -51,26 +51,21 @@ impl JoiningBoard {
 
     /// The same in parts, each with all networks: containers that are committed together.
     pub fn parts(&self) -> Vec<Self> {
-        let mut parts = vec![Self {
+        let empty = || Self {
             containers: Vec::new(),
             ..self.clone()
-        }];
-        let mut size = 0;
+        };
+        let (mut parts, mut part, mut size) = (Vec::new(), empty(), 0);
         for container in &self.containers {
             let more = state::size(container);
             if size > 0 && size + more > PART {
                 size = 0;
-                parts.push(Self {
-                    containers: Vec::new(),
-                    ..self.clone()
-                });
+                parts.push(std::mem::replace(&mut part, empty()));
             }
             size += more;
-            parts
-                .last_mut()
-                .into_iter()
-                .for_each(|part| part.containers.push(container.clone()));
+            part.containers.push(container.clone());
         }
+        parts.push(part);
         parts
     }
 }
@@ -80,9 +75,7 @@ impl JoiningBoard {
 /// # Errors
 /// [`Error`] if one of them can't be in this cluster.
 pub fn adopt(view: &View, me: &NodeId, board: &JoiningBoard, now: Timestamp) -> Result<Transaction, Error> {
-    let node = view
-        .node(me)
-        .ok_or_else(|| Error::not_found(format!("node {me}")))?;
+    let node = crate::nodes::find(view, me)?;
     let hostname = node.description.hostname.as_str();
     let mut transaction = Transaction::new();
     let mut taken = subnets::taken(view);
