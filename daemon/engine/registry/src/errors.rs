@@ -152,13 +152,17 @@ fn later(header: &str) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn error(status: u16, retry_after: Option<&str>, body: &str) -> Error {
+    fn error_for(access: Access, status: u16, retry_after: Option<&str>, body: &str) -> Error {
         let answer = Answer {
             status: StatusCode::from_u16(status).unwrap(),
             retry_after,
             body: body.as_bytes(),
         };
-        error_of(&answer, &Reference::parse("nginx:9").unwrap(), Access::Pull)
+        error_of(&answer, &Reference::parse("nginx:9").unwrap(), access)
+    }
+
+    fn error(status: u16, retry_after: Option<&str>, body: &str) -> Error {
+        error_for(Access::Pull, status, retry_after, body)
     }
 
     #[test]
@@ -181,14 +185,7 @@ mod tests {
 
     #[test]
     fn a_push_fails_in_the_registrys_own_words() {
-        let error = |status: u16, body: &str| {
-            let answer = Answer {
-                status: StatusCode::from_u16(status).unwrap(),
-                retry_after: None,
-                body: body.as_bytes(),
-            };
-            error_of(&answer, &Reference::parse("nginx:9").unwrap(), Access::Push).to_string()
-        };
+        let error = |status: u16, body: &str| error_for(Access::Push, status, None, body).to_string();
         let one = r#"{"errors":[{"code":"UNAUTHORIZED","message":"authentication required"}]}"#;
         assert_eq!(error(401, one), "unauthorized: authentication required");
         assert_eq!(
@@ -205,12 +202,7 @@ mod tests {
     fn an_upload_that_a_registry_has_lost_may_be_tried_again() {
         let is_temporary = |status: u16, code: &str| {
             let body = format!(r#"{{"errors":[{{"code":"{code}","message":"x"}}]}}"#);
-            let answer = Answer {
-                status: StatusCode::from_u16(status).unwrap(),
-                retry_after: None,
-                body: body.as_bytes(),
-            };
-            error_of(&answer, &Reference::parse("nginx:9").unwrap(), Access::Push).is_temporary()
+            error_for(Access::Push, status, None, &body).is_temporary()
         };
         assert!(is_temporary(404, "BLOB_UPLOAD_UNKNOWN"));
         assert!(is_temporary(416, "BLOB_UPLOAD_INVALID"));

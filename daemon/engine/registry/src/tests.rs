@@ -18,6 +18,10 @@ fn credentials(basic: Option<(&str, &str)>, identity: Option<&str>) -> Option<Cr
     })
 }
 
+fn password(name: &str, password: &str) -> Option<Credentials> {
+    credentials(Some((name, password)), None)
+}
+
 async fn pulled(host: &str, credentials: Option<Credentials>) -> Result<String, Error> {
     let registry = Registry::new(Config::default()).with(credentials);
     let reference = Reference::parse(&format!("{host}/a:1")).unwrap();
@@ -34,13 +38,8 @@ async fn a_name_and_a_password_are_shown_where_they_are_asked_for() {
         },
     )
     .await;
-    assert_eq!(
-        pulled(&host, credentials(Some(("a", "b")), None))
-            .await
-            .as_deref(),
-        Ok("{}")
-    );
-    for wrong in [None, credentials(Some(("a", "c")), None)] {
+    assert_eq!(pulled(&host, password("a", "b")).await.as_deref(), Ok("{}"));
+    for wrong in [None, password("a", "c")] {
         let refused = pulled(&host, wrong).await.unwrap_err();
         assert!(
             refused.to_string().starts_with("pull access denied for"),
@@ -48,20 +47,14 @@ async fn a_name_and_a_password_are_shown_where_they_are_asked_for() {
         );
     }
     let registry = Registry::new(Config::default());
-    assert_eq!(
-        registry
-            .with(credentials(Some(("a", "b")), None))
-            .log_in(&host)
-            .await,
-        Ok(())
-    );
+    assert_eq!(registry.with(password("a", "b")).log_in(&host).await, Ok(()));
     assert!(matches!(registry.log_in(&host).await, Err(Error::Fatal(_))));
 }
 
 #[tokio::test]
 async fn a_login_to_a_server_that_is_no_registry_does_not_blame_the_password() {
     let host = fake(|_, _| ok("").replace("200 OK", "404 Not Found")).await;
-    let registry = Registry::new(Config::default()).with(credentials(Some(("a", "b")), None));
+    let registry = Registry::new(Config::default()).with(password("a", "b"));
     let text = format!("login attempt to http://{host}/v2/ failed with status: 404 Not Found");
     assert_eq!(registry.log_in(&host).await, Err(Error::NotFound(text)));
 }
@@ -97,21 +90,12 @@ async fn with_tokens() -> String {
 #[tokio::test]
 async fn a_token_is_had_for_a_password_or_an_identity() {
     let host = with_tokens().await;
-    assert_eq!(
-        pulled(&host, credentials(Some(("a", "b")), None))
-            .await
-            .as_deref(),
-        Ok("{}")
-    );
+    assert_eq!(pulled(&host, password("a", "b")).await.as_deref(), Ok("{}"));
     assert_eq!(
         pulled(&host, credentials(None, Some("I"))).await.as_deref(),
         Ok("{}")
     );
-    for wrong in [
-        None,
-        credentials(Some(("a", "x")), None),
-        credentials(None, Some("J")),
-    ] {
+    for wrong in [None, password("a", "x"), credentials(None, Some("J"))] {
         assert!(matches!(pulled(&host, wrong).await, Err(Error::Fatal(_))));
     }
 }
@@ -127,7 +111,7 @@ async fn a_mirror_is_shown_nothing() {
         mirror: Some(format!("http://{mirror}")),
         ..Config::default()
     };
-    let mut shown = credentials(Some(("a", "b")), None).unwrap();
+    let mut shown = password("a", "b").unwrap();
     shown.registry = Some("R".to_owned());
     let registry = Registry::new(config).with(Some(shown));
     let answered = registry
@@ -165,7 +149,7 @@ async fn any_of_several_ways_in_will_do() {
         },
     )
     .await;
-    let right = credentials(Some(("a", "b")), None);
+    let right = password("a", "b");
     assert_eq!(pulled(&host, right).await.as_deref(), Ok("{}"));
 }
 
@@ -194,7 +178,7 @@ async fn a_registry_sends_on_to_another_one_that_wants_a_token_as_well() {
         false => unauthorized("Basic realm=\"x\""),
     })
     .await;
-    let right = credentials(Some(("a", "b")), None);
+    let right = password("a", "b");
     assert_eq!(pulled(&first, right).await.as_deref(), Ok("{}"));
 }
 

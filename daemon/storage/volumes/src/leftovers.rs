@@ -143,13 +143,7 @@ mod tests {
     use fsutil::rootfs::RootFs;
 
     async fn mount(volumes: &Volumes, container: &str, name: &str, anonymous: bool) {
-        let used = Use {
-            name: name.to_owned(),
-            target: "/data".to_owned(),
-            anonymous,
-            no_copy: true,
-            ..Use::default()
-        };
+        let used = crate::tests::used(name, anonymous);
         let acquired = volumes.acquire(container, vec![used], RootFs::default());
         acquired.await.unwrap();
     }

@@ -16,7 +16,7 @@ fn named(name: &str) -> NewVolume {
     }
 }
 
-fn used(name: &str, anonymous: bool) -> Use {
+pub(crate) fn used(name: &str, anonymous: bool) -> Use {
     Use {
         name: name.to_owned(),
         target: "/data".to_owned(),

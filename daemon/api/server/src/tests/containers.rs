@@ -12,13 +12,19 @@ use model::AccessRole;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-/// Some clients lose what comes in one piece with the head.
-#[tokio::test]
-async fn a_command_begins_when_the_answers_head_is_out() {
-    let (mut client, server) = tokio::io::duplex(4096);
+/// A local client's connection to the API.
+fn connect() -> tokio::io::DuplexStream {
+    let (client, server) = tokio::io::duplex(4096);
     let router = router(std::sync::Arc::new(MockBackend::default()));
     let router = for_client(router, Client::local());
     tokio::spawn(connection(server, router, Default::default()));
+    client
+}
+
+/// Some clients lose what comes in one piece with the head.
+#[tokio::test]
+async fn a_command_begins_when_the_answers_head_is_out() {
+    let mut client = connect();
     let request = "POST /exec/patient/start HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\
                    Content-Length: 2\r\n\r\n{}";
     client.write_all(request.as_bytes()).await.unwrap();
@@ -39,10 +45,7 @@ async fn a_command_begins_when_the_answers_head_is_out() {
 #[tokio::test]
 async fn without_an_upgrade_the_output_is_the_rest_of_the_connection() {
     for path in ["/exec/e1234/start", "/bramble/nodes/board-1/exec/e1234/start"] {
-        let (mut client, server) = tokio::io::duplex(4096);
-        let router = router(std::sync::Arc::new(MockBackend::default()));
-        let router = for_client(router, Client::local());
-        tokio::spawn(connection(server, router, Default::default()));
+        let mut client = connect();
         let request = format!("POST {path} HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{{}}");
         client.write_all(request.as_bytes()).await.unwrap();
         let mut answer = Vec::new();
@@ -67,10 +70,7 @@ async fn a_client_in_this_process_runs_a_command() {
 #[tokio::test]
 async fn a_browser_attaches_by_a_websocket() {
     for (streams, message) in [("stderr=1", &b"\x82\x03hi\n"[..]), ("stdout=1", b"")] {
-        let (mut client, server) = tokio::io::duplex(4096);
-        let router = router(std::sync::Arc::new(MockBackend::default()));
-        let router = for_client(router, Client::local());
-        tokio::spawn(connection(server, router, Default::default()));
+        let mut client = connect();
         // The key and its answer are those of RFC 6455.
         let request = format!(
             "GET /containers/c1234/attach/ws?stream=1&{streams} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\n\

@@ -26,12 +26,7 @@ proptest! {
         for used in &own {
             prop_assert!(model::check_volume_name(&used.name).is_ok(), "{}", used.name);
         }
-        let attached = Sandbox {
-            namespace: "/run/netns/t".into(),
-            address: [172, 30, 0, 5].into(),
-            prefix: 16,
-            gateway: [172, 30, 0, 1].into(),
-        };
+        let attached = tests::attached();
         let parts = Parts {
             task: &task,
             image: &image,

@@ -24,7 +24,7 @@ fn image() -> ImageConfig {
     .unwrap()
 }
 
-fn attached() -> Sandbox {
+pub(super) fn attached() -> Sandbox {
     Sandbox {
         namespace: "/run/netns/t".into(),
         address: [172, 30, 0, 5].into(),
@@ -110,18 +110,24 @@ fn strings(list: &[&str]) -> Option<Vec<String>> {
     Some(list.iter().map(|text| (*text).to_owned()).collect())
 }
 
+/// The seccomp rules of a container with these added capabilities.
+fn syscalls_with(add: &[&str]) -> String {
+    let container = ContainerSpec {
+        capability_add: strings(add),
+        ..Default::default()
+    };
+    spec_of(container, None).unwrap()["linux"]["seccomp"]["syscalls"].to_string()
+}
+
 #[test]
 fn command_and_arguments_follow_dockers_rule() {
     let args = |command, args| {
-        let spec = spec_of(
-            ContainerSpec {
-                command,
-                args,
-                ..Default::default()
-            },
-            None,
-        )
-        .unwrap();
+        let container = ContainerSpec {
+            command,
+            args,
+            ..Default::default()
+        };
+        let spec = spec_of(container, None).unwrap();
         spec["process"]["args"].clone()
     };
     assert_eq!(args(None, None), json!(["/entry", "serve"]));
@@ -149,14 +155,11 @@ fn an_empty_directory_leaves_the_images() {
 #[test]
 fn environment_is_overlaid_and_filled_in() {
     let env = strings(&["A=service", "B", "N={{.Node.Hostname}}-{{.Task.Slot}}"]);
-    let spec = spec_of(
-        ContainerSpec {
-            env,
-            ..Default::default()
-        },
-        None,
-    )
-    .unwrap();
+    let container = ContainerSpec {
+        env,
+        ..Default::default()
+    };
+    let spec = spec_of(container, None).unwrap();
     let env: Vec<String> = serde_json::from_value(spec["process"]["env"].clone()).unwrap();
     assert!(env.contains(&"A=service".to_owned()));
     assert!(!env.iter().any(|line| line.starts_with("B=")));
@@ -202,15 +205,8 @@ fn capabilities_are_added_and_dropped() {
 
 #[test]
 fn namespaces_cannot_be_made_without_the_capability() {
-    let rules = |add: &[&str]| {
-        let container = ContainerSpec {
-            capability_add: strings(add),
-            ..Default::default()
-        };
-        spec_of(container, None).unwrap()["linux"]["seccomp"]["syscalls"].to_string()
-    };
-    assert!(!rules(&[]).contains("\"unshare\""));
-    assert!(rules(&["SYS_ADMIN"]).contains("\"unshare\""));
+    assert!(!syscalls_with(&[]).contains("\"unshare\""));
+    assert!(syscalls_with(&["SYS_ADMIN"]).contains("\"unshare\""));
 }
 
 /// A container that eats memory is to be ended at its limit, and not to fill the board's swap first.
@@ -274,14 +270,11 @@ fn a_hard_limit_beyond_our_own_is_cut() {
         hard: 9000,
         soft: 8000,
     };
-    let spec = spec_of(
-        ContainerSpec {
-            ulimits: Some(vec![limit]),
-            ..Default::default()
-        },
-        None,
-    )
-    .unwrap();
+    let container = ContainerSpec {
+        ulimits: Some(vec![limit]),
+        ..Default::default()
+    };
+    let spec = spec_of(container, None).unwrap();
     assert_eq!(spec["process"]["rlimits"][0]["hard"], 1024);
 }
 

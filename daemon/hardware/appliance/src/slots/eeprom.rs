@@ -30,7 +30,7 @@ pub(crate) fn check(paths: &Paths) -> Result<(), Error> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::slots::testing::{empty_board, put};
 
     #[test]
     fn an_eeprom_that_can_t_try_a_slot_is_refused_with_what_to_do() {
@@ -42,11 +42,9 @@ mod tests {
             (Some(1_619_698_000), Some(0x7f), false),
             (Some(1_736_437_000), Some(0x3), false),
         ] {
-            let dir = tempfile::tempdir().unwrap();
-            let paths = Paths::below(dir.path());
+            let (_dir, paths) = empty_board();
             std::fs::create_dir_all(paths.eeprom_built().parent().unwrap()).unwrap();
-            std::fs::create_dir_all(paths.mailbox().parent().unwrap()).unwrap();
-            std::fs::write(paths.mailbox(), "").unwrap();
+            put(paths.mailbox(), "");
             for (path, value) in [
                 (paths.eeprom_built(), built),
                 (paths.eeprom_capabilities(), capabilities),

@@ -120,6 +120,7 @@ fn value(text: &str, key: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::slots::testing::{empty_board, put};
     use crate::slots::trials::TrialResult;
 
     #[test]
@@ -129,26 +130,18 @@ mod tests {
 
     #[test]
     fn labels_say_what_an_update_must_know() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
-        let write = |path: std::path::PathBuf, text: &[u8]| {
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, text).unwrap();
-        };
-        write(
+        let (_dir, paths) = empty_board();
+        put(
             paths.release(),
             b"VERSION=2026.11\nCOMPATIBLE=\"bramble-arm64\"\n",
         );
-        write(
-            paths.autoboot(),
-            crate::slots::autoboot::render(Slot::A).as_bytes(),
-        );
-        write(paths.chosen_partition(), &[0, 0, 0, 3]);
-        write(paths.chosen_tryboot(), &[0, 0, 0, 1]);
+        put(paths.autoboot(), crate::slots::autoboot::render(Slot::A));
+        put(paths.chosen_partition(), [0, 0, 0, 3]);
+        put(paths.chosen_tryboot(), [0, 0, 0, 1]);
         let said = facts(&paths).unwrap();
         assert_eq!(said.compatible, "bramble-arm64");
         assert!(said.labels()[IMPOSSIBLE_LABEL].contains("kernel"));
-        write(paths.mailbox(), b"");
+        put(paths.mailbox(), b"");
         let said = facts(&paths).unwrap();
         assert_eq!(said.problems, Vec::<String>::new());
         let labels = said.labels();
@@ -159,8 +152,8 @@ mod tests {
         );
 
         trials::end(&paths, Slot::B, None, TrialResult::Failed("no session".into())).unwrap();
-        write(paths.chosen_partition(), &[0, 0, 0, 2]);
-        write(paths.chosen_tryboot(), &[0, 0, 0, 0]);
+        put(paths.chosen_partition(), [0, 0, 0, 2]);
+        put(paths.chosen_tryboot(), [0, 0, 0, 0]);
         let said = facts(&paths).unwrap();
         assert!(said.labels()[FAILED_LABEL].contains("no session"));
         assert!(said.problems[0].contains("the last update failed"));

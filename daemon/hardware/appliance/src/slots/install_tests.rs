@@ -1,24 +1,17 @@
 use super::*;
+use crate::slots::testing::{empty_board, put};
 use std::fs;
 
 const INFO: &str = "echo '{\"compatible\":\"bramble-arm64\",\"version\":\"2\"}'";
 
 /// A board with an image, that runs slot A.
 fn board(rauc: &str) -> (tempfile::TempDir, Paths) {
-    let dir = tempfile::tempdir().unwrap();
-    let paths = Paths::below(dir.path());
-    let write = |path: std::path::PathBuf, text: &[u8]| {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(&path, text).unwrap();
-    };
-    write(paths.release(), b"VERSION=1\nCOMPATIBLE=bramble-arm64\n");
-    write(
-        paths.autoboot(),
-        crate::slots::autoboot::render(Slot::A).as_bytes(),
-    );
-    write(paths.chosen_partition(), &[0, 0, 0, 2]);
-    write(paths.boot_id(), b"one\n");
-    write(paths.firmware_port(), b"");
+    let (dir, paths) = empty_board();
+    put(paths.release(), b"VERSION=1\nCOMPATIBLE=bramble-arm64\n");
+    put(paths.autoboot(), crate::slots::autoboot::render(Slot::A));
+    put(paths.chosen_partition(), [0, 0, 0, 2]);
+    put(paths.boot_id(), b"one\n");
+    put(paths.firmware_port(), b"");
     crate::slots::testing::script(&paths.rauc(), rauc);
     crate::slots::testing::script(&paths.systemctl(), "[ $1 = reboot ] || echo stopping");
     (dir, paths)
@@ -32,6 +25,13 @@ fn pieces(text: &'static str) -> impl Stream<Item = Result<Bytes, String>> + Unp
 async fn refused(installer: &Installer) -> String {
     let refused = installer.receive(None, pieces("x")).await;
     refused.unwrap_err().to_string()
+}
+
+/// The error of installing a bundle that was received.
+async fn failed_installation(paths: &Paths) -> String {
+    let installer = Installer::new(paths.clone());
+    let received = installer.receive(None, pieces("x")).await.unwrap();
+    received.install(true, |_| {}).await.unwrap_err().to_string()
 }
 
 #[tokio::test]
@@ -73,20 +73,14 @@ async fn a_bundle_is_checked_written_and_tried() {
 async fn impossible_updates_are_refused_before_anything_is_written() {
     let other = "echo '{\"compatible\":\"other\",\"version\":\"2\"}'";
     let (_dir, paths) = board(other);
-    let received = Installer::new(paths.clone())
-        .receive(None, pieces("x"))
-        .await
-        .unwrap();
-    let error = received.install(true, |_| {}).await.unwrap_err().to_string();
+    let error = failed_installation(&paths).await;
     assert_eq!(error, "the bundle is for other, and this board is bramble-arm64");
     assert_eq!(facts(&paths).unwrap().outcome, TrialState::Nothing);
 
     let mounts = "22 21 254:0 / / ro - erofs /dev/mapper/root ro\n";
     let twin = paths.block_device("254:0").join("slaves/vda6/partition");
-    for (path, text) in [(paths.mounts(), mounts), (twin, "6\n")] {
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
-    }
+    put(paths.mounts(), mounts);
+    put(twin, "6\n");
     let error = refused(&Installer::new(paths.clone())).await;
     assert!(error.contains("slot B's root"), "{error}");
     fs::remove_file(paths.mounts()).unwrap();
@@ -109,11 +103,7 @@ async fn impossible_updates_are_refused_before_anything_is_written() {
 async fn a_failed_installation_leaves_no_try() {
     let script = format!("case $1 in info) {INFO};; install) echo 'LastError: no slot'; exit 1;; esac");
     let (_dir, paths) = board(&script);
-    let received = Installer::new(paths.clone())
-        .receive(None, pieces("x"))
-        .await
-        .unwrap();
-    let error = received.install(true, |_| {}).await.unwrap_err().to_string();
+    let error = failed_installation(&paths).await;
     assert!(error.contains("rauc install: no slot"), "{error}");
     assert_eq!(facts(&paths).unwrap().outcome, TrialState::Nothing);
     assert!(fs::read(paths.firmware_port()).unwrap().is_empty());

@@ -110,13 +110,12 @@ fn restart(paths: &Paths, argument: Option<&str>) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::slots::testing::{empty_board, put};
 
     #[test]
     fn a_kernel_that_can_t_tell_the_firmware_is_named() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
-        std::fs::create_dir_all(paths.kernel().parent().unwrap()).unwrap();
-        std::fs::write(paths.kernel(), "6.12.107+deb13-arm64\n").unwrap();
+        let (_dir, paths) = empty_board();
+        put(paths.kernel(), "6.12.107+deb13-arm64\n");
         let error = into_trial(&paths).unwrap_err().to_string();
         assert!(
             error.contains("6.12.107+deb13-arm64") && error.contains("Reflash"),
@@ -126,16 +125,14 @@ mod tests {
 
     #[test]
     fn a_kernel_with_our_module_is_asked_as_raspberry_pi_s_own() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
+        let (_dir, paths) = empty_board();
         std::fs::create_dir_all(paths.tryboot_module()).unwrap();
         assert_eq!(firmware(&paths).unwrap(), Firmware::Pi);
     }
 
     #[tokio::test]
     async fn a_board_that_stops_is_distinguished_from_a_daemon_that_does() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
+        let (_dir, paths) = empty_board();
         assert!(!is_under_way(&paths).await);
         for (state, stops) in [("running", false), ("degraded", false), ("stopping", true)] {
             // As systemctl does, it fails in any state but "running".
@@ -147,18 +144,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_board_whose_systemd_does_not_answer_ends_its_tasks() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
+        let (_dir, paths) = empty_board();
         crate::slots::testing::script(&paths.systemctl(), "exec sleep 1d");
         assert!(is_under_way(&paths).await);
     }
 
     #[test]
     fn a_virtual_machine_s_port_is_written_before_the_restart() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
-        std::fs::create_dir_all(paths.firmware_port().parent().unwrap()).unwrap();
-        std::fs::write(paths.firmware_port(), "").unwrap();
+        let (_dir, paths) = empty_board();
+        put(paths.firmware_port(), "");
         let script = "cd \"$(dirname \"$0\")\" && { echo \"$@\"; cat ../../dev/virtio-ports/*; } > said";
         crate::slots::testing::script(&paths.systemctl(), script);
         into_trial(&paths).unwrap();

@@ -61,14 +61,12 @@ fn root_device(mounts: &str) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::fs;
+    use crate::slots::testing::put;
 
     fn tree(files: &[(&str, &[u8])]) -> (tempfile::TempDir, Paths) {
         let dir = tempfile::tempdir().unwrap();
         for (path, text) in files {
-            let path = dir.path().join(path);
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, text).unwrap();
+            put(dir.path().join(path), text);
         }
         let paths = Paths::below(dir.path());
         (dir, paths)

@@ -84,39 +84,28 @@ pub fn confirm(paths: &Paths, running: &Running) -> Result<Slot, Error> {
 mod tests {
     use super::*;
     use crate::slots::autoboot;
+    use crate::slots::testing::{empty_board, put};
 
     #[test]
     fn states_last_and_do_not_mix() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
-        std::fs::create_dir_all(paths.firmware()).unwrap();
-        std::fs::write(paths.autoboot(), autoboot::render(Slot::B)).unwrap();
+        let (_dir, paths) = empty_board();
+        put(paths.autoboot(), autoboot::render(Slot::B));
         assert_eq!(get(&paths, Slot::B), State::Good);
         assert_eq!(get(&paths, Slot::A), State::Bad);
+        let both = || (get(&paths, Slot::A), get(&paths, Slot::B));
         set(&paths, Slot::A, State::Good).unwrap();
         card::set_usual(&paths, Slot::A).unwrap();
-        assert_eq!(
-            (get(&paths, Slot::A), get(&paths, Slot::B)),
-            (State::Good, State::Good)
-        );
+        assert_eq!(both(), (State::Good, State::Good));
         set(&paths, Slot::B, State::Bad).unwrap();
-        assert_eq!(
-            (get(&paths, Slot::A), get(&paths, Slot::B)),
-            (State::Good, State::Bad)
-        );
+        assert_eq!(both(), (State::Good, State::Bad));
         std::fs::write(paths.states(), "torn").unwrap();
-        assert_eq!(
-            (get(&paths, Slot::A), get(&paths, Slot::B)),
-            (State::Good, State::Bad)
-        );
+        assert_eq!(both(), (State::Good, State::Bad));
     }
 
     #[test]
     fn only_what_is_on_trial_is_confirmed() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
-        std::fs::create_dir_all(paths.firmware()).unwrap();
-        std::fs::write(paths.autoboot(), autoboot::render(Slot::A)).unwrap();
+        let (_dir, paths) = empty_board();
+        put(paths.autoboot(), autoboot::render(Slot::A));
         let usual = Running {
             slot: Some(Slot::A),
             trial: false,
@@ -132,11 +121,9 @@ mod tests {
 
     #[test]
     fn a_disk_that_takes_no_notes_keeps_no_slot_from_being_confirmed() {
-        let dir = tempfile::tempdir().unwrap();
-        let paths = Paths::below(dir.path());
-        std::fs::create_dir_all(paths.firmware()).unwrap();
+        let (_dir, paths) = empty_board();
         std::fs::create_dir_all(paths.states()).unwrap();
-        std::fs::write(paths.autoboot(), autoboot::render(Slot::A)).unwrap();
+        put(paths.autoboot(), autoboot::render(Slot::A));
         let trial = Running {
             slot: Some(Slot::B),
             trial: true,

@@ -61,6 +61,11 @@ fn frozen(device: &mut Device) {
     (device.connection, device.frozen) = (Connection::StandAlone, true);
 }
 
+fn outdated(mut want: VolumeAssignment) -> VolumeAssignment {
+    want.state = CopyState::Outdated;
+    want
+}
+
 fn outdated_peer(mut want: VolumeAssignment) -> VolumeAssignment {
     want.peer.as_mut().unwrap().state = CopyState::Outdated;
     want
@@ -78,10 +83,7 @@ fn a_frozen_writer_goes_on_only_after_the_leaders_answer() {
     assert_eq!(next(&want(true), &frozen), Step::OutdatePeer);
     assert_eq!(next(&want(false), &frozen), Step::GiveUp);
     // The other copy is the good one: another board is to open that, and waits until this one is closed.
-    let outdated = VolumeAssignment {
-        state: CopyState::Outdated,
-        ..want(true)
-    };
+    let outdated = outdated(want(true));
     assert_eq!(next(&outdated, &frozen), Step::GiveUp);
 }
 
@@ -163,10 +165,7 @@ fn a_writer_whose_card_failed_leaves_the_other_copy_as_it_is() {
     assert!(matches!(next(&want(true), &alone), Step::Fail(_)));
     assert_eq!(next(&want(false), &alone), Step::GiveUp);
     // The store knows it, so another board is to open the volume: what waits here is not waited for.
-    let outdated = VolumeAssignment {
-        state: CopyState::Outdated,
-        ..want(true)
-    };
+    let outdated = outdated(want(true));
     assert_eq!(next(&outdated, &alone), Step::GiveUp);
     // After a restart its old files may look good.
     let mut behind = with(lost);
@@ -209,19 +208,13 @@ fn an_empty_copy_is_opened_alone_only_while_no_peer_can_connect() {
 fn files_that_had_everything_are_not_replaced_by_empty_ones() {
     let gone = Seen::default();
     assert!(matches!(next(&want(false), &gone), Step::Fail(_)));
-    let outdated = VolumeAssignment {
-        state: CopyState::Outdated,
-        ..want(false)
-    };
+    let outdated = outdated(want(false));
     assert_eq!(next(&outdated, &gone), Step::Make);
 }
 
 #[test]
 fn files_of_an_earlier_copy_get_all_from_the_other_board() {
-    let outdated = VolumeAssignment {
-        state: CopyState::Outdated,
-        ..want(false)
-    };
+    let outdated = outdated(want(false));
     let mut seen = Seen {
         old_files: true,
         ..Seen::default()
@@ -281,10 +274,7 @@ fn a_peer_that_has_moved_is_looked_for_at_its_new_address() {
 
 #[test]
 fn two_outdated_copies_do_not_change_each_other() {
-    let outdated = VolumeAssignment {
-        state: CopyState::Outdated,
-        ..outdated_peer(want(false))
-    };
+    let outdated = outdated(outdated_peer(want(false)));
     assert_eq!(next(&outdated, &seen()), Step::Disconnect);
     let alone = with(|device| device.connection = Connection::StandAlone);
     assert_eq!(next(&outdated, &alone), Step::Rest);

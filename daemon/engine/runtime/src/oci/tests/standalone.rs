@@ -76,18 +76,10 @@ fn options_of_standalone_containers_are_in_their_spec() {
 
 #[test]
 fn processes_may_be_traced_and_capabilities_bring_their_calls() {
-    let calls = |add: &[&str]| {
-        let container = ContainerSpec {
-            capability_add: strings(add),
-            ..Default::default()
-        };
-        let spec = spec_of(container, None).unwrap();
-        spec["linux"]["seccomp"]["syscalls"].to_string()
-    };
-    let standalone = calls(&[]);
+    let standalone = syscalls_with(&[]);
     assert!(standalone.contains("\"ptrace\"") && standalone.contains("\"process_vm_readv\""));
     assert!(!standalone.contains("\"syslog\"") && !standalone.contains("\"bpf\""));
-    let more = calls(&["SYSLOG", "BPF", "PERFMON", "DAC_READ_SEARCH"]);
+    let more = syscalls_with(&["SYSLOG", "BPF", "PERFMON", "DAC_READ_SEARCH"]);
     for call in ["syslog", "bpf", "perf_event_open", "open_by_handle_at"] {
         assert!(more.contains(&format!("\"{call}\"")), "{call}");
     }
