@@ -4,8 +4,9 @@
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use model::{Event, Timestamp};
+use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::broadcast;
 use tokio_stream::wrappers::BroadcastStream;
 
@@ -55,10 +56,6 @@ fn text_bytes(event: &Event) -> usize {
     event.action.len() + attributes.sum::<usize>()
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl EventLog {
     /// A log that keeps so many events, at least one.
     pub fn with_limit(limit: usize) -> Self {
@@ -77,7 +74,7 @@ impl EventLog {
     /// Adds an event and sends it to all subscribers.
     pub fn publish(&self, event: Event) {
         let event = Arc::new(event);
-        let mut past = lock(&self.past);
+        let mut past = self.past.lock();
         let sent = Arc::downgrade(&event);
         past.add(event);
         // Sent under the lock: a new subscriber gets each event once. There may be none.
@@ -86,12 +83,12 @@ impl EventLog {
 
     /// Stores the events of a container's exit for [`Self::publish_deferred`], replacing any stored earlier.
     pub fn defer(&self, container: &str, events: Vec<Event>) {
-        lock(&self.deferred).insert(container.to_owned(), events);
+        self.deferred.lock().insert(container.to_owned(), events);
     }
 
     /// Publishes a container's deferred events once, with the current time.
     pub fn publish_deferred(&self, container: &str) {
-        let events = lock(&self.deferred).remove(container);
+        let events = self.deferred.lock().remove(container);
         for event in events.into_iter().flatten() {
             self.publish(Event {
                 at: Timestamp::now(),
@@ -102,12 +99,12 @@ impl EventLog {
 
     /// Drops a container's deferred events.
     pub fn forget(&self, container: &str) {
-        lock(&self.deferred).remove(container);
+        self.deferred.lock().remove(container);
     }
 
     /// Returns the retained events, and a receiver for new ones. An event that is evicted before it is read is lost.
     pub fn subscribe(&self) -> (Vec<Arc<Event>>, broadcast::Receiver<Weak<Event>>) {
-        let past = lock(&self.past);
+        let past = self.past.lock();
         (
             past.events.iter().cloned().collect(),
             self.subscribers.subscribe(),
@@ -132,7 +129,7 @@ impl EventLog {
 
     /// Drops the events that are kept.
     pub fn clear(&self) {
-        let mut past = lock(&self.past);
+        let mut past = self.past.lock();
         past.events.clear();
         past.bytes = 0;
     }

@@ -7,10 +7,11 @@ use model::errdefs;
 use model::{Condition, ConditionKind, NodeId};
 use node::statedir::set_aside::{self, Reason};
 use node::{LocalNodeState, Node, neighbours};
+use parking_lot::Mutex;
 use server::Error;
 use server::peers::{Target, calls};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -34,12 +35,8 @@ pub(super) struct Cache {
 }
 
 impl Cache {
-    fn of_cluster(&self) -> MutexGuard<'_, Option<(Instant, Vec<Condition>)>> {
-        self.of_cluster.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn younger_than(&self, age: Duration) -> Option<Vec<Condition>> {
-        let last = self.of_cluster();
+        let last = self.of_cluster.lock();
         let (_, conditions) = last.as_ref().filter(|(at, _)| at.elapsed() < age)?;
         Some(conditions.clone())
     }
@@ -75,7 +72,7 @@ impl Backend {
         }
         match timeout(TIMEOUT, self.ask_for_conditions()).await {
             Ok(Ok(answer)) => {
-                *cache.of_cluster() = Some((Instant::now(), answer.clone()));
+                *cache.of_cluster.lock() = Some((Instant::now(), answer.clone()));
                 answer
             }
             _ => cache

@@ -8,8 +8,9 @@ use crate::proto::ListWorkersRequest;
 use crate::proto::control_client::ControlClient;
 use axum::http::Method;
 use images::Config;
+use parking_lot::Mutex;
 use server::{Backend, Engine, Error};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -87,7 +88,7 @@ impl BuildKit {
         if let Some(connection) = self.connected() {
             return Ok(connection);
         }
-        let failure = self.last().failure.clone();
+        let failure = self.last.lock().failure.clone();
         // A build opens several connections at once, which share one failure. A later client retries, as the cause may be fixed.
         if let Some((_, error)) = failure.filter(|(at, _)| *at >= asked) {
             return Err(error);
@@ -95,30 +96,26 @@ impl BuildKit {
         match self.start().await {
             Ok(connection) => {
                 let connection = Arc::new(connection);
-                self.last().connection = Arc::downgrade(&connection);
+                self.last.lock().connection = Arc::downgrade(&connection);
                 Ok(connection)
             }
             Err(error) => {
                 tracing::warn!(%error, "BuildKit is unavailable");
-                self.last().failure = Some((Instant::now(), error.clone()));
+                self.last.lock().failure = Some((Instant::now(), error.clone()));
                 Err(error)
             }
         }
     }
 
-    fn last(&self) -> MutexGuard<'_, Last> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The open connection; `None` if no build is running on this board.
     pub fn connected(&self) -> Option<Arc<Connection>> {
-        let connection = self.last().connection.upgrade();
+        let connection = self.last.lock().connection.upgrade();
         connection.filter(|one| !one.has_ended())
     }
 
     /// True while it is being started, until it answers.
     pub fn is_starting(&self) -> bool {
-        self.last().start.strong_count() > 0
+        self.last.lock().start.strong_count() > 0
     }
 
     /// A connection to BuildKit if it runs: for questions that are no reason to start it.
@@ -158,7 +155,7 @@ impl BuildKit {
             None => Excluded::default(),
         };
         let under_way = Arc::new(());
-        self.last().start = Arc::downgrade(&under_way);
+        self.last.lock().start = Arc::downgrade(&under_way);
         // The start continues if the client gives up, so that the next client benefits from the download.
         let started = tokio::spawn(async move {
             let _under_way = under_way;

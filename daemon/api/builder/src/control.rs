@@ -12,8 +12,8 @@ use model::{Hidden, LocalImage, split_registry};
 use prost::Message as _;
 use server::Error;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
 use tokio::sync::Mutex;
 use tonic::Status;
 
@@ -39,7 +39,7 @@ pub struct Control {
     /// True once the client has asked for a build whose sources it checks.
     has_policy: AtomicBool,
     /// The session of its last build.
-    session: std::sync::Mutex<String>,
+    session: parking_lot::Mutex<String>,
 }
 
 impl Control {
@@ -48,7 +48,7 @@ impl Control {
             builder,
             buildkit: Mutex::default(),
             has_policy: AtomicBool::new(false),
-            session: std::sync::Mutex::default(),
+            session: parking_lot::Mutex::default(),
         }
     }
 
@@ -83,7 +83,7 @@ impl Control {
                         self.has_policy.store(true, Ordering::Relaxed);
                     }
                     if let Ok(session) = solve::session(request.get_ref()) {
-                        *self.session.lock().unwrap_or_else(PoisonError::into_inner) = session;
+                        *self.session.lock() = session;
                     }
                     self.builder.solve(&buildkit, request)
                 }))
@@ -184,11 +184,7 @@ impl Control {
 
     /// The client's credentials for the registry of an image.
     async fn credentials(&self, image: &str) -> Option<Hidden<String>> {
-        let session = self
-            .session
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
+        let session = self.session.lock().clone();
         let (registry, _) = split_registry(image);
         self.builder.session(&session).credentials(registry).await
     }

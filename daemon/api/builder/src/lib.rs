@@ -46,11 +46,12 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use images::Images;
 use model::{AccessRole, LocalImage, Task, TaskState};
+use parking_lot::Mutex;
 use serde_json::Value;
 use server::http::{HttpError, hijack};
 use server::{Backend, Builds, Engine, Error};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -143,7 +144,7 @@ impl Builds for Builder {
     }
 
     fn pushed(&self, id: &str) -> Vec<String> {
-        let pushed = self.0.pushed.lock().unwrap_or_else(PoisonError::into_inner);
+        let pushed = self.0.pushed.lock();
         let lately = pushed
             .iter()
             .filter(|(at, of, _)| of == id && at.elapsed() < PUSH_TIMEOUT);
@@ -174,7 +175,7 @@ impl Builds for Builder {
 impl Inner {
     /// Images as the builds of one client see them.
     fn session(&self, id: &str) -> Arc<SessionContent> {
-        let mut sessions = self.sessions.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sessions = self.sessions.lock();
         if let Some(known) = sessions.get(id).and_then(Weak::upgrade) {
             return known;
         }
@@ -224,7 +225,7 @@ impl Inner {
             Status::internal(format!("the image was built, but storing it failed: {error}"))
         })?;
         if kept.is_pushed {
-            let mut pushed = self.pushed.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut pushed = self.pushed.lock();
             pushed.retain(|(at, _, _)| at.elapsed() < PUSH_TIMEOUT);
             pushed.push((Instant::now(), id.clone(), kept.names.clone()));
         }

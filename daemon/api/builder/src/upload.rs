@@ -6,8 +6,8 @@ use axum::body::{Body, BodyDataStream};
 use axum::http::HeaderMap;
 use futures::{StreamExt as _, stream};
 use images::registry_of;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use tonic::{Status, Streaming};
 use tonic_prost::ProstCodec;
 
@@ -85,7 +85,7 @@ impl Upload {
     fn files(
         &self,
     ) -> Result<tonic::Response<stream::BoxStream<'static, Result<BytesMessage, Status>>>, Status> {
-        let files = self.files.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let files = self.files.lock().take();
         let files = files.ok_or_else(|| Status::not_found("the build context has already been read"))?;
         let pieces = files.map(|piece| match piece {
             Ok(data) => Ok(BytesMessage { data: data.into() }),

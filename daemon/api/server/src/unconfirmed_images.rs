@@ -13,7 +13,7 @@ use axum::http::{HeaderMap, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use model::{Service, ServiceSpec};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -39,7 +39,7 @@ pub struct UnconfirmedImages(Mutex<Vec<Note>>);
 
 impl UnconfirmedImages {
     fn recent(&self) -> MutexGuard<'_, Vec<Note>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|note| note.at.elapsed() < LIFETIME);
         all
     }

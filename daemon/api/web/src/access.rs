@@ -2,18 +2,18 @@
 
 use crate::credentials::Credentials;
 use crate::guesses::SignInThrottle;
-use crate::lock;
 use crate::object::change;
 use crate::password;
 use crate::refusal::{Refusal, at};
 use crate::sessions::Sessions;
 use axum::http::{HeaderMap, header};
 use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, Timestamp};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use server::{Engine, Error};
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -167,13 +167,13 @@ impl Access {
     /// The role that a password grants, and its credential.
     async fn prove(&self, password: String, from: IpAddr) -> Result<(AccessRole, String), Error> {
         let mut checking = self.checking.clone().lock_owned().await;
-        let has_failed = lock(&self.guesses).has_failed(from);
+        let has_failed = self.guesses.lock().has_failed(from);
         if has_failed {
             drop(checking);
             let _turn = self.retrying.lock().await;
             checking = self.checking.clone().lock_owned().await;
         }
-        let wait = lock(&self.guesses).wait(from, Instant::now());
+        let wait = self.guesses.lock().wait(from, Instant::now());
         if let Some(wait) = wait {
             let seconds = wait.as_secs() + 1;
             return Err(Error::Forbidden(format!(
@@ -186,10 +186,10 @@ impl Access {
         let check = tokio::task::spawn_blocking(move || {
             let known = asked.opened_by(&password);
             match known {
-                Some((AccessRole::Admin, _)) => lock(&guesses).right(from),
+                Some((AccessRole::Admin, _)) => guesses.lock().right(from),
                 // The password of a lower role must not reset the throttle on guesses at a higher role's.
                 Some(_) => {}
-                None => lock(&guesses).wrong(from, Instant::now()),
+                None => guesses.lock().wrong(from, Instant::now()),
             }
             drop(checking);
             known.map(|(role, credential)| (role, credential.to_owned()))

@@ -28,7 +28,7 @@ fn changeable(labels: &Value) -> (Access, Arc<Mutex<Value>>) {
     let taken = Arc::new(Mutex::new(Value::Null));
     let last = taken.clone();
     let update = move |Json(mut spec): Json<Value>| {
-        *last.lock().unwrap() = spec["Labels"].take();
+        *last.lock() = spec["Labels"].take();
         ready(())
     };
     let engine_api = engine_api(labels, "home")
@@ -149,7 +149,7 @@ async fn a_lesser_password_gives_no_more_guesses() {
         let answer = access.sign_in(password.to_owned(), FROM).await;
         assert_eq!(answer.is_ok(), lets_in, "{answer:?}");
     }
-    assert!(crate::lock(&access.guesses).wait(FROM, before).is_some());
+    assert!(access.guesses.lock().wait(FROM, before).is_some());
 }
 
 #[tokio::test(start_paused = true)]
@@ -213,7 +213,7 @@ async fn administrators_change_passwords_by_their_own() {
         let refused = access.change_password(who, FROM, wrong).await.unwrap_err().error;
         assert!(refused.to_string().contains(said), "{refused}");
     }
-    assert_eq!(*taken.lock().unwrap(), Value::Null);
+    assert_eq!(*taken.lock(), Value::Null);
 
     for (role, new, is_own) in [
         ("view", "looking only", false),
@@ -223,7 +223,7 @@ async fn administrators_change_passwords_by_their_own() {
         let form = change(role, &first, new);
         assert_eq!(access.change_password(&admin, FROM, form).await, Ok(is_own));
         let label = password::label(AccessRole::parse(role).unwrap());
-        let now = taken.lock().unwrap()[label.as_str()].clone();
+        let now = taken.lock()[label.as_str()].clone();
         assert!(now.is_string() && now != record, "{now}");
         let token = access.sign_in(new.to_owned(), FROM).await.unwrap();
         assert_eq!(

@@ -42,8 +42,3 @@ pub use access::Settings;
 pub use credentials::Credentials;
 pub use port_80::port_80;
 pub use routes::router;
-
-/// Locks a mutex, also a poisoned one.
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

@@ -9,7 +9,6 @@ use crate::guard::{BUNDLE, STACK, guard, host, with_body};
 use crate::history::{self, Day, History};
 use crate::html;
 use crate::image;
-use crate::lock;
 use crate::logs::{Frames, RAW};
 use crate::refusal::{Refusal, at, mistake};
 use crate::shell::{Shells, Size};
@@ -29,12 +28,13 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use maud::Markup;
 use model::{AccessRole, Hidden, Timestamp};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use server::http::body::announced;
 use server::http::{Admission, refusal_status};
 use server::{Engine, Error};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -199,7 +199,7 @@ async fn keep_history(page: Weak<Page>) {
     loop {
         let Some(page) = page.upgrade() else { return };
         let state = page.observer.state().await;
-        lock(&page.history).note(&state);
+        page.history.lock().note(&state);
         drop(page);
         tokio::time::sleep(history::SAMPLE_INTERVAL).await;
     }
@@ -210,7 +210,7 @@ impl Page {
     fn days(&self, state: &ClusterState, board: &str) -> Vec<Day> {
         let report = state.reports.iter().find(|(id, _)| id.as_str() == board);
         let now = report.map(|(_, report)| gauges(report)).unwrap_or_default();
-        lock(&self.history).days(board, &now)
+        self.history.lock().days(board, &now)
     }
 
     /// The overview now, and its tag. `host`: the name by which the browser reaches this board.

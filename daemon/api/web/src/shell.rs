@@ -3,17 +3,17 @@
 //!
 //! A shell ends when its session ends, when its reader disconnects, or after an idle timeout.
 
-use crate::lock;
 use axum::http::Method;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
 use server::{Engine, Error};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _};
 use tokio::sync::{Notify, mpsc};
@@ -76,7 +76,7 @@ impl Shells {
     /// # Errors
     /// The error of the API or of the container runtime.
     pub async fn open(&self, engine: Engine, board: String, path: &str, size: Size) -> Result<Shell, Error> {
-        if lock(&self.0).len() >= MAX_SHELLS {
+        if self.0.lock().len() >= MAX_SHELLS {
             return Err(Error::Unavailable(format!(
                 "{MAX_SHELLS} shells are already open on this board: close one first."
             )));
@@ -114,7 +114,7 @@ impl Shells {
             keys,
             typed: typed.clone(),
         };
-        lock(&self.0).insert(name.clone(), input);
+        self.0.lock().insert(name.clone(), input);
         Ok(Shell {
             name,
             output,
@@ -132,7 +132,7 @@ impl Shells {
     /// # Errors
     /// If the shell has ended.
     pub async fn input(&self, name: &str, keys: Bytes) -> Result<(), Error> {
-        let input = lock(&self.0).get(name).cloned();
+        let input = self.0.lock().get(name).cloned();
         let ended = || Error::NotFound("The shell has ended.".to_owned());
         let input = input.ok_or_else(ended)?;
         input.typed.notify_one();
@@ -156,7 +156,7 @@ impl Shell {
 
 impl Drop for Shell {
     fn drop(&mut self) {
-        lock(&self.shells.0).remove(&self.name);
+        self.shells.0.lock().remove(&self.name);
         // The Engine API leaves an exec running when its client disconnects. Send SIGHUP, as a closed terminal does.
         let (engine, board) = (self.engine.clone(), std::mem::take(&mut self.board));
         let container = std::mem::take(&mut self.container);
@@ -226,6 +226,6 @@ mod tests {
         let (pieces, ()) = tokio::join!(shell.output().count(), types);
         assert_eq!(pieces, 0);
         assert!(since.elapsed() >= IDLE_TIMEOUT * 3 / 2);
-        assert!(lock(&shells.0).is_empty());
+        assert!(shells.0.lock().is_empty());
     }
 }

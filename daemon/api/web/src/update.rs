@@ -1,16 +1,16 @@
 //! System updates of all boards. The board that serves the page runs the update, with the code of `bramble update`. That board reboots
 //! during the update, and resumes from the file `rollout.json`.
 
-use crate::lock;
 use atomicfile::{read_json, write_json};
 use axum::body::Body;
 use cli::update::{BoardProgress, Follower, Plan, Rollout, Source};
 use client::ApiClient;
 use futures::StreamExt as _;
 use model::AccessRole;
+use parking_lot::Mutex;
 use server::Error;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -87,7 +87,7 @@ impl Updates {
 
     /// The running update, or the last one since the daemon started.
     pub fn progress(&self) -> Option<Progress> {
-        lock(&self.last).clone()
+        self.last.lock().clone()
     }
 
     /// Receives a bundle of `size` bytes.
@@ -198,7 +198,7 @@ impl Updates {
         if role < AccessRole::Admin {
             return Err(Error::Forbidden("An update needs the role admin.".to_owned()));
         }
-        let is_under_way = lock(&self.last).as_ref().is_some_and(|last| last.ended.is_none());
+        let is_under_way = self.last.lock().as_ref().is_some_and(|last| last.ended.is_none());
         if is_under_way {
             return Err(Error::Conflict("An update is under way.".to_owned()));
         }
@@ -225,7 +225,7 @@ impl Updates {
 
     /// Runs an update on its own thread, because it takes long and reads files.
     fn begin(&self, rollout: Rollout, turn: OwnedSemaphorePermit) {
-        *lock(&self.last) = Some(Progress {
+        *self.last.lock() = Some(Progress {
             version: rollout.version().to_owned(),
             ..Progress::default()
         });
@@ -248,7 +248,7 @@ impl Updates {
     }
 
     fn end(&self, ended: Result<(), String>) {
-        if let Some(last) = &mut *lock(&self.last) {
+        if let Some(last) = &mut *self.last.lock() {
             last.ended = Some(ended);
         }
     }
@@ -263,14 +263,14 @@ impl Updates {
 
 impl Follower for Updates {
     fn boards(&mut self, boards: &[BoardProgress]) {
-        if let Some(last) = &mut *lock(&self.last) {
+        if let Some(last) = &mut *self.last.lock() {
             boards.clone_into(&mut last.boards);
             last.note.clear();
         }
     }
 
     fn note(&mut self, text: &str) {
-        if let Some(last) = &mut *lock(&self.last) {
+        if let Some(last) = &mut *self.last.lock() {
             text.clone_into(&mut last.note);
         }
     }
@@ -350,7 +350,7 @@ mod tests {
         drop(sender);
         assert_eq!(first.await.unwrap(), Ok(()));
         // Another upload must not remove the files of a running update.
-        *lock(&updates.last) = Some(Progress::default());
+        *updates.last.lock() = Some(Progress::default());
         assert!(is_refused(
             updates.receive(AccessRole::Admin, 1, Body::from("x")).await
         ));

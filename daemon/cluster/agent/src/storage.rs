@@ -5,10 +5,11 @@
 
 use model::network_map::NetworkMap;
 use model::{DiskFault, Task, TaskId};
+use parking_lot::Mutex;
 use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition, WriteTransaction};
 use std::io::ErrorKind::{InvalidData, UnexpectedEof};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 const TASKS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("tasks");
 const FACTS: TableDefinition<'_, &str, &str> = TableDefinition::new("facts");
@@ -99,7 +100,7 @@ impl Storage {
         complete: bool,
         network_map: Option<&NetworkMap>,
     ) -> Result<(), StorageError> {
-        let mut database = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut database = self.database.lock();
         // A file is locked while it is open.
         *database = None;
         let opened = open_or_replace(&self.path)?;
@@ -124,7 +125,7 @@ impl Storage {
 
     /// Uses the file; closes it if that fails.
     fn with<T>(&self, work: impl FnOnce(&Database) -> Result<T, StorageError>) -> Result<T, StorageError> {
-        let mut database = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut database = self.database.lock();
         let open = database
             .as_ref()
             .ok_or_else(|| failing("the database was closed after an error"))?;

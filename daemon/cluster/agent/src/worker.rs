@@ -14,9 +14,10 @@ use crate::worker_state::{Entry, WorkerState, blocking};
 use exec::{Engine, Error};
 use model::network_map::NetworkMap;
 use model::{DiskFault, Task, TaskId, TaskStatus, Timestamp};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -118,6 +119,7 @@ impl Worker {
         let mut gone: BTreeSet<TaskId> = if whole {
             let named: BTreeSet<_> = tasks.iter().map(|task| &task.id).collect();
             self.state
+                .entries
                 .lock()
                 .keys()
                 .filter(|id| !named.contains(id))
@@ -155,7 +157,7 @@ impl Worker {
         }
         for id in gone {
             // Its driver removes what is left of it, then the entry.
-            if let Some(entry) = self.state.lock().get(&id) {
+            if let Some(entry) = self.state.entries.lock().get(&id) {
                 entry.assigned.send_replace(None);
             }
         }
@@ -185,6 +187,7 @@ impl Worker {
     /// The newest status of every task.
     pub fn statuses(&self) -> Vec<(TaskId, TaskStatus)> {
         self.state
+            .entries
             .lock()
             .iter()
             .map(|(id, entry)| (id.clone(), entry.status.clone()))
@@ -193,12 +196,17 @@ impl Worker {
 
     /// The tasks that this node has now, wanted or about to go.
     pub fn tasks(&self) -> Vec<Task> {
-        self.state.lock().values().filter_map(Entry::task).collect()
+        self.state
+            .entries
+            .lock()
+            .values()
+            .filter_map(Entry::task)
+            .collect()
     }
 
     /// The task of this id; none if this node does not have it.
     pub(crate) fn task(&self, id: &TaskId) -> Option<Task> {
-        self.state.lock().get(id)?.task()
+        self.state.entries.lock().get(id)?.task()
     }
 
     /// Tells whenever a status changed.
@@ -237,11 +245,12 @@ impl Worker {
     /// Ends all tasks and removes what is left of them: this node leaves the cluster. Those that have not ended after `patience`
     /// are killed, and the cluster's networks go in any case.
     pub async fn leave(&self, patience: Duration) {
-        let all = self.state.lock().keys().cloned().collect();
+        let all = self.state.entries.lock().keys().cloned().collect();
         self.take(Vec::new(), all).await;
         self.confirm_complete().await;
         let mut changes = self.changes();
-        let ended = async { while !self.state.lock().is_empty() && changes.changed().await.is_ok() {} };
+        let ended =
+            async { while !self.state.entries.lock().is_empty() && changes.changed().await.is_ok() {} };
         let in_time = tokio::time::timeout(patience, ended).await.is_ok();
         let none = Arc::new(NetworkMap::default());
         self.receive_networks(none.clone()).await;
@@ -264,7 +273,7 @@ impl Worker {
     }
 
     fn begin(&self, task: Task, revive: bool) {
-        let mut entries = self.state.lock();
+        let mut entries = self.state.entries.lock();
         if let Some(entry) = entries.get(&task.id) {
             entry.assigned.send_replace(Some(task));
             return;
@@ -288,7 +297,7 @@ impl Worker {
 
     /// Merges a task with the later of two statuses: ours, or the managers'. `None` if the task is neither new nor changed.
     fn merged(&self, mut task: Task) -> Option<Task> {
-        let entries = self.state.lock();
+        let entries = self.state.entries.lock();
         let Some(entry) = entries.get(&task.id) else {
             return Some(task);
         };

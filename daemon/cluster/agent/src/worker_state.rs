@@ -6,8 +6,9 @@ use crate::storage::{Storage, StorageError, TaskChange, failing};
 use exec::Engine;
 use model::network_map::NetworkMap;
 use model::{DiskFault, Task, TaskId, TaskState, TaskStatus, Timestamp};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch};
 use tokio_util::sync::CancellationToken;
@@ -64,13 +65,9 @@ impl Entry {
 }
 
 impl WorkerState {
-    pub fn lock(&self) -> MutexGuard<'_, BTreeMap<TaskId, Entry>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records a new status from a task's driver.
     pub async fn report(&self, task: &Task) {
-        let moved = match self.lock().get(&task.id) {
+        let moved = match self.entries.lock().get(&task.id) {
             Some(entry) => entry.status.state != task.status.state,
             None => return,
         };
@@ -90,7 +87,7 @@ impl WorkerState {
     }
 
     fn set_status(&self, task: &Task) {
-        if let Some(entry) = self.lock().get_mut(&task.id) {
+        if let Some(entry) = self.entries.lock().get_mut(&task.id) {
             entry.status = task.status.clone();
         }
         self.touch();
@@ -98,7 +95,7 @@ impl WorkerState {
 
     /// Saves a task's status, unless it is no longer assigned here: the next daemon would resume it.
     async fn save_status(&self, writing: &Writing, task: &Task) {
-        let assigned = self.lock().get(&task.id).and_then(Entry::task);
+        let assigned = self.entries.lock().get(&task.id).and_then(Entry::task);
         if let Some(assigned) = assigned {
             let status = task.status.clone();
             let task = Box::new(Task { status, ..assigned });
@@ -108,7 +105,7 @@ impl WorkerState {
 
     /// Called when a driver is done with an unassigned task; true if it has not been reassigned.
     pub fn forget(&self, id: &TaskId) -> bool {
-        let mut entries = self.lock();
+        let mut entries = self.entries.lock();
         let gone = entries
             .get(id)
             .is_none_or(|entry| entry.assigned.borrow().is_none());

@@ -2,10 +2,10 @@
 //! a node that has moved: ahead of the store, and available where mDNS is not.
 
 use model::NodeId;
+use parking_lot::Mutex;
 use rpc::Caller;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, PoisonError};
 use tonic::Status;
 
 /// The maximum number of nodes remembered; real clusters are smaller.
@@ -28,12 +28,12 @@ impl Callers {
 
     /// The address that a node last called from.
     pub fn address(&self, node: &NodeId) -> Option<IpAddr> {
-        self.lock().get(node).copied()
+        self.at.lock().get(node).copied()
     }
 
     /// The addresses that nodes last called from.
     pub fn addresses(&self) -> Vec<IpAddr> {
-        self.lock().values().copied().collect()
+        self.at.lock().values().copied().collect()
     }
 
     /// A member has called.
@@ -50,7 +50,7 @@ impl Callers {
             return;
         }
         let before = {
-            let mut at = self.lock();
+            let mut at = self.at.lock();
             if at.get(node) == Some(&from) {
                 return;
             }
@@ -62,11 +62,6 @@ impl Callers {
         if before.is_some() {
             (self.moved)(node);
         }
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeId, IpAddr>> {
-        // Nothing in here panics half way through a change.
-        self.at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -3,11 +3,12 @@
 use crate::connections::Connections;
 use crate::statedir::copies;
 use model::{Timestamp, TlsInfo};
+use parking_lot::Mutex;
 use pki::lock::Lock;
 use pki::{Identity, Trust};
 use rustls::ServerConfig;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The node's identity and what follows from it; their only writer.
@@ -67,11 +68,11 @@ impl Credentials {
     }
 
     pub fn lock(&self) -> Option<Lock> {
-        self.lock.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.lock.lock().clone()
     }
 
     pub fn set_lock(&self, lock: Option<Lock>) {
-        *self.lock.lock().unwrap_or_else(PoisonError::into_inner) = lock;
+        *self.lock.lock() = lock;
     }
 
     /// Writes the identity to the disk, sealed if there is a lock. Its copy is written as well: it must not stay open when the lock is new.

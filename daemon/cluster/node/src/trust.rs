@@ -1,8 +1,9 @@
 //! Judging the certificates of other nodes: by their nodes' standing, by the cluster that this node is in, and by the time.
 
 use crate::standing::Standing;
+use parking_lot::Mutex;
 use pki::{Clock, Identity, Trust};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The reason why a member's certificate last counted as expired. A board that is refused for that by all others has a wrong clock.
@@ -17,18 +18,14 @@ struct Noted {
 }
 
 impl LastExpired {
-    fn lock(&self) -> MutexGuard<'_, Noted> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The reason, if there was such a member since the last session.
     pub fn get(&self) -> Option<String> {
-        self.lock().why.clone()
+        self.0.lock().why.clone()
     }
 
     /// Notes whether there is a session. Whoever is refused during one was off for long: this board's clock is not the cause.
     pub(crate) fn follow_session(&self, is_connected: bool) {
-        let mut noted = self.lock();
+        let mut noted = self.0.lock();
         noted.is_connected = is_connected;
         if is_connected {
             noted.why = None;
@@ -36,7 +33,7 @@ impl LastExpired {
     }
 
     fn note(&self, why: String) {
-        let mut noted = self.lock();
+        let mut noted = self.0.lock();
         if !noted.is_connected {
             noted.why = Some(why);
         }

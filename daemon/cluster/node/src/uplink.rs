@@ -3,11 +3,12 @@
 use crate::node::{Node, subscribe};
 use crate::{addresses, candidates};
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use pki::Expected;
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use store::{Member, Store};
 use tokio::sync::watch;
 use tonic::transport::Channel;
@@ -30,7 +31,7 @@ impl agent::Uplink for Uplink {
     async fn connect(&self, hint: Option<SocketAddr>) -> Result<Channel, String> {
         let node = &self.node;
         let places = self.places();
-        *self.sought() = places.clone();
+        *self.sought.lock() = places.clone();
         let me = node.id();
         // Others may know of the leader what this board's store does not yet; of itself nobody knows more.
         if let Some(leader) = places.leader.filter(|leader| hint.is_none() || *leader == me) {
@@ -76,7 +77,7 @@ impl agent::Uplink for Uplink {
         let (mut held, mut manager) = (subscribe(&node.own.held), subscribe(&node.manager));
         let mut status = node.store().map(|store| store.status());
         loop {
-            if self.places() != *self.sought() {
+            if self.places() != *self.sought.lock() {
                 return;
             }
             let elected = async {
@@ -127,10 +128,6 @@ impl Uplink {
         }
     }
 
-    fn sought(&self) -> std::sync::MutexGuard<'_, Places> {
-        self.sought.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Ends once this board's store knows another leader than now.
     async fn another_leads(&self) {
         let managed = self.node.store().is_some();
@@ -158,7 +155,7 @@ impl Uplink {
         let mut removed_manager = self.node.removed_manager.clone();
         let me = self.node.id();
         let out = |removed_manager: &Option<Member>| {
-            let found_itself = self.sought().leader.as_ref() == Some(&me);
+            let found_itself = self.sought.lock().leader.as_ref() == Some(&me);
             let store = self.node.store().filter(|_| found_itself);
             store.is_some_and(|store| is_removed(removed_manager.as_ref(), &store))
         };

@@ -146,9 +146,9 @@ fn own_reason(error: std::io::Error) -> std::io::Error {
 
 /// HTTP/2 over the one stream; pings notice a peer that was cut off.
 async fn channel(stream: WatchedStream) -> Result<Channel, tonic::transport::Error> {
-    let once = std::sync::Mutex::new(Some(stream));
+    let once = parking_lot::Mutex::new(Some(stream));
     let connector = tower::service_fn(move |_| {
-        let stream = once.lock().ok().and_then(|mut stream| stream.take());
+        let stream = once.lock().take();
         async move {
             stream
                 .map(TokioIo::new)

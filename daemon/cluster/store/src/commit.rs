@@ -9,7 +9,6 @@ use model::Version;
 use openraft::error::{CheckIsLeaderError, ClientWriteError, RaftError};
 use state::{MAX_TRANSACTION, Transaction, View};
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 use tokio::time::Instant;
 
 /// A transaction that took effect.
@@ -147,20 +146,14 @@ impl Store {
     /// Commits of late that no majority answered; none since one went through.
     pub fn unanswered_commits(&self) -> Option<UnansweredCommits> {
         let term = self.status.borrow().term;
-        let unanswered_commits = *self
-            .unanswered_commits
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let unanswered_commits = *self.unanswered_commits.lock();
         unanswered_commits.filter(|unanswered| unanswered.term == term)
     }
 
     /// Notes when a commit that a majority answered was written, or that one went unanswered.
     fn note(&self, answered: Option<Instant>) {
         let (term, now) = (self.status.borrow().term, Instant::now());
-        let mut unanswered_commits = self
-            .unanswered_commits
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut unanswered_commits = self.unanswered_commits.lock();
         let before = unanswered_commits.take().filter(|before| before.term == term);
         *unanswered_commits = match answered {
             // Only an entry that was written after another one says that this one, too, has its majority.

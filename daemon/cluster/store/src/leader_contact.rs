@@ -1,7 +1,8 @@
 //! The last messages from this manager's leader, and from one that may be the next.
 
 use crate::types::Vote;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The last signs of a leader.
@@ -28,26 +29,22 @@ impl LeaderContact {
         })))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Heard> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A leader spoke.
     pub fn note(&self) {
-        self.lock().leader = Instant::now();
+        self.0.lock().leader = Instant::now();
     }
 
     /// The leader that spoke has this vote.
     pub fn note_sender(&self, vote: &Vote) {
-        self.lock().sender = vote.leader_id().voted_for();
+        self.0.lock().sender = vote.leader_id().voted_for();
     }
 
     /// This manager voted for another.
     pub fn note_vote(&self, vote: Vote) {
-        self.lock().voted = Some(vote);
+        self.0.lock().voted = Some(vote);
     }
 
     pub fn heard(&self) -> Heard {
-        *self.lock()
+        *self.0.lock()
     }
 }

@@ -6,9 +6,10 @@ use crate::transport::{Transport, Verb};
 use crate::types::{LogId, Member};
 use bytes::Bytes;
 use openraft::error::RaftError;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -51,10 +52,7 @@ impl Link {
             return Err(TransportError::Unreachable(ended.to_string()));
         }
         self.reached = true;
-        self.last_contacts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(self.peer.id, Instant::now());
+        self.last_contacts.lock().insert(self.peer.id, Instant::now());
         Ok(answer)
     }
 }

@@ -17,9 +17,10 @@ use crate::recent_entries::RecentEntries;
 use crate::types::{Entry, LogId, StorageError, Types, Vote};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{ErrorSubject, ErrorVerb, OptionalSend, RaftLogReader, StorageIOError};
+use parking_lot::Mutex;
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// So many bytes of entries go to a follower at once.
 const MAX_BATCH_BYTES: usize = 1 << 20;
@@ -44,10 +45,6 @@ impl Log {
             committed: None,
             recent: Arc::default(),
         }
-    }
-
-    fn recent(&self) -> MutexGuard<'_, RecentEntries> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn on_disk<T: Send + 'static>(
@@ -78,7 +75,7 @@ impl RaftLogReader<Types> for Log {
     ) -> Result<Vec<Entry>, StorageError> {
         let range = (range.start_bound().cloned(), range.end_bound().cloned());
         let recent = match range {
-            (Bound::Included(start), Bound::Excluded(end)) => self.recent().get(start, end, usize::MAX),
+            (Bound::Included(start), Bound::Excluded(end)) => self.recent.lock().get(start, end, usize::MAX),
             _ => None,
         };
         if let Some(entries) = recent {
@@ -92,7 +89,7 @@ impl RaftLogReader<Types> for Log {
 
     /// For followers: as many as fit a message, at least one. So what lies behind a follower is never in memory at once.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, StorageError> {
-        let recent = self.recent().get(start, end, MAX_BATCH_BYTES);
+        let recent = self.recent.lock().get(start, end, MAX_BATCH_BYTES);
         if let Some(entries) = recent {
             return Ok(entries);
         }
@@ -163,13 +160,13 @@ impl RaftLogStorage<Types> for Log {
             Ok(entries.into_iter().zip(sizes))
         });
         let written = written.await?;
-        self.recent().append(written);
+        self.recent.lock().append(written);
         callback.log_io_completed(Ok(()));
         Ok(())
     }
 
     async fn truncate(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.recent().truncate(log_id.index);
+        self.recent.lock().truncate(log_id.index);
         self.on_disk(ErrorSubject::Log(log_id), ErrorVerb::Delete, move |disk| {
             disk.truncate(log_id.index)
         })
@@ -177,7 +174,7 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
-        self.recent().purge(log_id.index);
+        self.recent.lock().purge(log_id.index);
         self.on_disk(ErrorSubject::Log(log_id), ErrorVerb::Delete, move |disk| {
             disk.purge(&log_id)
         })

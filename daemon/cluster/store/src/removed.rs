@@ -4,9 +4,10 @@
 //! one has made the object and its owner has removed it: then it must not come back. Only in memory, as such a try ends with the process that
 //! has it.
 
+use parking_lot::Mutex;
 use state::{Change, Key, Transaction, View};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// More are removed at once only by scripts, and a try that is still under way is seconds old.
 const MOST: usize = 1024;
@@ -37,7 +38,7 @@ impl Removed {
     }
 
     pub fn note(&self, key: Key) {
-        let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut keys = self.0.lock();
         if keys.len() == MOST {
             keys.pop_front();
         }
@@ -45,10 +46,7 @@ impl Removed {
     }
 
     pub fn has(&self, key: &Key) -> bool {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .contains(key)
+        self.0.lock().contains(key)
     }
 }
 

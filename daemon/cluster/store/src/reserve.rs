@@ -5,6 +5,7 @@
 //! causes no wear.
 
 use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
+use parking_lot::Mutex;
 use redb::StorageBackend;
 use redb::backends::FileBackend;
 use std::fs::{File, OpenOptions};
@@ -12,7 +13,7 @@ use std::io::{Error, ErrorKind, Result};
 use std::ops::Bound;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -44,7 +45,7 @@ impl Reserve {
 
     /// Fills the reserve if the disk has plenty of space. Without a reserve the store works until the disk is full.
     fn fill(&self) {
-        let mut refill = self.refill.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut refill = self.refill.lock();
         if refill.is_none_or(|at| at > Instant::now()) {
             return;
         }
@@ -88,7 +89,7 @@ impl Reserve {
             tracing::warn!("the disk is full: the store is using its reserved space");
         }
         reserve.set_len(left.saturating_sub(CHUNK_SIZE).max(kept))?;
-        *self.refill.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now() + REFILL_INTERVAL);
+        *self.refill.lock() = Some(Instant::now() + REFILL_INTERVAL);
         Ok(true)
     }
 }

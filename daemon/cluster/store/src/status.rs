@@ -5,8 +5,8 @@ use crate::types::{ManagerNode, Raft, is_majority};
 use model::NodeId;
 use openraft::RaftMetrics;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -109,7 +109,6 @@ fn read(
     // Numbers of managers are never used again.
     last_contacts
         .lock()
-        .unwrap_or_else(PoisonError::into_inner)
         .retain(|id, _| membership.get_node(id).is_some());
     let elected = metrics.current_leader == Some(metrics.id) && metrics.state.is_leader();
     if !elected {
@@ -117,7 +116,7 @@ fn read(
     }
     let is_leader = elected && caught_up(metrics, caught_up_at);
     let reachable = |id: u64| {
-        let last_contacts = last_contacts.lock().unwrap_or_else(PoisonError::into_inner);
+        let last_contacts = last_contacts.lock();
         !elected
             || id == metrics.id
             || last_contacts
@@ -177,9 +176,9 @@ mod tests {
     #[test]
     fn managers_that_have_left_are_forgotten() {
         let last_contacts = LastContacts::default();
-        last_contacts.lock().unwrap().insert(7, Instant::now());
+        last_contacts.lock().insert(7, Instant::now());
         let status = read(&RaftMetrics::new_initial(1), &last_contacts, &[], &mut None);
         assert_eq!(status, RaftStatus::default());
-        assert!(last_contacts.lock().unwrap().is_empty());
+        assert!(last_contacts.lock().is_empty());
     }
 }

@@ -13,9 +13,9 @@ use base::{Part, Reading};
 use containerd::Client;
 use containerd::lease::Lease;
 use exec::Error;
+use parking_lot::Mutex;
 use result::KnownLayer;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::OnceCell;
 
 /// The content that the builds of one client read and write here. It is held for as long as this exists.
@@ -50,10 +50,6 @@ impl BuildContent {
         let lease = self.lease.get_or_try_init(|| Lease::new(&self.images.client));
         Ok(lease.await?.client())
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

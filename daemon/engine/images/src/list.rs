@@ -12,9 +12,9 @@ use containerd_client::services::v1::Image as Record;
 use containerd_client::services::v1::snapshots::UsageRequest;
 use exec::Error;
 use model::{Labels, LocalImage, LocalLayer, Platform, Timestamp, errdefs, familiar, is_digest};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, PoisonError};
 
 /// Most layers whose size is remembered.
 const MAX_SIZES: usize = 8192;
@@ -26,12 +26,12 @@ pub(crate) struct LayerSizes(Mutex<HashMap<String, u64>>);
 
 impl LayerSizes {
     fn get(&self, chain: &str) -> Option<u64> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         known.get(chain).copied()
     }
 
     fn insert(&self, chain: &str, size: u64) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if known.len() >= MAX_SIZES {
             known.clear();
         }

@@ -12,8 +12,9 @@ use model::{
     ImageName, ImageNames, ImageRemoval, LocalImage, MAX_IMAGE_NAMES, NameChange, NameClaim, errdefs,
     is_digest,
 };
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// For the leader to report the names. After that, the last known names are used.
@@ -41,15 +42,12 @@ impl Names {
             return Ok(Arc::default());
         };
         let names = Arc::new(store.exchange(change).await?);
-        *self.last_known.lock().unwrap_or_else(PoisonError::into_inner) = names.clone();
+        *self.last_known.lock() = names.clone();
         Ok(names)
     }
 
     fn last_known(&self) -> Arc<ImageNames> {
-        self.last_known
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone()
+        self.last_known.lock().clone()
     }
 
     /// A record's mark, unless it is known to be of another store.

@@ -1,7 +1,7 @@
 //! The rate at which this board gives images to others: what it serves goes the same way, and comes first.
 
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
@@ -47,25 +47,21 @@ impl RateLimiter {
         }
     }
 
-    fn used(&self) -> MutexGuard<'_, Used> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Says that a stream begins.
     pub fn begin_stream(&self) {
-        self.used().full = Instant::now();
+        self.used.lock().full = Instant::now();
     }
 
     /// True if the streams have left some of the rate for a while.
     pub fn has_room(&self) -> bool {
-        self.used().full.elapsed() > SETTLING
+        self.used.lock().full.elapsed() > SETTLING
     }
 
     /// Waits until so many bytes may go.
     pub async fn wait(&self, bytes: usize) {
         let takes = Duration::from_secs_f64(bytes as f64 / self.rate as f64);
         let until = {
-            let (now, mut used) = (Instant::now(), self.used());
+            let (now, mut used) = (Instant::now(), self.used.lock());
             used.gone = used.gone.max(now) + takes;
             let until = used.gone.checked_sub(BURST).unwrap_or(used.gone);
             if until > now {

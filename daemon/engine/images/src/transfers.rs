@@ -1,9 +1,10 @@
 //! Transfers under way: no two write the same, and people see how far they are.
 
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::Mutex as AsyncMutex;
 
 /// Transfers under way, by the image's name or a part's digest.
@@ -36,7 +37,7 @@ pub(crate) struct Progress {
 impl Transfers {
     /// The transfer of this name, of whoever wants it now.
     pub fn of(&self, name: &str) -> Arc<Transfer> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|_, transfer| transfer.strong_count() > 0);
         if let Some(transfer) = all.get(name).and_then(Weak::upgrade) {
             return transfer;
@@ -48,15 +49,15 @@ impl Transfers {
 
     /// The content with this digest, if it is being written now.
     pub fn arrival(&self, digest: &str) -> Option<Arc<Arrival>> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let transfer = all.get(digest)?.upgrade()?;
-        let arrival = transfer.arrival.lock().unwrap_or_else(PoisonError::into_inner);
+        let arrival = transfer.arrival.lock();
         arrival.upgrade()
     }
 
     /// Bytes that are here, and all of them; none if nothing of this name is fetched now.
     pub fn progress(&self, name: &str) -> Option<(u64, u64)> {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.lock();
         let transfer = all.get(name)?.upgrade()?;
         let Progress { done, total } = &transfer.progress;
         let (done, total) = (done.load(Relaxed), total.load(Relaxed));
@@ -68,7 +69,7 @@ impl Transfer {
     /// Says that content of this size is written from now on, until the result is dropped.
     pub fn begin_writing(&self, size: u64) -> Arc<Arrival> {
         let begun = Arc::new(Arrival { size });
-        let mut arrival = self.arrival.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut arrival = self.arrival.lock();
         *arrival = Arc::downgrade(&begun);
         begun
     }

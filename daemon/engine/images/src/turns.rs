@@ -3,8 +3,9 @@
 //! Nothing of it lasts: after another leader was elected, two boards may fetch the same for once.
 
 use crate::neighbours::Turn;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::Mutex as AsyncMutex;
 
 /// Turns that are taken or waited for, by the digest of the content.
@@ -19,7 +20,7 @@ impl Turns {
     }
 
     fn of(&self, digest: &str) -> Arc<AsyncMutex<()>> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|_, turn| turn.strong_count() > 0);
         if let Some(turn) = all.get(digest).and_then(Weak::upgrade) {
             return turn;
@@ -43,6 +44,6 @@ mod tests {
         assert!(turns.take("b").now_or_never().is_some());
         drop(first);
         assert!(turns.take("a").now_or_never().is_some());
-        assert_eq!(turns.0.lock().unwrap().len(), 1);
+        assert_eq!(turns.0.lock().len(), 1);
     }
 }

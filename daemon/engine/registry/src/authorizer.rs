@@ -10,10 +10,11 @@ use super::trust::Trust;
 use crate::{Config, Credentials, Reference};
 use bytes::Bytes;
 use exec::Error;
+use parking_lot::Mutex;
 use reqwest::header::{CONTENT_TYPE, HeaderName, WWW_AUTHENTICATE};
 use reqwest::{Body, Client, Method, Response, StatusCode, Url};
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Most authorizations that are tried for one answer, and cached: a registry may redirect to another one.
 const MAX_AUTHORIZATIONS: usize = 8;
@@ -160,13 +161,13 @@ impl Authorizer {
 
     /// The authorization that this registry accepted before for this repository.
     fn accepted(&self, url: &Url, reference: &Reference) -> Option<Authorization> {
-        let accepted = self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        let accepted = self.accepted.lock();
         let found = accepted.iter().find(|known| known.is_for(url, reference));
         found.map(|known| known.authorization.clone())
     }
 
     fn accept(&self, url: &Url, reference: &Reference, authorization: Authorization) {
-        let mut accepted = self.accepted.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut accepted = self.accepted.lock();
         accepted.retain(|known| !known.is_for(url, reference));
         if !matches!(authorization, Authorization::None) {
             let accepted_now = CachedAuthorization {

@@ -4,6 +4,7 @@ use crate::Config;
 use crate::trust::Trust;
 use exec::Error;
 use fsutil::threads::run_blocking;
+use parking_lot::Mutex;
 use reqwest::{Client, redirect};
 use resolver::Lookup;
 use rustls::ClientConfig;
@@ -11,7 +12,7 @@ use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls_platform_verifier::Verifier;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// For a connection, with DNS and TLS. hyper divides it among the addresses of a name, of which [`Lookup`] gives few.
@@ -45,17 +46,13 @@ impl LazyClients {
         }
     }
 
-    fn made(&self) -> MutexGuard<'_, BTreeMap<(Trust, Patience), Client>> {
-        self.made.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The client with this trust and patience.
     ///
     /// # Errors
     /// [`Error::Temporary`] if it can't be made.
     pub async fn get(self: &Arc<Self>, trust: &Trust, patience: Patience) -> Result<Client, Error> {
         let key = (trust.clone(), patience);
-        let known = self.made().get(&key).cloned();
+        let known = self.made.lock().get(&key).cloned();
         if let Some(known) = known {
             return Ok(known);
         }
@@ -63,7 +60,7 @@ impl LazyClients {
         // The thread continues if the caller is cancelled, so the next caller gets the client sooner.
         let made = run_blocking(move || {
             let client = this.make(&key.0, patience)?;
-            Ok::<_, String>(this.made().entry(key).or_insert(client).clone())
+            Ok::<_, String>(this.made.lock().entry(key).or_insert(client).clone())
         });
         made.await?
             .map_err(|error| Error::Temporary(format!("creating a registry client: {error}")))
@@ -115,7 +112,7 @@ mod tests {
         let clients = Arc::new(LazyClients::new(Arc::default()));
         let _ = timeout(Duration::ZERO, clients.get(&Trust::Common, Patience::Usual)).await;
         let made = async {
-            while clients.made().is_empty() {
+            while clients.made.lock().is_empty() {
                 sleep(Duration::from_millis(10)).await;
             }
         };

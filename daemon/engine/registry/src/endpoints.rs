@@ -7,9 +7,9 @@ use super::response::is_web_page;
 use super::trust::Trust;
 use exec::Error;
 use futures::FutureExt as _;
+use parking_lot::Mutex;
 use reqwest::{Client, Response, StatusCode};
 use std::pin::pin;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -29,19 +29,16 @@ pub(super) struct Endpoint {
 pub(super) struct Endpoints(Mutex<Vec<(Place, Endpoint)>>);
 
 impl Endpoints {
-    fn all(&self) -> MutexGuard<'_, Vec<(Place, Endpoint)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn get(&self, place: &Place) -> Option<Endpoint> {
-        let all = self.all();
+        let all = self.0.lock();
         let found = all.iter().find(|(known, _)| known == place);
         found.map(|(_, endpoint)| endpoint.clone())
     }
 
     /// Has the endpoint of a URL detected again: plain HTTP may have been chosen only because the registry was down.
     pub fn forget(&self, url: &str) {
-        self.all()
+        self.0
+            .lock()
             .retain(|(_, endpoint)| !url.starts_with(&endpoint.base));
     }
 }
@@ -56,7 +53,7 @@ impl Registry {
             return Ok(known);
         }
         let found = self.detect(place).boxed().await?;
-        let mut all = self.endpoints.all();
+        let mut all = self.endpoints.0.lock();
         all.retain(|(known, _)| known != place);
         all.push((place.clone(), found.clone()));
         Ok(found)

@@ -3,8 +3,8 @@
 use super::errors::delay;
 use crate::Credentials;
 use exec::Error;
+use parking_lot::Mutex;
 use reqwest::StatusCode;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -49,7 +49,7 @@ fn server(url: &str) -> String {
 impl Pauses {
     /// The error that a registry answered with when it asked this user for a pause, until that is over.
     pub fn error(&self, url: &str, credentials: Option<&Credentials>) -> Option<Error> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         all.retain(|pause| pause.until > Instant::now());
         let server = server(url);
         let found = all
@@ -61,7 +61,7 @@ impl Pauses {
     /// Begins a pause, as the header `Retry-After` says.
     pub fn begin(&self, url: &str, credentials: Option<&Credentials>, retry_after: &str, error: &Error) {
         let Some(delay) = delay(retry_after) else { return };
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         if all.len() < MAX_PAUSES {
             all.push(Pause {
                 server: server(url),

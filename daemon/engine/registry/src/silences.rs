@@ -7,12 +7,12 @@ use crate::Reference;
 use exec::Error;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
+use parking_lot::Mutex;
 use reqwest::Url;
 use std::collections::BTreeMap;
 use std::future::ready;
 use std::io::ErrorKind;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -62,13 +62,9 @@ struct Silence {
 pub(super) struct UnresponsiveRegistries(Mutex<BTreeMap<String, Silence>>);
 
 impl UnresponsiveRegistries {
-    fn all(&self) -> MutexGuard<'_, BTreeMap<String, Silence>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The wait that a caller is granted; none if the place is not asked.
     fn grant(&self, url: &str, wanted: Wait, now: Instant) -> Option<Wait> {
-        let mut all = self.all();
+        let mut all = self.0.lock();
         let Some(silence) = all.get_mut(url).filter(|silence| silence.waited >= wanted) else {
             return Some(wanted);
         };
@@ -81,7 +77,7 @@ impl UnresponsiveRegistries {
 
     /// Records a timeout; true if polling has to start.
     fn insert(&self, url: &str, waited: Wait, now: Instant) -> bool {
-        let mut all = self.all();
+        let mut all = self.0.lock();
         if let Some(known) = all.get_mut(url) {
             known.waited = known.waited.max(waited);
             return false;
@@ -94,11 +90,11 @@ impl UnresponsiveRegistries {
     }
 
     fn contains(&self, url: &str) -> bool {
-        self.all().contains_key(url)
+        self.0.lock().contains_key(url)
     }
 
     fn remove(&self, url: &str) {
-        self.all().remove(url);
+        self.0.lock().remove(url);
     }
 }
 

@@ -3,11 +3,11 @@
 //! A start is dropped when its task is to end meanwhile. If containerd's request were cancelled with it, containerd would forget the
 //! shim that it has just started, and each such shim keeps its memory until the board is switched off.
 
-use crate::locks::lock;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
@@ -47,7 +47,7 @@ impl Creations {
 
     /// Waits for a container's request whose caller has given up. Until then containerd says that there is no process.
     pub async fn wait(&self, id: &str) {
-        let ended = lock(&self.0).get(id).cloned();
+        let ended = self.0.lock().get(id).cloned();
         if let Some(ended) = ended {
             ended.cancelled().await;
         }
@@ -61,11 +61,11 @@ impl Drop for Caller<'_> {
         };
         let (creations, id, request) = (self.creations.clone(), self.id.to_owned(), self.request.clone());
         let ended = CancellationToken::new();
-        lock(&creations.0).insert(id.clone(), ended.clone());
+        creations.0.lock().insert(id.clone(), ended.clone());
         runtime.spawn(async move {
             // What came of it is asked of containerd.
             let _ = tokio::time::timeout(TIMEOUT, request).await;
-            lock(&creations.0).remove(&id);
+            creations.0.lock().remove(&id);
             ended.cancel();
         });
     }
@@ -92,7 +92,7 @@ mod tests {
         assert!(creations.wait("other").now_or_never().is_some());
         answer.send(()).unwrap();
         creations.wait("c").await;
-        assert!(lock(&creations.0).is_empty());
+        assert!(creations.0.lock().is_empty());
     }
 
     #[tokio::test(start_paused = true)]
@@ -107,6 +107,6 @@ mod tests {
     async fn nobody_waits_after_an_answer() {
         let creations = Creations::default();
         creations.request("c", async { Ok(()) }).await.unwrap();
-        assert!(lock(&creations.0).is_empty());
+        assert!(creations.0.lock().is_empty());
     }
 }

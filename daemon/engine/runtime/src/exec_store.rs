@@ -1,10 +1,10 @@
 //! Commands that users run in containers (`docker exec`), kept from their creation until some time after their exit.
 
-use crate::locks::lock;
 use model::errdefs::Error;
 use model::{LocalContainer, LocalExec};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -44,7 +44,7 @@ impl ExecState {
 impl ExecStore {
     /// Lists the ids of those that run in a container now.
     pub fn running(&self, container: &str) -> Vec<String> {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         let runs = |exec: &&Arc<Exec>| exec.container.id == container && exec.state().running();
         let mut ids: Vec<String> = all.values().filter(runs).map(|exec| exec.id.clone()).collect();
         ids.sort();
@@ -53,7 +53,7 @@ impl ExecStore {
 
     /// Removes those of a container that is gone.
     pub fn forget(&self, container: &str) {
-        lock(&self.0).retain(|_, exec| exec.container.id != container);
+        self.0.lock().retain(|_, exec| exec.container.id != container);
     }
 
     /// Finds one.
@@ -61,7 +61,7 @@ impl ExecStore {
     /// # Errors
     /// [`Error::NotFound`]
     pub fn find(&self, id: &str) -> Result<Arc<Exec>, Error> {
-        let found = lock(&self.0).get(id).cloned();
+        let found = self.0.lock().get(id).cloned();
         found.ok_or_else(|| Error::NotFound(format!("No such exec instance: {id}")))
     }
 
@@ -70,13 +70,13 @@ impl ExecStore {
     /// # Errors
     /// [`Error::Conflict`] if all of them run.
     pub fn add(&self, exec: Exec) -> Result<(), Error> {
-        let mut all = lock(&self.0);
-        all.retain(|_, exec| exec.state().running() || lock(&exec.state).touched.elapsed() < RETENTION);
+        let mut all = self.0.lock();
+        all.retain(|_, exec| exec.state().running() || exec.state.lock().touched.elapsed() < RETENTION);
         if all.len() >= MAX_EXECS {
             let oldest = all
                 .values()
                 .filter(|exec| !exec.state().running())
-                .min_by_key(|exec| lock(&exec.state).touched);
+                .min_by_key(|exec| exec.state.lock().touched);
             let oldest = oldest.map(|exec| exec.id.clone());
             let full = || {
                 Error::Conflict(format!(
@@ -107,7 +107,7 @@ impl Exec {
     }
 
     pub fn state(&self) -> ExecState {
-        *lock(&self.state)
+        *self.state.lock()
     }
 
     /// Marks it as started, which happens once.
@@ -115,7 +115,7 @@ impl Exec {
     /// # Errors
     /// [`Error::Conflict`] if it was started before.
     pub fn start(&self) -> Result<(), Error> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         let id = &self.id;
         match (state.started, state.exit_code) {
             (_, Some(_)) => Err(Error::Conflict(format!("exec command {id} has already run"))),
@@ -129,12 +129,12 @@ impl Exec {
 
     /// Notes its process.
     pub fn set_pid(&self, pid: u32) {
-        lock(&self.state).pid = pid;
+        self.state.lock().pid = pid;
     }
 
     /// Notes its end.
     pub fn end(&self, exit_code: i64) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         state.exit_code = Some(exit_code);
         state.touched = Instant::now();
     }
@@ -159,7 +159,7 @@ mod tests {
             tokio::time::advance(Duration::from_millis(1)).await;
             execs.add(exec(number)).unwrap();
         }
-        assert_eq!(lock(&execs.0).len(), MAX_EXECS);
+        assert_eq!(execs.0.lock().len(), MAX_EXECS);
         assert!(execs.find("0").is_err());
         let first = execs.find("5").unwrap();
         first.start().unwrap();
@@ -167,7 +167,7 @@ mod tests {
         tokio::time::advance(RETENTION).await;
         execs.add(exec(9999)).unwrap();
         // Only the one that runs and the new one.
-        assert_eq!(lock(&execs.0).len(), 2);
+        assert_eq!(execs.0.lock().len(), 2);
         first.end(3);
         assert!(matches!(first.start(), Err(Error::Conflict(_))));
         assert!(!first.state().running());

@@ -1,11 +1,10 @@
 //! The health of this board's containers as `docker inspect` shows it: kept in memory as long as the daemon runs.
 
 use crate::health::{Check, Health};
-use crate::locks::lock;
 use crate::probe::Answer;
 use model::{LocalHealth, LocalProbe, Timestamp};
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::Mutex;
 
 /// Health checks that are kept of each container (Docker's number).
 const CHECKS: usize = 5;
@@ -17,7 +16,7 @@ pub(crate) struct HealthStatuses(Mutex<HashMap<String, LocalHealth>>);
 impl HealthStatuses {
     /// Returns a container's health; none if it was never checked.
     pub fn get(&self, id: &str) -> Option<LocalHealth> {
-        lock(&self.0).get(id).cloned()
+        self.0.lock().get(id).cloned()
     }
 
     /// Begins with a container that has just been started, or found again.
@@ -27,7 +26,7 @@ impl HealthStatuses {
             status,
             ..LocalHealth::default()
         };
-        lock(&self.0).entry(id.to_owned()).or_insert_with(fresh);
+        self.0.lock().entry(id.to_owned()).or_insert_with(fresh);
     }
 
     /// Adds a check, after which the container has this health; returns the status if it is another one now.
@@ -38,7 +37,7 @@ impl HealthStatuses {
         health: &Health,
         is_unhealthy: bool,
     ) -> Option<&'static str> {
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         let known = all.entry(id.to_owned()).or_default();
         if known.log.len() == CHECKS {
             known.log.remove(0);
@@ -57,7 +56,7 @@ impl HealthStatuses {
 
     /// Removes a container that is gone.
     pub fn forget(&self, id: &str) {
-        lock(&self.0).remove(id);
+        self.0.lock().remove(id);
     }
 }
 

@@ -5,10 +5,9 @@
 //! ```
 //! The containers' folders have notes of holds: what is held when the daemon ends is started again by the next one.
 
-use crate::locks::lock;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::path::Path;
-use std::sync::Mutex;
 use tokio::sync::watch;
 
 /// The file in a container's folder that says that it is held: the end of its process is not its own.
@@ -45,27 +44,28 @@ impl Holds {
     /// Begins to hold a container.
     pub fn begin(&self, id: &str) -> watch::Receiver<Hold> {
         let (sender, hold) = watch::channel(Hold::Ending);
-        lock(&self.0).insert(id.to_owned(), sender);
+        self.0.lock().insert(id.to_owned(), sender);
         hold
     }
 
     /// Lets a container go; `again`: its process is started again.
     pub fn end(&self, id: &str, again: bool) {
-        if let Some(hold) = lock(&self.0).get(id) {
+        if let Some(hold) = self.0.lock().get(id) {
             hold.send_replace(Hold::Over { again });
         }
     }
 
     /// True while a container is held.
     pub fn is_held(&self, id: &str) -> bool {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         all.get(id)
             .is_some_and(|hold| matches!(*hold.borrow(), Hold::Ending | Hold::Held))
     }
 
     /// True if a task waits for the end of its container's hold, and was not ended meanwhile.
     pub fn is_awaited(&self, id: &str) -> bool {
-        lock(&self.0)
+        self.0
+            .lock()
             .get(id)
             .is_some_and(|hold| hold.receiver_count() > 0)
     }
@@ -73,7 +73,7 @@ impl Holds {
     /// Waits for the end of a hold, after that of the container's process. True if that is to be started again; false at once if the container
     /// is not held.
     pub async fn wait(&self, id: &str) -> bool {
-        let subscribed = lock(&self.0).get(id).map(|hold| {
+        let subscribed = self.0.lock().get(id).map(|hold| {
             hold.send_if_modified(|stage| {
                 let is_news = *stage == Hold::Ending;
                 if is_news {
@@ -92,7 +92,7 @@ impl Holds {
 
     /// Forgets a container's last hold. A task that waits for the end of this hold ends, as its process did.
     pub fn forget(&self, id: &str) {
-        lock(&self.0).remove(id);
+        self.0.lock().remove(id);
     }
 }
 

@@ -1,8 +1,9 @@
 //! Locks of standalone containers, which users, the restart policy and managers change at the same time.
 
+use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch};
 
 /// The locks of all standalone containers of this board, by their ids.
@@ -48,28 +49,23 @@ impl Drop for Restarting {
     }
 }
 
-/// Locks a mutex, also a poisoned one.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl ContainerLocks {
     /// Returns the lock of a container.
     pub fn get(&self, id: &str) -> Arc<ContainerLock> {
-        lock(&self.0).entry(id.to_owned()).or_default().clone()
+        self.0.lock().entry(id.to_owned()).or_default().clone()
     }
 
     /// True while a container is to be started again though its process has ended: its restart policy waits before that, a user
     /// restarts it, or its volume is moved.
     pub fn will_start_again(&self, id: &str) -> bool {
-        let all = lock(&self.0);
+        let all = self.0.lock();
         all.get(id)
             .is_some_and(|lock| lock.backing_off.load(Relaxed) || lock.is_restarting())
     }
 
     /// Removes the lock of a container that is gone.
     pub fn forget(&self, id: &str) {
-        lock(&self.0).remove(id);
+        self.0.lock().remove(id);
     }
 }
 

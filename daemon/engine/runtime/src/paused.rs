@@ -1,11 +1,10 @@
 //! The note of containers that are paused for a backup. Whoever can't let one go on leaves its id there: the next backup, or the next daemon, tries
 //! again. One that goes on is taken out, whoever let it: if it is paused again, a person has done that.
 
-use crate::locks::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io::Result;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 /// Its file, in a folder that a power cut empties, as that ends the containers.
 const FILE: &str = "paused-for-backup.json";
@@ -52,7 +51,7 @@ impl PausedNote {
 
     /// Returns whether that has changed anything.
     fn change(&self, change: impl FnOnce(&mut BTreeSet<String>)) -> Result<bool> {
-        let _lock = lock(&CHANGE);
+        let _lock = CHANGE.lock();
         let mut all = self.read();
         let before = all.len();
         change(&mut all);

@@ -1,8 +1,9 @@
 //! The board's own conditions. Each part of the daemon that looks for problems is a [`Source`], and replaces what it found before.
 
 use model::{Condition, Timestamp, Unfit};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -62,7 +63,7 @@ impl BoardConditions {
     }
 
     fn set_at(&self, source: Source, conditions: Vec<Condition>, now: Timestamp) {
-        let mut found = self.lock();
+        let mut found = self.found.lock();
         let dated = conditions.into_iter().map(|condition| {
             let mut known = found.values().flatten();
             match known.find(|(known, _)| known.kind == condition.kind) {
@@ -98,7 +99,7 @@ impl BoardConditions {
 
     /// The first condition that a source has found.
     pub fn first_of(&self, source: Source) -> Option<Condition> {
-        Some(self.lock().get(&source)?.first()?.0.clone())
+        Some(self.found.lock().get(&source)?.first()?.0.clone())
     }
 
     /// All conditions, the most serious first.
@@ -109,10 +110,6 @@ impl BoardConditions {
     /// Follows the list.
     pub fn subscribe(&self) -> watch::Receiver<Vec<Condition>> {
         self.list.subscribe()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Source, Vec<Found>>> {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,8 +2,9 @@
 
 use crate::Source;
 use crate::table::{Full, Limits, Table};
+use parking_lot::Mutex;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -39,10 +40,6 @@ impl fmt::Display for Refusal {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Pool {
     /// An empty pool. `name` completes "too many …" in refusals and in the log.
     pub fn new(name: &'static str, limits: Limits) -> Self {
@@ -72,7 +69,7 @@ impl Pool {
 
     fn seat(&self, source: Source, evicted: &CancellationToken) -> Result<Seat, Full> {
         let limits = &self.0.limits;
-        let (id, victim) = lock(&self.0.table).insert(limits, source, evicted.clone())?;
+        let (id, victim) = self.0.table.lock().insert(limits, source, evicted.clone())?;
         if let Some(victim) = victim {
             victim.cancel();
             self.warn(source);
@@ -97,7 +94,7 @@ impl Pool {
     }
 
     fn warn(&self, source: Source) {
-        let mut last = lock(&self.0.last_warning);
+        let mut last = self.0.last_warning.lock();
         if last.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
             *last = Some(Instant::now());
             tracing::warn!(of = self.0.name, newest = %source, "connection limit reached");
@@ -115,7 +112,7 @@ struct Seat {
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        lock(&self.pool.0.table).remove(self.id);
+        self.pool.0.table.lock().remove(self.id);
         self.pool.0.freed.notify_waiters();
     }
 }
@@ -133,7 +130,7 @@ struct Holder {
 impl Ticket {
     /// True if the connection is in this pool.
     pub fn is_in(&self, pool: &Pool) -> bool {
-        Arc::ptr_eq(&lock(&self.0.seat).pool.0, &pool.0)
+        Arc::ptr_eq(&self.0.seat.lock().pool.0, &pool.0)
     }
 
     /// Moves the connection to another pool, whose lifetime and bytes count from now. Waits up to `patience` for a seat, so that a burst of
@@ -154,9 +151,9 @@ impl Ticket {
             }
         };
         let is_trusted = seat.deadline.is_none();
-        let old = std::mem::replace(&mut *lock(&self.0.seat), seat);
+        let old = std::mem::replace(&mut *self.0.seat.lock(), seat);
         if is_trusted {
-            lock(&old.pool.0.table).remember(source);
+            old.pool.0.table.lock().remember(source);
         }
         Ok(())
     }
@@ -171,7 +168,7 @@ impl Ticket {
         let expired = async {
             // A move to another pool changes the deadline.
             loop {
-                let deadline = lock(&self.0.seat).deadline;
+                let deadline = self.0.seat.lock().deadline;
                 let Some(deadline) = deadline else {
                     return std::future::pending().await;
                 };
@@ -186,13 +183,13 @@ impl Ticket {
 
     /// True if the connection's pool has a limit of time or bytes.
     pub(crate) fn is_limited(&self) -> bool {
-        let seat = lock(&self.0.seat);
+        let seat = self.0.seat.lock();
         seat.deadline.is_some() || seat.bytes_left.is_some()
     }
 
     /// Counts received bytes; false if they exceed the limit.
     pub(crate) fn receive(&self, bytes: usize) -> bool {
-        let mut seat = lock(&self.0.seat);
+        let mut seat = self.0.seat.lock();
         let fits = seat.bytes_left.is_none_or(|left| bytes <= left);
         seat.bytes_left = seat.bytes_left.map(|left| left.saturating_sub(bytes));
         fits

@@ -2,11 +2,11 @@
 //!
 //! Answers have IPv4 addresses only, as tasks reach the LAN by IPv4.
 
+use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
     net::{IpAddr, Ipv4Addr},
     pin::pin,
-    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -49,10 +49,6 @@ impl Cache {
     }
 }
 
-fn cache() -> MutexGuard<'static, Cache> {
-    CACHE.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Answers a question about the host `name`. `servers` has the name servers' answer; `turns` are the task's.
 pub async fn answer(
     asked: &Question,
@@ -78,7 +74,7 @@ pub async fn answer(
 }
 
 async fn addresses(name: &str, turns: &Semaphore) -> Vec<Ipv4Addr> {
-    let cached = cache().get(name, Instant::now());
+    let cached = CACHE.lock().get(name, Instant::now());
     if let Some(known) = cached {
         return known;
     }
@@ -91,7 +87,7 @@ async fn addresses(name: &str, turns: &Semaphore) -> Vec<Ipv4Addr> {
     };
     let found = mdns::addresses(name, Families::Ipv4, TIMEOUT).await;
     let found: Vec<Ipv4Addr> = found.into_iter().filter_map(ipv4).collect();
-    cache().put(name, found.clone(), Instant::now());
+    CACHE.lock().put(name, found.clone(), Instant::now());
     found
 }
 
@@ -120,7 +116,7 @@ mod tests {
         let (of_host, of_server) = (Ipv4Addr::new(10, 0, 0, 7), Ipv4Addr::new(192, 0, 2, 1));
         let turns = Semaphore::new(1);
         for (delay, expected) in [(GRACE / 2, of_server), (GRACE * 2, of_host)] {
-            cache().put("both.local", vec![of_host], Instant::now());
+            CACHE.lock().put("both.local", vec![of_host], Instant::now());
             let server = async {
                 tokio::time::sleep(delay).await;
                 asked.with_addresses(&[of_server])

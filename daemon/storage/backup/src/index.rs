@@ -68,7 +68,7 @@ impl Opened {
             packs,
             ..IndexFile::default()
         })?;
-        let mut overlay = self.storage.overlay();
+        let mut overlay = self.storage.overlay.lock();
         overlay.hidden_indexes = unreadable.into_iter().map(|(id, _)| id).collect();
         overlay.extra_index = Some((id_of(&extra), extra.into()));
         Ok(())

@@ -9,12 +9,13 @@ use crate::error::Error;
 use crate::kind::Kind;
 use crate::repository::Opened;
 use crate::storage::Storage;
+use parking_lot::Mutex;
 use rustic_core::Id;
 use rustic_core::jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -103,17 +104,13 @@ pub(crate) struct Lease {
 }
 
 impl Lease {
-    fn file(&self) -> MutexGuard<'_, Option<Id>> {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn set_valid_until(&self, end: Option<Instant>) {
-        *self.valid_until.lock().unwrap_or_else(PoisonError::into_inner) = end;
+        *self.valid_until.lock() = end;
     }
 
     /// Refuses a change of the repository if the lock has run out.
     pub fn check(&self) -> io::Result<()> {
-        match *self.valid_until.lock().unwrap_or_else(PoisonError::into_inner) {
+        match *self.valid_until.lock() {
             Some(end) if end <= Instant::now() => Err(io::Error::other(
                 "the repository's lock could not be refreshed for 25 minutes, so other programs may have removed data in the meantime",
             )),
@@ -125,7 +122,7 @@ impl Lease {
 impl Storage {
     /// Writes a new lock file, and removes the one before.
     pub(crate) fn write_lock(&self, cipher: &Cipher, mode: Mode) -> io::Result<Id> {
-        let mut current = self.lease.file();
+        let mut current = self.lease.file.lock();
         self.lease.check()?;
         let start = Instant::now();
         let content = cipher
@@ -144,7 +141,7 @@ impl Storage {
     }
 
     fn remove_lock(&self) {
-        if let Some(id) = self.lease.file().take() {
+        if let Some(id) = self.lease.file.lock().take() {
             let _ = self.files.remove(Kind::Lock, &id);
         }
     }

@@ -1,6 +1,7 @@
 //! Problems with single files, which don't end the work on the others.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// Files that could not be read, or properties of files that could not be set.
 #[derive(Clone, Debug)]
@@ -19,7 +20,7 @@ impl Problems {
     }
 
     pub fn note(&self, text: String) {
-        let mut noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut noted = self.0.lock();
         noted.1 += 1;
         if noted.0.len() < self.1 {
             noted.0.push(text);
@@ -28,7 +29,7 @@ impl Problems {
 
     /// A line for each, and for those that are too many.
     pub fn lines(&self) -> Vec<String> {
-        let noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let noted = self.0.lock();
         let (mut lines, more) = (noted.0.clone(), noted.1 - noted.0.len());
         if more > 0 {
             lines.push(format!("and {more} more"));

@@ -43,7 +43,7 @@ impl Opened {
             treepack_size_limit: Some(PACK_SIZE),
             ..repository.config().clone()
         };
-        storage.overlay().config = Some(cipher.seal_json(&config)?.into());
+        storage.overlay.lock().config = Some(cipher.seal_json(&config)?.into());
         Ok(Self {
             repository,
             storage,

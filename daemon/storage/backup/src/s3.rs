@@ -12,12 +12,12 @@ use crate::tries::Failure;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use bytes::Bytes;
 use md5::{Digest as _, Md5};
+use parking_lot::Mutex;
 use reqwest::{Client, Method, StatusCode, Url};
 use rustic_core::{BytesList, Id};
 use rusty_s3::{Bucket, Credentials, S3Action as _, UrlStyle};
 use serde::Deserialize;
 use std::io::{Error, ErrorKind, Result};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// The validity of a signed URL, long enough for a large upload on a slow link.
@@ -118,7 +118,7 @@ impl S3 {
     }
 
     fn region(&self) -> String {
-        let region = self.region.lock().unwrap_or_else(PoisonError::into_inner);
+        let region = self.region.lock();
         region.clone()
     }
 
@@ -173,7 +173,7 @@ impl S3 {
     fn refused(&self, status: StatusCode, text: &str) -> Failure {
         let refusal: Refusal = quick_xml::de::from_str(text).unwrap_or_default();
         if !refusal.region.is_empty() {
-            let mut region = self.region.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut region = self.region.lock();
             region.clone_from(&refusal.region);
         }
         explain(status, &refusal, &self.bucket)

@@ -75,7 +75,7 @@ impl Opened {
             .command(COMMAND.to_owned());
         let new = self.checked(new.to_snapshot())?;
         // If the tag were added afterwards, a power cut could leave a snapshot that looks complete.
-        self.storage.overlay().drops_snapshots = true;
+        self.storage.overlay.lock().drops_snapshots = true;
         let folder = [saving.folder.clone()];
         let mut snapshot = self.checked(repository.archive(&options, &source, new, &folder))?;
         let changed = source.has_changed();

@@ -6,10 +6,10 @@ use crate::folder::Folder;
 use crate::kind::Kind;
 use crate::lock::Lease;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rustic_core::{BytesList, ErrorKind, FileType, Id, ReadBackend, RusticError, RusticResult, WriteBackend};
 use rustix::io::Errno;
 use std::io::{self, Result, Write as _};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Ids of files, with their sizes.
 pub(crate) type Listing = Vec<(Id, u32)>;
@@ -80,7 +80,7 @@ pub(crate) struct Storage {
     pub files: Box<dyn Files>,
     pub name: String,
     pub lease: Lease,
-    overlay: Mutex<Overlay>,
+    pub overlay: Mutex<Overlay>,
     /// The first failure of the files. `rustic_core` only logs some of its errors, or reports what followed from them.
     first_failure: Mutex<Option<String>>,
 }
@@ -96,14 +96,6 @@ impl Storage {
         }
     }
 
-    pub fn overlay(&self) -> MutexGuard<'_, Overlay> {
-        self.overlay.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn first_failure(&self) -> MutexGuard<'_, Option<String>> {
-        self.first_failure.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn error(&self, reason: impl ToString) -> Error {
         Error::Storage {
             place: self.name.clone(),
@@ -113,7 +105,7 @@ impl Storage {
 
     /// The cause of an error of `rustic_core`: the failure of a file, if there was one.
     pub fn failed(&self, error: &RusticError) -> Error {
-        match self.first_failure().take() {
+        match self.first_failure.lock().take() {
             Some(reason) => self.error(reason),
             None => Error::Failed(format!(
                 "the backup repository at {}: {}",
@@ -128,7 +120,7 @@ impl Storage {
     /// # Errors
     /// If the whole repository is unreachable.
     pub fn tolerate(&self) -> std::result::Result<(), Error> {
-        let failure = self.first_failure().take();
+        let failure = self.first_failure.lock().take();
         match failure {
             Some(reason) if !self.is_reachable() => Err(self.error(reason)),
             _ => Ok(()),
@@ -171,7 +163,7 @@ impl Storage {
     fn checked<T>(&self, what: &str, done: Result<T>) -> RusticResult<T> {
         done.map_err(|error| {
             let text = format!("{what} failed: {error}");
-            self.first_failure().get_or_insert_with(|| text.clone());
+            self.first_failure.lock().get_or_insert_with(|| text.clone());
             RusticError::new(ErrorKind::Backend, text)
         })
     }
@@ -185,7 +177,7 @@ impl ReadBackend for Storage {
     fn list_with_size(&self, kind: FileType) -> RusticResult<Vec<(Id, u32)>> {
         let mut files = self.checked("listing files", self.files.list(kind.into()))?;
         if kind == FileType::Index {
-            let overlay = self.overlay();
+            let overlay = self.overlay.lock();
             files.retain(|(id, _)| !overlay.hidden_indexes.contains(id));
             files.extend(overlay.extra_index.iter().map(|(id, _)| (*id, 0)));
         }
@@ -193,7 +185,7 @@ impl ReadBackend for Storage {
     }
 
     fn read_full(&self, kind: FileType, id: &Id) -> RusticResult<Bytes> {
-        let replaced = match (kind, &*self.overlay()) {
+        let replaced = match (kind, &*self.overlay.lock()) {
             (FileType::Config, overlay) => overlay.config.clone(),
             (
                 FileType::Index,
@@ -235,7 +227,7 @@ impl WriteBackend for Storage {
     }
 
     fn write_bytes(&self, kind: FileType, id: &Id, _: bool, content: BytesList) -> RusticResult<()> {
-        if kind == FileType::Snapshot && self.overlay().drops_snapshots {
+        if kind == FileType::Snapshot && self.overlay.lock().drops_snapshots {
             return Ok(());
         }
         let written = self.leased(|files| files.write(kind.into(), id, content));

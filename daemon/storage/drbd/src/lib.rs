@@ -36,7 +36,7 @@ use fsutil::threads::run_blocking;
 use model::{GoneVolume, LastMessage, VolumeAssignment};
 use shared::Shared;
 use std::path::Path;
-use std::sync::{Arc, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -116,7 +116,7 @@ impl Replication for Replicated {
     }
 
     fn connect(&self, leader: Option<Arc<dyn VolumeLeader>>) {
-        *self.shared.leader.lock().unwrap_or_else(PoisonError::into_inner) = leader;
+        *self.shared.leader.lock() = leader;
     }
 
     fn reports(&self) -> watch::Receiver<VolumeReports> {

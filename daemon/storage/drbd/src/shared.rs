@@ -5,10 +5,11 @@ use crate::known::{self, Known, KnownCopies};
 use exec::{VolumeLeader, VolumeMount, VolumeMounts, VolumeReports};
 use fsutil::threads::run_blocking;
 use model::{CopyState, GoneVolume, VolumeAssignment, VolumeId, VolumeReport};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
@@ -78,10 +79,6 @@ struct State {
     wanted: bool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Shared {
     pub fn new(state: &std::path::Path, known: KnownCopies) -> Self {
         Self::with_list(state, known, ListState::Known)
@@ -123,7 +120,7 @@ impl Shared {
     }
 
     pub fn leader(&self) -> Option<Arc<dyn VolumeLeader>> {
-        lock(&self.leader).clone()
+        self.leader.lock().clone()
     }
 
     /// Applies a leader's list. An unconfirmed list removes nothing, and is ignored where it is older than the current state. `gone`
@@ -143,7 +140,7 @@ impl Shared {
         }
         self.update_list(&known, *known != before, confirmed).await;
         {
-            let mut states = lock(&self.states);
+            let mut states = self.states.lock();
             for (id, known) in known.iter() {
                 let state = states
                     .entry(id.clone())
@@ -154,7 +151,7 @@ impl Shared {
             }
         }
         self.publish_all();
-        if *lock(&self.list) == ListState::LostWithDevices {
+        if *self.list.lock() == ListState::LostWithDevices {
             for volume in &volumes {
                 self.hold_up(&volume.id, UNKNOWN_DEVICES);
             }
@@ -184,7 +181,7 @@ impl Shared {
 
     /// Writes the list of copies if that has changed, and a lost one anew.
     async fn update_list(&self, known: &KnownCopies, has_changed: bool, confirmed: bool) {
-        let state = *lock(&self.list);
+        let state = *self.list.lock();
         match state {
             ListState::Known if has_changed => {}
             // An unconfirmed list may be incomplete, and would be taken as complete at the next start.
@@ -195,7 +192,7 @@ impl Shared {
             _ => return,
         }
         self.save(known).await;
-        *lock(&self.list) = ListState::Known;
+        *self.list.lock() = ListState::Known;
     }
 
     /// Tells a copy's driver what is wanted of it, or the driver to come.
@@ -205,7 +202,7 @@ impl Shared {
         new: DesiredCopy,
         confirmed: bool,
     ) -> Option<watch::Receiver<DesiredCopy>> {
-        let mut drivers = lock(&self.drivers);
+        let mut drivers = self.drivers.lock();
         if let Some(sender) = drivers.get(id) {
             sender.send_if_modified(|old| {
                 let news = is_news(old, &new, confirmed);
@@ -223,7 +220,7 @@ impl Shared {
 
     /// The names of the volumes whose only up-to-date copy is on this board.
     pub fn only_copies(&self) -> Vec<String> {
-        let drivers = lock(&self.drivers);
+        let drivers = self.drivers.lock();
         let only = drivers.values().filter_map(|wanted| match &*wanted.borrow() {
             DesiredCopy::Keep { assignment, .. } if is_only(assignment) => Some(assignment.name.clone()),
             _ => None,
@@ -233,7 +230,7 @@ impl Shared {
 
     /// Has all drivers close their copies for good, and waits for them.
     pub async fn switch_off(&self) {
-        let drivers = std::mem::take(&mut *lock(&self.drivers));
+        let drivers = std::mem::take(&mut *self.drivers.lock());
         for wanted in drivers.values() {
             wanted.send_replace(DesiredCopy::Off);
         }
@@ -274,8 +271,8 @@ impl Shared {
         if matches!(*wanted.borrow(), DesiredCopy::Keep { .. }) {
             return false;
         }
-        lock(&self.drivers).remove(id);
-        lock(&self.states).remove(id);
+        self.drivers.lock().remove(id);
+        self.states.lock().remove(id);
         known.remove(id);
         self.save(&known).await;
         self.publish_all();
@@ -284,21 +281,21 @@ impl Shared {
 
     /// True if a removed volume had the device of this number, and may have it still.
     pub fn is_device_left(&self, id: &VolumeId, number: u16) -> bool {
-        let states = lock(&self.states);
+        let states = self.states.lock();
         let mut others = states.iter().filter(|(other, _)| *other != id);
         others.any(|(_, other)| other.number == number && !other.wanted)
     }
 
     /// Has containers wait for a volume of the last list, for this reason.
     pub fn hold_up(&self, id: &VolumeId, reason: &str) {
-        if let Some(state) = lock(&self.states).get_mut(id).filter(|state| state.wanted) {
+        if let Some(state) = self.states.lock().get_mut(id).filter(|state| state.wanted) {
             state.mount = VolumeMount::Waiting(format!("waiting for volume {}: {reason}", state.name));
         }
         self.publish_all();
     }
 
     pub fn publish(&self, id: &VolumeId, mount: VolumeMount, report: VolumeReport) {
-        if let Some(state) = lock(&self.states).get_mut(id) {
+        if let Some(state) = self.states.lock().get_mut(id) {
             state.mount = mount;
             state.report = Some(report);
         }
@@ -306,8 +303,8 @@ impl Shared {
     }
 
     fn publish_all(&self) {
-        let is_partial = *lock(&self.list) != ListState::Known;
-        let states = lock(&self.states);
+        let is_partial = *self.list.lock() != ListState::Known;
+        let states = self.states.lock();
         let reports: Vec<VolumeReport> = states
             .values()
             .filter(|state| state.wanted)
@@ -416,10 +413,10 @@ mod tests {
         };
         let shared = Shared::new(state.path(), [(id.clone(), known)].into());
         shared.assign(Vec::new(), &[], false).await;
-        assert!(lock(&shared.states)[&id].wanted && lock(&shared.drivers).is_empty());
+        assert!(shared.states.lock()[&id].wanted && shared.drivers.lock().is_empty());
         shared.assign(Vec::new(), &[], true).await;
-        assert!(!lock(&shared.states)[&id].wanted);
-        let is_gone = || match &*lock(&shared.drivers)[&id].borrow() {
+        assert!(!shared.states.lock()[&id].wanted);
+        let is_gone = || match &*shared.drivers.lock()[&id].borrow() {
             DesiredCopy::LeftOut(gone) => gone.is_some(),
             _ => panic!("it is not in the list"),
         };
@@ -526,7 +523,7 @@ mod tests {
         };
         let state = tempfile::tempdir().unwrap();
         let shared = Shared::new(state.path(), KnownCopies::new());
-        let mut states = lock(&shared.states);
+        let mut states = shared.states.lock();
         // In the order of their ids, the removed one comes last.
         states.insert("a".into(), State::new(&known(1), waiting("db")));
         let mut removed = State::new(&known(2), VolumeMount::Mounted);

@@ -22,7 +22,7 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError::Invalid`] in Docker's words, or [`VolumeError::Failed`].
     pub fn create(&self, new: NewVolume) -> Result<Volume, VolumeError> {
-        let _lock = self.lock();
+        let _lock = self.shared.lock.lock();
         self.create_locked(new)
     }
 

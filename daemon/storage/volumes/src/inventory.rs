@@ -28,7 +28,7 @@ impl Volumes {
     /// Lists what each volume holds. A volume that can't be read counts as one with files.
     pub fn inventory(&self) -> VolumeInventory {
         // No volume is renamed meanwhile, which could hide it.
-        let _lock = self.lock();
+        let _lock = self.shared.lock.lock();
         let entries = std::fs::read_dir(&self.shared.volumes);
         let entries = entries.and_then(|entries| entries.collect::<Result<Vec<_>, _>>());
         let mut inventory = VolumeInventory {

@@ -50,9 +50,10 @@ use exec::{Error, VolumeMounts};
 use fsutil::threads::ThreadPool;
 use held::HeldNames;
 use model::{Event, Labels, Timestamp, Volume, VolumeStatus, VolumeUsage};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 
 /// Volumes on servers that are mounted at the same time.
@@ -182,10 +183,6 @@ impl Volumes {
     /// Waits until a volume is made or removed, or was since the last call.
     pub async fn changed(&self) {
         self.shared.changed.notified().await;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, ()> {
-        self.shared.lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn folder(&self, name: &str) -> PathBuf {

@@ -8,9 +8,8 @@ use fsutil::rootfs::RootFs;
 use fsutil::subpath::{self, Mounted, Subpath};
 use fsutil::threads::run_blocking;
 use model::Volume;
-use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
 
@@ -46,11 +45,11 @@ impl Volumes {
             used.is_replicated |= later.contains(&used.name);
         }
         // Before anything is mounted: another container may end at any time.
-        self.acquired().insert(container.to_owned());
+        self.shared.acquired.lock().insert(container.to_owned());
         let this = self.clone();
         let (folder, uses) = (self.shared.containers.join(container), wanted.clone());
         let made = run_blocking(move || {
-            let _lock = this.lock();
+            let _lock = this.shared.lock.lock();
             let failed = |error: std::io::Error| VolumeError::Failed(format!("volumes: {error}"));
             std::fs::create_dir_all(&folder).map_err(failed)?;
             atomicfile::write_json(&folder.join(USES), &uses).map_err(failed)?;
@@ -198,17 +197,9 @@ impl Volumes {
 
     /// Returns the lock of a volume, one for each: a server that does not answer holds up no other volume.
     pub(crate) fn mount_lock(&self, name: &str) -> Arc<AsyncMutex<()>> {
-        let locks = self.shared.mount_locks.lock();
-        let mut locks = locks.unwrap_or_else(PoisonError::into_inner);
+        let mut locks = self.shared.mount_locks.lock();
         locks.retain(|_, lock| Arc::strong_count(lock) > 1);
         locks.entry(name.to_owned()).or_default().clone()
-    }
-
-    fn acquired(&self) -> MutexGuard<'_, BTreeSet<String>> {
-        self.shared
-            .acquired
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// True if another container than `ended` needs a volume, or if that can't be known. One that is started again still counts as ended while its
@@ -216,7 +207,8 @@ impl Volumes {
     pub(crate) fn is_needed(&self, name: &str, ended: &str, has_ended: fn(&Path) -> bool) -> bool {
         let needs = |other: &String| {
             other != ended
-                && (self.acquired().contains(other) || !has_ended(&self.shared.containers.join(other)))
+                && (self.shared.acquired.lock().contains(other)
+                    || !has_ended(&self.shared.containers.join(other)))
         };
         match self.users(name) {
             Ok(users) => users.iter().any(needs),
@@ -245,7 +237,7 @@ impl Volumes {
     /// # Errors
     /// [`Error::Temporary`] if one can't be unmounted.
     pub async fn unmount_remote(&self, container: &str, has_ended: fn(&Path) -> bool) -> Result<(), Error> {
-        self.acquired().remove(container);
+        self.shared.acquired.lock().remove(container);
         let (this, id) = (self.clone(), container.to_owned());
         let own = run_blocking(move || {
             let mut own = known_uses(&this.shared.containers.join(id));

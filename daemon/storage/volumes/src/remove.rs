@@ -14,7 +14,7 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError`]
     pub fn remove(&self, name: &str, force: bool) -> Result<(), VolumeError> {
-        let lock = self.lock();
+        let lock = self.shared.lock.lock();
         match self.find(name) {
             None if force => return Ok(()),
             None => return Err(VolumeError::NotFound(name.to_owned())),

@@ -90,7 +90,7 @@ impl Volumes {
                 .and_then(|()| sync(&place))
                 .map_err(|error| broken(name, &error));
         }
-        let _lock = self.lock();
+        let _lock = self.shared.lock.lock();
         // The name of one that is being moved is free for a moment, and may be needed again.
         if !matches!(
             self.shared.held.borrow().side(name),

@@ -30,7 +30,7 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError`] if another operation has the volume.
     pub fn hold_for_restore(&self, id: &OperationId, name: &str) -> Result<(), VolumeError> {
-        let lock = self.lock();
+        let lock = self.shared.lock.lock();
         if !self.journals().contains_key(id) {
             self.check_not_held(name)?;
         }
@@ -53,7 +53,7 @@ impl Volumes {
     ) -> Result<(), VolumeError> {
         let stage = || {
             self.prepare_restored(folder, name)?;
-            let _lock = self.lock();
+            let _lock = self.shared.lock.lock();
             self.check_replaceable(name, replace)?;
             if is_in_container(&self.data(name)).unwrap_or(false) {
                 return Err(VolumeError::Invalid(format!(
@@ -86,7 +86,7 @@ impl Volumes {
     ) -> Result<(), VolumeError> {
         let folder = self.staged_folder(id);
         if committed && staged.is_some() && inode(&folder) == staged {
-            let _lock = self.lock();
+            let _lock = self.shared.lock.lock();
             self.swap_in(&folder, name)?;
         }
         self.abandon_restore(&folder)

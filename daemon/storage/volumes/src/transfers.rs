@@ -126,7 +126,7 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError`] if a volume is not there, has its files elsewhere, or is in another transfer.
     pub fn begin_leaving(&self, id: &OperationId, journal: Journal) -> Result<Journal, VolumeError> {
-        let _lock = self.lock();
+        let _lock = self.shared.lock.lock();
         if let Some(first) = self.journals().remove(id) {
             return Ok(first);
         }
@@ -181,7 +181,7 @@ impl Volumes {
             volumes: volumes.clone(),
             side: Side::Arriving { is_complete },
         };
-        let lock = self.lock();
+        let lock = self.shared.lock.lock();
         let all = self.list();
         for name in &volumes {
             self.check_not_held(name)?;
@@ -217,7 +217,7 @@ impl Volumes {
             (Side::Arriving { .. }, true) => {}
             (Side::Arriving { .. }, false) => self.set_aside(&journal).and_then(|()| leaving.confirm())?,
         }
-        let lock = self.lock();
+        let lock = self.shared.lock.lock();
         let path = self.journal_path(id)?;
         atomicfile::remove(&path).map_err(failed)?;
         // A journal that a power cut brought back would hold the volumes again, with containers that have written since.

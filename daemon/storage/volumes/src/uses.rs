@@ -126,7 +126,7 @@ impl Volumes {
     ) -> std::result::Result<(), VolumeError> {
         let folder = self.shared.containers.join(container);
         let mut gone = Vec::new();
-        let lock = self.lock();
+        let lock = self.shared.lock.lock();
         for used in known_uses(&folder) {
             if !used.anonymous {
                 continue;

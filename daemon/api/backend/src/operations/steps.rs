@@ -7,12 +7,13 @@ use super::receive::Staged;
 use crate::Backend;
 use futures::StreamExt as _;
 use model::{Action, Operation, OperationId, OperationState, Progress, StepEvent, StepOutput, StepRequest};
+use parking_lot::Mutex;
 use runtime::Held;
 use server::Error;
 use server::backend::Stream;
 use server::peers::{Target, calls};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::Instant;
 use tokio_stream::wrappers::WatchStream;
@@ -76,17 +77,13 @@ impl Slot {
 }
 
 impl Steps {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<OperationId, Slot>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Begins a step unless it has begun, and returns its events.
     pub(super) fn perform(
         &self,
         backend: Arc<Backend>,
         request: StepRequest,
     ) -> Result<Stream<StepEvent>, Error> {
-        let mut slots = self.lock();
+        let mut slots = self.0.lock();
         let kept = match slots.get(&request.operation) {
             Some(slot) if slot.number > request.number => {
                 return Err(Error::Conflict("the operation is past this step".to_owned()));
@@ -184,6 +181,7 @@ impl Backend {
         let mut open: BTreeSet<OperationId> = journals.keys().cloned().collect();
         open.extend(
             self.steps
+                .0
                 .lock()
                 .iter()
                 .filter(|(_, slot)| !slot.is_idle())

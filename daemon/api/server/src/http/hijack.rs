@@ -17,7 +17,8 @@ use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use model::errdefs::Error;
 use model::log::Source;
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, ReadHalf};
 use tokio::sync::mpsc;
@@ -106,7 +107,7 @@ pub fn set_input(extensions: &mut Extensions, input: Stream<Bytes>) {
 /// The way to a request's client, if its connection may become a stream.
 pub async fn upgrade(request: &mut Request) -> Option<ClientConnection> {
     if let Some(ForwardedInput(written)) = request.extensions_mut().remove::<ForwardedInput>() {
-        let written = written.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let written = written.lock().take();
         return written.map(ClientConnection::ForwardedInput);
     }
     own(request).await

@@ -2,7 +2,6 @@
 
 use super::folders;
 use super::plan::{Step, refusal};
-use crate::lock;
 use crate::refusal::readable;
 use axum::Json;
 use axum::body::Body;
@@ -11,6 +10,7 @@ use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use model::{Service, ServiceSpec};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use server::http::HttpError;
@@ -18,7 +18,7 @@ use server::http::body::incoming;
 use server::http::read_list;
 use server::{Engine, Error};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Largest request, in bytes: a config has at most 1 MB.
 const MAX_REQUEST: usize = 4 << 20;
@@ -62,18 +62,18 @@ impl DryRun {
 
     /// The requests.
     pub fn steps(&self) -> Vec<Step> {
-        let asked = lock(&self.asked);
+        let asked = self.asked.lock();
         asked.iter().map(|(step, _)| step.clone()).collect()
     }
 
     /// Errors about images, in the words of `docker pull`. The docker command is silent about them if their service is new.
     pub fn missing_images(&self) -> Vec<String> {
-        lock(&self.missing_images).clone()
+        self.missing_images.lock().clone()
     }
 
     /// The refusal of all relative folders that were asked for, if there are any.
     pub fn refused_folders(&self) -> Option<String> {
-        folders::refusal(&lock(&self.relative_folders))
+        folders::refusal(&self.relative_folders.lock())
     }
 
     /// Answers whoever looks, and notes what others want. Answers have the shape of the Engine API's.
@@ -99,7 +99,7 @@ impl DryRun {
         let body = read(request.into_body()).await?;
         if kind == "services" {
             let spec = ServiceSpec::deserialize(&body).map_err(|error| Error::Invalid(error.to_string()))?;
-            lock(&self.relative_folders).extend(folders::relative(&spec));
+            self.relative_folders.lock().extend(folders::relative(&spec));
             let services: Vec<Service> = self.engine.list("/services").await?;
             if let Some(refused) = refusal(&spec, &services) {
                 return Err(Error::Invalid(refused));
@@ -113,7 +113,7 @@ impl DryRun {
                 name: step.name.clone(),
             },
         };
-        lock(&self.asked).push((step, object));
+        self.asked.lock().push((step, object));
         let status = if changes {
             StatusCode::OK
         } else {
@@ -128,7 +128,7 @@ impl DryRun {
             return Ok(answer);
         }
         let said = read(answer.into_body()).await?;
-        let mut missing = lock(&self.missing_images);
+        let mut missing = self.missing_images.lock();
         let warning = said["BrambleFallback"]["Warning"].as_str();
         let text = said["message"]
             .as_str()
@@ -146,7 +146,7 @@ impl DryRun {
             return Ok(answer);
         }
         let mut list: Vec<Listed> = read_list(incoming(answer.into_body()), usize::MAX).await?;
-        let asked = lock(&self.asked);
+        let asked = self.asked.lock();
         let new = asked
             .iter()
             .filter(|(step, _)| !step.changes && kind.trim_end_matches('s') == step.kind);

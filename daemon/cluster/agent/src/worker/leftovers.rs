@@ -17,7 +17,7 @@ pub(super) async fn remove_unknown(worker: Arc<WorkerState>) {
     let work = async {
         if complete.wait_for(|complete| *complete).await.is_ok() {
             // Looked up each time, as a task may be assigned concurrently.
-            remove_leftovers(&worker, |id| worker.lock().contains_key(id)).await;
+            remove_leftovers(&worker, |id| worker.entries.lock().contains_key(id)).await;
         }
     };
     worker.stopping.run_until_cancelled(work).await;

@@ -23,7 +23,7 @@ impl Worker {
     /// The latest statuses that may be reported to managers.
     pub(crate) fn reportable(&self) -> BTreeMap<TaskId, TaskStatus> {
         let fault = self.state.fault.borrow().clone();
-        let entries = self.state.lock();
+        let entries = self.state.entries.lock();
         let told = entries.iter().filter(|(_, entry)| {
             let assigned = entry.assigned.borrow();
             let held_back = |task: &Task| is_held_back(task, entry.status.state, fault.as_ref());
@@ -64,7 +64,7 @@ impl Worker {
     pub(super) fn keep_unlisted(&self, listed: &[Task], gone: &mut BTreeSet<TaskId>) {
         let mut kept = BTreeMap::new();
         {
-            let entries = self.state.lock();
+            let entries = self.state.entries.lock();
             for id in gone.iter() {
                 let Some(entry) = entries.get(id) else { continue };
                 let assigned = entry.assigned.borrow();

@@ -2,10 +2,10 @@
 
 use futures::stream::{self, BoxStream, StreamExt as _};
 use model::{LogLine, NodeId};
+use parking_lot::Mutex;
 use rpc::proto::{Lines, LinesEnd, UnsubscribeLogs, from_leader};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
@@ -22,7 +22,7 @@ pub(super) type Batch = Result<Vec<LogLine>, String>;
 #[derive(Default)]
 pub struct LogBroker {
     next: AtomicU64,
-    subscriptions: Mutex<HashMap<u64, Subscription>>,
+    pub(super) subscriptions: Mutex<HashMap<u64, Subscription>>,
 }
 
 /// A query of logs that a node is answering. Dropping it cuts it.
@@ -45,23 +45,21 @@ pub(super) enum LogEvent {
 pub(super) type Answer = BoxStream<'static, (u64, LogEvent)>;
 
 impl LogBroker {
-    pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<u64, Subscription>> {
-        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Opens a subscription to a node.
     pub(super) fn open(&self, node: &NodeId) -> (u64, Answer) {
         let number = self.next.fetch_add(1, Ordering::Relaxed) + 1;
         let ((lines, event), (end, ended)) = (mpsc::channel(QUEUE), oneshot::channel());
         let node = node.clone();
-        self.lock().insert(number, Subscription { node, lines, end });
+        self.subscriptions
+            .lock()
+            .insert(number, Subscription { node, lines, end });
         let ended = stream::once(ended).map(|end| end.map_or(LogEvent::Cut, LogEvent::End));
         let event = ReceiverStream::new(event).map(LogEvent::Lines).chain(ended);
         (number, event.map(move |event| (number, event)).boxed())
     }
 
     fn reader(&self, node: &NodeId, subscription: u64) -> Option<mpsc::Sender<Vec<LogLine>>> {
-        let subscriptions = self.lock();
+        let subscriptions = self.subscriptions.lock();
         let known = subscriptions
             .get(&subscription)
             .filter(|known| known.node == *node)?;
@@ -69,12 +67,14 @@ impl LogBroker {
     }
 
     pub(super) fn cut(&self, subscription: u64) {
-        self.lock().remove(&subscription);
+        self.subscriptions.lock().remove(&subscription);
     }
 
     /// Cuts the subscriptions of a session that is over: they get no answer any more.
     pub(crate) fn session_ended(&self, node: &NodeId) {
-        self.lock().retain(|_, subscription| subscription.node != *node);
+        self.subscriptions
+            .lock()
+            .retain(|_, subscription| subscription.node != *node);
     }
 
     /// Takes lines from a node; those that nobody asked it for are dropped. False if it need not send more of them.
@@ -94,7 +94,7 @@ impl LogBroker {
 
     /// Ends a subscription: the node has sent all lines, or explains why it can't.
     pub(crate) fn end(&self, node: &NodeId, end: LinesEnd) {
-        let mut subscriptions = self.lock();
+        let mut subscriptions = self.subscriptions.lock();
         if subscriptions
             .get(&end.subscription)
             .is_none_or(|known| known.node != *node)

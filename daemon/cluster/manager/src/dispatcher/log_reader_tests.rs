@@ -185,7 +185,7 @@ async fn missing_lines_hide_no_others_and_are_reported_last() {
     let last = last.unwrap();
     let reasons = "reasons: no such file, node board-a is not available, node board-d is not available";
     assert!(last.ends_with(reasons), "{last}");
-    assert!(leader.logs.lock().is_empty());
+    assert!(leader.logs.subscriptions.lock().is_empty());
 }
 
 #[tokio::test]
@@ -263,7 +263,7 @@ async fn a_follower_finds_boards_that_come_back_and_tasks_that_come_later() {
     let mut reader = leader.reader(true, None);
     follow(&mut reader, &out, boards).await;
     reader.stop();
-    assert!(leader.logs.lock().is_empty());
+    assert!(leader.logs.subscriptions.lock().is_empty());
 }
 
 /// Its board waits for its start, and would for ever.
@@ -283,5 +283,5 @@ async fn a_task_that_never_started_is_not_followed_for_ever() {
     };
     let mut reader = leader.reader(true, None);
     follow(&mut reader, &out, boards).await;
-    assert!(leader.logs.lock().is_empty());
+    assert!(leader.logs.subscriptions.lock().is_empty());
 }

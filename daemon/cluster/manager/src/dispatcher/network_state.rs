@@ -7,8 +7,9 @@
 
 use model::network_map::NetworkMap;
 use model::{NodeId, TaskId};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -55,10 +56,6 @@ pub(super) struct Update {
 }
 
 impl NetworkStates {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Tells whenever a node acknowledged something, or is gone.
     pub(super) fn changes(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
@@ -66,14 +63,14 @@ impl NetworkStates {
 
     /// This manager has just become the leader of these nodes: none of them has found it yet.
     pub(crate) fn expect(&self, nodes: impl Iterator<Item = NodeId>, now: Instant) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let new = nodes.filter(|id| !inner.states.contains_key(id));
         inner.away = new.map(|id| (id, now)).collect();
     }
 
     /// Begins a session: its node has applied nothing of it yet. Returns the session's number.
     pub(super) fn open(&self, node: &NodeId) -> u64 {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.number += 1;
         let session = inner.number;
         let state = NetworkState {
@@ -88,7 +85,7 @@ impl NetworkStates {
 
     /// Ends the node's session.
     pub(super) fn close(&self, node: &NodeId, session: u64, now: Instant) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner
             .states
             .get(node)
@@ -109,7 +106,7 @@ impl NetworkStates {
         network_map: NetworkMap,
         now: Instant,
     ) -> Update {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let Inner { number, states, .. } = &mut *inner;
         match states.get_mut(node).filter(|state| state.session == session) {
             Some(state) => state.update(network_map, number, now),
@@ -119,7 +116,7 @@ impl NetworkStates {
 
     /// Notes that a node has applied a map.
     pub(super) fn acknowledge(&self, node: &NodeId, number: u64) {
-        if let Some(state) = self.lock().states.get_mut(node) {
+        if let Some(state) = self.inner.lock().states.get_mut(node) {
             state.acknowledge(number);
         }
         self.changed.send_modify(|count| *count += 1);
@@ -127,7 +124,7 @@ impl NetworkStates {
 
     /// True if a node may still send new connections to the task. Those that are gone for good are not waited for.
     pub(super) fn reaches(&self, task: &TaskId, gone: &BTreeSet<NodeId>, now: Instant) -> bool {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.away.retain(|_, since| *since + TIMEOUT > now);
         let away = inner.away.keys().any(|id| !gone.contains(id));
         let mut states = inner.states.iter().filter(|(id, _)| !gone.contains(*id));

@@ -2,10 +2,10 @@
 
 use crate::copied_card::differ;
 use model::NodeId;
+use parking_lot::Mutex;
 use rpc::proto::{CardHistory, FromLeader, from_leader};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tonic::Status;
@@ -67,7 +67,7 @@ impl Sessions {
         let number = self.count.fetch_add(1, Ordering::Relaxed);
         let (end, ended) = watch::channel(None);
         let (hear, heard) = watch::channel(Instant::now());
-        self.lock().insert(
+        self.entries.lock().insert(
             node.clone(),
             Entry {
                 number,
@@ -87,7 +87,7 @@ impl Sessions {
     /// The other running machine that holds this node's session, if any. After a restart or a move of the card, the old session is silent.
     pub async fn other_machine(&self, node: &NodeId, newcomer: &CardHistory) -> Option<CardHistory> {
         let (card_history, mut heard) = {
-            let entries = self.lock();
+            let entries = self.entries.lock();
             let entry = entries
                 .get(node)
                 .filter(|entry| differ(&entry.card_history, newcomer))?;
@@ -104,14 +104,14 @@ impl Sessions {
 
     /// Ends a node's session.
     pub fn end(&self, node: &NodeId, why: Status) {
-        if let Some(entry) = self.lock().remove(node) {
+        if let Some(entry) = self.entries.lock().remove(node) {
             entry.ended.send_replace(Some(why));
         }
     }
 
     /// Removes a session; false if another one has its place by now.
     pub fn unregister(&self, node: &NodeId, handle: &SessionHandle) -> bool {
-        let mut entries = self.lock();
+        let mut entries = self.entries.lock();
         let mine = entries
             .get(node)
             .is_some_and(|entry| entry.number == handle.number);
@@ -123,17 +123,13 @@ impl Sessions {
 
     /// Sends a message to a node; false if it has no session or does not keep up.
     pub fn send(&self, node: &NodeId, message: from_leader::Message) -> bool {
-        let out = self.lock().get(node).map(|entry| entry.out.clone());
+        let out = self.entries.lock().get(node).map(|entry| entry.out.clone());
         out.is_some_and(|out| {
             out.try_send(Ok(FromLeader {
                 message: Some(message),
             }))
             .is_ok()
         })
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, HashMap<NodeId, Entry>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -49,7 +49,7 @@ impl ReportedState {
     /// Notes the time that a node's clock shows.
     pub fn note_time(&self, id: &NodeId, time: Timestamp) {
         let now = self.clock.now();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.follow(now, Instant::now());
         inner.ahead.insert(id.clone(), time.duration_since(now));
     }
@@ -57,7 +57,7 @@ impl ReportedState {
     /// How far a node's clock is ahead of the majority's; zero if there is no majority.
     pub fn ahead(&self, id: &NodeId) -> SignedDuration {
         let now = self.clock.now();
-        let inner = self.lock();
+        let inner = self.inner.lock();
         let Some(ahead) = inner.ahead.get(id).copied() else {
             return SignedDuration::ZERO;
         };

@@ -13,7 +13,7 @@ impl ReportedState {
         let mut conditions: Vec<Condition> = serde_json::from_slice(encoded).unwrap_or_default();
         conditions.truncate(MAX_CONDITIONS);
         let now = self.clock.now();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if conditions.is_empty() {
             inner.conditions.remove(node);
             return;
@@ -33,7 +33,7 @@ impl ReportedState {
 
     /// The conditions of all boards that report any.
     pub fn conditions(&self) -> BTreeMap<NodeId, Vec<Condition>> {
-        self.lock().conditions.clone()
+        self.inner.lock().conditions.clone()
     }
 }
 

@@ -13,7 +13,7 @@ impl ReportedState {
     /// Gives the leader before this one no more time than a node gets that falls silent. Its silence is what has caused the election, and its
     /// tasks would stand still twice as long as those of any other lost board.
     pub fn note_previous_leader(&self, id: &NodeId) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if let Some((grace, deadline)) = inner.grace.zip(inner.deadlines.get_mut(id)) {
             *deadline = Instant::now() + grace;
         }
@@ -23,7 +23,7 @@ impl ReportedState {
     /// memory, say, doesn't count. Else all nodes would be down after it, and the cluster's only leader would start all tasks anew.
     pub fn expire(&self) -> Instant {
         let (now, instant) = (self.clock.now(), Instant::now());
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let Inner {
             reports,
             deadlines,

@@ -11,13 +11,14 @@ mod volumes;
 
 use jiff::SignedDuration;
 use model::{Condition, NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit};
+use parking_lot::Mutex;
 use pki::Clock;
 use plan::{NodeReport, Reports};
 use rpc::Probed;
 use state::View;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use store::MemberInfo;
 use tokio::sync::watch;
@@ -97,11 +98,6 @@ impl ReportedState {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        // Nothing in here panics half way through a change.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn touch(&self) {
         self.changed.send_modify(|count| *count += 1);
     }
@@ -115,7 +111,7 @@ impl ReportedState {
     pub fn reset(&self, me: Option<&NodeId>, view: &View) {
         let until = Instant::now() + heartbeat_period(view) * MISSED_AT_TAKEOVER;
         let now = self.clock.now();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         *inner = Inner {
             grace: Some(grace(view)),
             moment: Some((Instant::now(), now)),
@@ -141,18 +137,18 @@ impl ReportedState {
 
     /// The reports that plans are made from.
     pub fn reports(&self) -> Arc<Reports> {
-        self.lock().reports.clone()
+        self.inner.lock().reports.clone()
     }
 
     /// The reports of nodes on their parts in Raft.
     pub fn raft_reports(&self) -> HashMap<NodeId, RaftReport> {
-        self.lock().raft_reports.clone()
+        self.inner.lock().raft_reports.clone()
     }
 
     /// Notes a heartbeat of a node, and whether it can have new tasks.
     pub fn note_heartbeat(&self, id: &NodeId, raft_report: RaftReport, unfit: Option<&Unfit>) {
         let now = self.clock.now();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let grace = inner.grace.unwrap_or(HEARTBEAT_PERIOD * MISSED_HEARTBEATS);
         inner.deadlines.insert(id.clone(), Instant::now() + grace);
         inner.heard.insert(id.clone(), Instant::now());
@@ -170,7 +166,7 @@ impl ReportedState {
     /// Notes that a node is up but gets no session, and so no new tasks, because of `condition`.
     pub fn note_refused_session(&self, id: &NodeId, address: SocketAddr, condition: Condition) {
         let now = self.clock.now();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         // The node retries at its own pace, however short the cluster's heartbeat period is.
         let grace = inner
             .grace
@@ -189,7 +185,7 @@ impl ReportedState {
 
     /// A session ended; the node has until its deadline to come back.
     pub fn session_ended(&self, id: &NodeId) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.heard.remove(id);
         let news = inner.raft_reports.remove(id).is_some();
         drop(inner);
@@ -200,7 +196,7 @@ impl ReportedState {
 
     /// Nodes that have no session, or gave no sign of life for so long.
     pub fn silent(&self, view: &View, time: Duration) -> Vec<NodeId> {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         let is_silent = |id: &NodeId| inner.heard.get(id).is_none_or(|at| at.elapsed() >= time);
         view.nodes()
             .map(|node| node.id.clone())
@@ -210,12 +206,12 @@ impl ReportedState {
 
     /// True if any node but the leader's own gave a sign of life within this time, also if its session has ended since.
     pub fn is_reached(&self, time: Duration) -> bool {
-        self.lock().reached.is_some_and(|at| at.elapsed() < time)
+        self.inner.lock().reached.is_some_and(|at| at.elapsed() < time)
     }
 
     /// Notes what the board of a silent node answered to a probe.
     pub fn probed(&self, id: &NodeId, probed: Probed) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let Some(report) = Arc::make_mut(&mut inner.reports).nodes.get_mut(id) else {
             return;
         };
@@ -230,7 +226,7 @@ impl ReportedState {
 
     /// Nodes whose boards don't answer.
     pub fn unreachable(&self) -> BTreeSet<NodeId> {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         let gone = inner
             .reports
             .nodes
@@ -242,7 +238,7 @@ impl ReportedState {
     /// Takes statuses from a node. Those of tasks that are not its own, or that would move a task backwards, are left out.
     pub fn take_statuses(&self, view: &View, node: &NodeId, statuses: Vec<(TaskId, TaskStatus)>) {
         let now = self.clock.now();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.follow(now, Instant::now());
         let ahead = inner.ahead.get(node).copied().unwrap_or_default();
         let mut news = false;
@@ -272,7 +268,7 @@ impl ReportedState {
     /// Takes the settings from the store, and lets go of what is no longer in it, so that nothing grows. Notes what no node reports: who is drained,
     /// and which managers are out of reach.
     pub fn prune(&self, view: &View, managers: &[MemberInfo]) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.follow(self.clock.now(), Instant::now());
         inner.grace = Some(grace(view));
         let Inner {

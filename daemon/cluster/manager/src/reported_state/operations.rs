@@ -14,7 +14,7 @@ const MAX_DISK: usize = 64;
 impl ReportedState {
     /// Takes a node's inventory. None forgets the last one: a new session begins, and tasks may have written since.
     pub fn take_inventory(&self, node: &NodeId, inventory: Option<VolumeInventory>) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let inventories = &mut Arc::make_mut(&mut inner.reports).inventories;
         match inventory {
             Some(inventory) => inventories.insert(node.clone(), Arc::new(bounded(inventory))),
@@ -38,7 +38,7 @@ impl ReportedState {
             .iter_mut()
             .for_each(|text| *text = shortened(std::mem::take(text)));
         let is_outcome = event.is_outcome();
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner
             .reports
             .steps
@@ -60,7 +60,7 @@ impl ReportedState {
     /// # Errors
     /// [`Conflict`] as for the store.
     pub fn apply_unstored(&self, transaction: &Transaction) -> Result<(), Conflict> {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let unstored = &mut Arc::make_mut(&mut inner.reports).unstored;
         *unstored = unstored.apply(unstored.index() + 1, transaction)?;
         drop(inner);

@@ -11,7 +11,7 @@ impl ReportedState {
         for report in node_volumes.copies.values_mut() {
             report.error = report.error.take().map(shortened);
         }
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let volumes = &mut Arc::make_mut(&mut inner.reports).volumes;
         let before = volumes.insert(node.clone(), node_volumes.clone());
         drop(inner);
@@ -22,7 +22,7 @@ impl ReportedState {
 
     /// Notes that a node begins a session. Its board may have restarted, which its last reports don't say and its next ones will.
     pub fn assume_restart(&self, node: &NodeId) {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let reported = Arc::make_mut(&mut inner.reports).volumes.get_mut(node);
         for report in reported
             .into_iter()

@@ -1,7 +1,7 @@
 //! Base images of builds, in the form that BuildKit reads: a manifest, a config and uncompressed layers. A layer whose archive was kept
 //! is served unchanged.
 
-use super::{BuildContent, lock};
+use super::BuildContent;
 use crate::config::ImageConfig;
 use crate::layers::chain_ids;
 use crate::manifest::{compose, parse};
@@ -79,13 +79,13 @@ impl BuildContent {
         let (digest, size) = (digest_of(&manifest), manifest.len() as u64);
         parts.push((id.to_owned(), Part::Small(config.into())));
         parts.push((digest.clone(), Part::Small(manifest)));
-        lock(&self.parts).extend(parts);
+        self.parts.lock().extend(parts);
         Ok((digest, size))
     }
 
     /// The size of a part of an offered image; `None` if it is unknown.
     pub fn size(&self, digest: &str) -> Option<u64> {
-        lock(&self.parts).get(digest).map(Part::size)
+        self.parts.lock().get(digest).map(Part::size)
     }
 
     /// Reads such a part from a byte on, at most `size` bytes: fewer only at its end.
@@ -93,7 +93,7 @@ impl BuildContent {
     /// # Errors
     /// [`Error::NotFound`] if it is none; others if it can't be read.
     pub async fn read(&self, digest: &str, from: u64, size: u64) -> Result<Vec<Bytes>, Error> {
-        let part = lock(&self.parts).get(digest).cloned();
+        let part = self.parts.lock().get(digest).cloned();
         let part = part.ok_or_else(|| Error::NotFound(digest.to_owned()))?;
         let whole = part.size();
         let end = if size == 0 {
@@ -114,14 +114,14 @@ impl BuildContent {
             }
             Part::Layer { .. } if length == 0 => Ok(Vec::new()),
             Part::Layer { chain, .. } => {
-                let under_way = lock(&self.readings).remove(digest);
+                let under_way = self.readings.lock().remove(digest);
                 let mut reading = match under_way.filter(|reading| reading.at == from) {
                     Some(reading) => reading,
                     None => self.begin(chain.as_deref(), digest, from).await?,
                 };
                 let pieces = reading.take(end).await?;
                 if end < whole {
-                    lock(&self.readings).insert(digest.to_owned(), reading);
+                    self.readings.lock().insert(digest.to_owned(), reading);
                 }
                 Ok(pieces)
             }

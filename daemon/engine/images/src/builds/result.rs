@@ -1,6 +1,6 @@
 //! Built images: written part by part, then tagged.
 
-use super::{BuildContent, lock};
+use super::BuildContent;
 use crate::commit::parse_tag;
 use crate::config::ImageConfig;
 use crate::layers::{chain_id, top_of, unpack};
@@ -36,7 +36,7 @@ impl BuildContent {
         let Some(first) = requests.next().await else {
             return Ok(stream::empty().boxed());
         };
-        lock(&self.last).clone_from(&first.expected);
+        self.last.lock().clone_from(&first.expected);
         let unavailable = |error: Error| Status::unavailable(error.to_string());
         let client = self.client().await.map_err(unavailable)?;
         let layers = self.layers().await.map_err(unavailable)?;
@@ -56,7 +56,7 @@ impl BuildContent {
 
     /// The digest of what was written last: of an image that is its manifest or its index. None if nothing was.
     pub fn last_written(&self) -> Option<String> {
-        Some(lock(&self.last).clone()).filter(|digest| !digest.is_empty())
+        Some(self.last.lock().clone()).filter(|digest| !digest.is_empty())
     }
 
     /// Keeps an image that was written: unpacks its layers and gives it these names, which other images may have had. Its id.

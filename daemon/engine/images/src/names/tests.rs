@@ -11,7 +11,7 @@ struct FakeStore(Mutex<Option<ImageNames>>);
 impl FakeStore {
     /// Begins a new epoch, without names.
     fn begin(&self, epoch: &str) {
-        *self.0.lock().unwrap() = Some(ImageNames {
+        *self.0.lock() = Some(ImageNames {
             epoch: epoch.to_owned(),
             is_trusted: true,
             adopts: true,
@@ -20,14 +20,14 @@ impl FakeStore {
     }
 
     fn edit<T>(&self, edit: impl FnOnce(&mut ImageNames) -> T) -> T {
-        edit(self.0.lock().unwrap().as_mut().unwrap())
+        edit(self.0.lock().as_mut().unwrap())
     }
 }
 
 #[async_trait]
 impl NameStore for FakeStore {
     async fn exchange(&self, change: Option<NameChange>) -> Result<ImageNames, errdefs::Error> {
-        let mut store = self.0.lock().unwrap();
+        let mut store = self.0.lock();
         let store = store
             .as_mut()
             .ok_or(errdefs::Error::Unavailable("no quorum".to_owned()))?;
@@ -114,7 +114,7 @@ async fn without_a_quorum_known_names_work_and_a_new_image_is_kept_without_its_n
     store.begin("first");
     images.set_name_store(store.clone());
     let id = made(&images, "mine:1").await;
-    *store.0.lock().unwrap() = None;
+    *store.0.lock() = None;
     let layer: crate::ByteStream = Box::pin(futures::stream::iter([Ok(archive(&[("file", b"new")]).into())]));
     let names = ["mine:1".to_owned()];
     let refused = images.import(layer, serde_json::json!({}), &names, None).await;

@@ -9,11 +9,12 @@ use containerd_client::services::v1::Image as Record;
 use exec::Error;
 use futures::StreamExt as _;
 use futures::future::join_all;
+use parking_lot::Mutex;
 use registry::{MAX_MANIFEST, digest::digest_of};
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -62,13 +63,13 @@ impl Sources {
     }
 
     fn boards(&self) -> Vec<Arc<dyn Neighbour>> {
-        let boards = self.boards.lock().unwrap_or_else(PoisonError::into_inner);
+        let boards = self.boards.lock();
         boards.clone()
     }
 
     /// Excludes a board from further queries.
     pub fn leave_out(&self, board: &Arc<dyn Neighbour>) {
-        let mut boards = self.boards.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut boards = self.boards.lock();
         boards.retain(|other| !Arc::ptr_eq(other, board));
     }
 
@@ -84,7 +85,7 @@ impl Sources {
 
     /// Reads or changes what is known of who gave some content.
     pub fn origin<T>(&self, digest: &str, ask: impl FnOnce(&mut Origin<Arc<dyn Neighbour>>) -> T) -> T {
-        let mut origins = self.origins.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut origins = self.origins.lock();
         ask(origins.entry(digest.to_owned()).or_default())
     }
 
@@ -152,7 +153,7 @@ impl Sources {
     /// Asks all boards how much they have of these.
     pub async fn offers(&self, wanted: &[ContentRef]) -> Offers {
         let offers = self.look(wanted).await;
-        let mut boards = self.boards.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut boards = self.boards.lock();
         boards.retain(|board| offers.boards.contains(board));
         offers
     }

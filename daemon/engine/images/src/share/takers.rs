@@ -1,7 +1,8 @@
 //! The boards that take a layer from this one at the moment.
 
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Numbers of boards, by the digest of what they take. Cheap to clone.
 #[derive(Clone, Default)]
@@ -16,12 +17,12 @@ pub(crate) struct Taker {
 impl Takers {
     /// True if a board takes the content with this digest.
     pub fn has(&self, digest: &str) -> bool {
-        self.lock().contains_key(digest)
+        self.0.lock().contains_key(digest)
     }
 
     /// Adds a board; none if another one takes the same, unless they may share.
     pub fn add(&self, digest: &str, may_share: bool) -> Option<Taker> {
-        let mut all = self.lock();
+        let mut all = self.0.lock();
         if !may_share && all.contains_key(digest) {
             return None;
         }
@@ -31,15 +32,11 @@ impl Takers {
             digest: digest.to_owned(),
         })
     }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Taker {
     fn drop(&mut self) {
-        let mut all = self.all.lock();
+        let mut all = self.all.0.lock();
         if let Some(count) = all.get_mut(&self.digest) {
             *count -= 1;
             if *count == 0 {

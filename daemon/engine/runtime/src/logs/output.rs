@@ -1,6 +1,5 @@
 //! One container's output while it runs: read from its fifos, cut into lines, sent to subscribers and to the writer.
 
-use crate::locks::lock;
 use crate::logs::limits::LogLimits;
 use crate::logs::records::MAX_LINE;
 use crate::logs::subscribers::OutputSubscribers;
@@ -8,8 +7,9 @@ use crate::logs::writer::log_file::LogFile;
 use crate::logs::writer::{OpenLog, Permit, Writer, encode};
 use exec::Error;
 use model::log::Source;
+use parking_lot::Mutex;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::net::unix::pipe::{OpenOptions, Receiver};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -67,14 +67,14 @@ impl Output {
         for (source, receiver) in [(Source::Stdout, stdout), (Source::Stderr, stderr)] {
             let (stop, stopped) = oneshot::channel();
             let done = tokio::spawn(read(receiver, source, output.clone(), stopped));
-            lock(&output.readers).push(FifoReader { stop, done });
+            output.readers.lock().push(FifoReader { stop, done });
         }
         Ok(output)
     }
 
     /// Reads what is left in the fifos of a container that has ended, and gives it to the writer.
     pub async fn finish(&self) {
-        let readers = std::mem::take(&mut *lock(&self.readers));
+        let readers = std::mem::take(&mut *self.readers.lock());
         for reader in readers {
             let _ = reader.stop.send(());
             let _ = reader.done.await;

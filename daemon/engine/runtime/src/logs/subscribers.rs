@@ -1,10 +1,9 @@
 //! Subscribers to a container's live output: `docker attach`, and `docker run` without `-d`.
 
-use crate::locks::lock;
 use bytes::Bytes;
 use model::log::Source;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::Duration;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
@@ -23,7 +22,7 @@ impl OutputSubscribers {
     /// Adds a subscriber.
     pub fn subscribe(&self, id: &str) -> Receiver<Piece> {
         let (subscriber, pieces) = mpsc::channel(QUEUE);
-        let mut all = lock(&self.0);
+        let mut all = self.0.lock();
         // Those that disconnected before the container wrote anything.
         all.retain(|_, subscribers| {
             subscribers.retain(|subscriber| !subscriber.is_closed());
@@ -35,7 +34,7 @@ impl OutputSubscribers {
 
     /// Sends a piece to all subscribers of a container.
     pub async fn publish(&self, id: &str, source: Source, piece: &[u8]) {
-        let Some(subscribers) = lock(&self.0).get(id).cloned() else {
+        let Some(subscribers) = self.0.lock().get(id).cloned() else {
             return;
         };
         if piece.is_empty() {
@@ -47,7 +46,7 @@ impl OutputSubscribers {
                 .send_timeout((source, piece.clone()), STALL_TIMEOUT)
                 .await;
             if sent.is_err() {
-                let mut all = lock(&self.0);
+                let mut all = self.0.lock();
                 if let Some(subscribers) = all.get_mut(id) {
                     subscribers.retain(|other| !other.same_channel(&subscriber));
                 }
@@ -57,7 +56,7 @@ impl OutputSubscribers {
 
     /// Ends the output of a container for its subscribers.
     pub fn close(&self, id: &str) {
-        lock(&self.0).remove(id);
+        self.0.lock().remove(id);
     }
 }
 
@@ -80,7 +79,7 @@ mod tests {
         for _ in 0..QUEUE + 3 {
             all.publish("a", Source::Stdout, b"x").await;
         }
-        assert_eq!(lock(&all.0)["a"].len(), 1);
+        assert_eq!(all.0.lock()["a"].len(), 1);
         all.close("a");
         assert_eq!(read.await.unwrap(), QUEUE + 3);
         let mut left = 0;

@@ -8,11 +8,11 @@
 
 pub(crate) mod log_file;
 
-use crate::locks::lock;
 use log_file::LogFile;
 use model::Timestamp;
 use model::log::Source;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot, watch};
 
 /// Pieces of logs that may wait for the card: 256 KiB, or some megabytes where all lines are empty.
@@ -66,7 +66,7 @@ impl Writer {
             while let Some(job) = waiting.blocking_recv() {
                 match job {
                     Job::Write(log, records) => {
-                        lock(&log.file).write(&records);
+                        log.file.lock().write(&records);
                         log.written.send_modify(|count| *count += 1);
                     }
                     Job::Flush(done) => drop(done.send(())),

@@ -14,14 +14,14 @@ pub(crate) use restart_policy::{RestartState, will_restart};
 use crate::container::{Container, networks, result};
 use crate::engine::Engine;
 use crate::holds;
-use crate::locks::lock;
 use assigned_task::AssignedTask;
 use async_trait::async_trait;
 use exec::{Controller, Error, Observation};
 use fsutil::threads::run_blocking;
 use model::{LastMessage, RestartName, Task};
+use parking_lot::Mutex;
 use restart_policy::{AfterExit, after_exit, pause};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 /// The controller of a standalone container.
@@ -42,13 +42,9 @@ impl StandaloneController {
         }
     }
 
-    fn task(&self) -> MutexGuard<'_, AssignedTask> {
-        lock(&self.task)
-    }
-
     /// The container as it is wanted now.
     fn process(&self) -> Process {
-        let task = self.task().newest();
+        let task = self.task.lock().newest();
         Process::of(self.engine.clone(), task)
     }
 
@@ -133,7 +129,7 @@ fn publish_changes(container: &Container, before: &Task, now: &Task, runs: bool)
 #[async_trait]
 impl Controller for StandaloneController {
     async fn update(&self, task: &Task) -> Result<(), Error> {
-        let before = self.task().change(task);
+        let before = self.task.lock().change(task);
         let process = self.process();
         let _lock = process.lock.lock().await;
         let container = process.container();
@@ -153,7 +149,7 @@ impl Controller for StandaloneController {
         if runs && limits(&before) != limits(task) {
             container.update_limits().await?;
         }
-        self.task().confirm(&process.task);
+        self.task.lock().confirm(&process.task);
         Ok(())
     }
 
@@ -204,7 +200,7 @@ impl Controller for StandaloneController {
     }
 
     fn prepare_removal(&self, task: &Task) {
-        self.task().change(task);
+        self.task.lock().change(task);
     }
 
     async fn remove(&self) -> Result<(), Error> {

@@ -28,8 +28,8 @@ impl Shared {
         shared
     }
 
-    fn card(&self) -> std::sync::MutexGuard<'_, Card> {
-        self.0.lock().unwrap()
+    fn card(&self) -> parking_lot::MutexGuard<'_, Card> {
+        self.0.lock()
     }
 
     fn log(&self, folder: &Path) -> LogFile {
