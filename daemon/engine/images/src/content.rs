@@ -16,6 +16,17 @@ use futures::stream::BoxStream;
 use prost_types::FieldMask;
 use registry::digest::digest_of;
 use std::collections::HashMap;
+use std::fmt::Display;
+
+/// containerd's descriptor of content, without annotations.
+pub(crate) fn descriptor(media_type: impl Display, digest: String, size: u64) -> Descriptor {
+    Descriptor {
+        media_type: media_type.to_string(),
+        digest,
+        size: i64::try_from(size).unwrap_or(i64::MAX),
+        ..Descriptor::default()
+    }
+}
 
 /// True if the content is there, whole.
 pub(crate) async fn has(client: &Client, digest: &str) -> Result<bool, Error> {
@@ -96,12 +107,8 @@ pub(crate) async fn layer(client: &Client, digest: String) -> Result<Option<Desc
         return Ok(None);
     };
     let begin = stream(client, &digest).await?.next().await.transpose()?;
-    Ok(Some(Descriptor {
-        media_type: write::layer_type(&begin.unwrap_or_default()).to_string(),
-        digest,
-        size: i64::try_from(size).unwrap_or(i64::MAX),
-        ..Descriptor::default()
-    }))
+    let media_type = write::layer_type(&begin.unwrap_or_default());
+    Ok(Some(descriptor(media_type, digest, size)))
 }
 
 /// The bytes that are there of content whose write was interrupted.

@@ -20,7 +20,6 @@ use crate::transfers::Transfers;
 use crate::{Image, Reference, content};
 use choose::{SourceImage, choose};
 use containerd::{Client, lease};
-use containerd_client::types::Descriptor;
 use exec::Error;
 use model::{Platform, Timestamp};
 use registry::{Registry, digest::digest_of};
@@ -143,12 +142,11 @@ impl Fetch<'_> {
         labels.insert(PLATFORMS_LABEL.to_owned(), platforms.join(","));
         // containerd takes no larger ones.
         labels.retain(|name, value| name.len() + value.len() < 4096);
-        let target = Descriptor {
-            media_type: chosen.media_type.to_string(),
-            digest: digest_of(&chosen.body),
-            size: i64::try_from(chosen.body.len()).unwrap_or(i64::MAX),
-            ..Descriptor::default()
-        };
+        let target = content::descriptor(
+            &chosen.media_type,
+            digest_of(&chosen.body),
+            chosen.body.len() as u64,
+        );
         let mut keeps = HashMap::from([
             config_label(id.to_owned()),
             layers_label(top_of(&config.rootfs.diff_ids)),

@@ -242,12 +242,11 @@ pub(crate) async fn create(
     let top = top_of(&parse::<ImageConfig>(&config)?.rootfs.diff_ids);
     let id = digest_of(&config);
     let manifest = manifest::compose(&id, config.len(), layers).into_bytes();
-    let target = Descriptor {
-        media_type: MediaType::ImageManifest.to_string(),
-        digest: digest_of(&manifest),
-        size: i64::try_from(manifest.len()).unwrap_or(0),
-        ..Descriptor::default()
-    };
+    let target = content::descriptor(
+        MediaType::ImageManifest,
+        digest_of(&manifest),
+        manifest.len() as u64,
+    );
     let keeps_layers = Some(top).filter(|top| !top.is_empty()).map(layers_label);
     let keeps_layers: HashMap<String, String> = keeps_layers.into_iter().collect();
     let mut labels = HashMap::from([config_label(id.clone())]);

@@ -158,12 +158,7 @@ async fn layer(client: &Client, chain: String, diff: String) -> Result<(Descript
     };
     let size = run_blocking(move || tar_split::size(&description)).await?;
     let size = size.map_err(|error| Error::Fatal(format!("a layer's description: {error}")))?;
-    let plain = Descriptor {
-        media_type: MediaType::ImageLayer.to_string(),
-        digest: diff,
-        size: i64::try_from(size).unwrap_or(i64::MAX),
-        ..Descriptor::default()
-    };
+    let plain = content::descriptor(MediaType::ImageLayer, diff, size);
     let chain = Some(chain);
     Ok((plain, Part::Layer { chain, size }))
 }

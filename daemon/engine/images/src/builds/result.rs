@@ -117,12 +117,11 @@ impl BuildContent {
     ) -> Result<types::Descriptor, Error> {
         let digest: &str = layer.digest().as_ref();
         if content::has(client, digest).await? {
-            return Ok(types::Descriptor {
-                media_type: layer_type(layer.media_type()),
-                digest: digest.to_owned(),
-                size: i64::try_from(layer.size()).unwrap_or(i64::MAX),
-                ..types::Descriptor::default()
-            });
+            return Ok(content::descriptor(
+                layer_type(layer.media_type()),
+                digest.to_owned(),
+                layer.size(),
+            ));
         }
         let known = self
             .layers()
@@ -153,12 +152,7 @@ impl BuildContent {
             match Manifest::parse(&body)? {
                 Manifest::Image(manifest) => {
                     let media_type = manifest.media_type().clone().unwrap_or(MediaType::ImageManifest);
-                    let target = types::Descriptor {
-                        media_type: media_type.to_string(),
-                        digest,
-                        size: i64::try_from(body.len()).unwrap_or(i64::MAX),
-                        ..types::Descriptor::default()
-                    };
+                    let target = content::descriptor(media_type, digest, body.len() as u64);
                     return Ok((target, manifest));
                 }
                 Manifest::Index(index) => {

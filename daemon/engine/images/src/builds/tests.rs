@@ -59,12 +59,7 @@ async fn write(content: &BuildContent, data: &[u8]) -> Result<(), Code> {
 }
 
 fn layer(archive: &[u8]) -> Descriptor {
-    Descriptor {
-        media_type: MediaType::ImageLayer.to_string(),
-        digest: digest_of(archive),
-        size: i64::try_from(archive.len()).unwrap(),
-        ..Descriptor::default()
-    }
+    crate::content::descriptor(MediaType::ImageLayer, digest_of(archive), archive.len() as u64)
 }
 
 #[tokio::test]

@@ -78,12 +78,7 @@ impl Push<'_> {
         });
         let (digest, sent) = self.registry.upload(self.to, data).await?;
         self.report(layer, LayerPush::Sent);
-        Ok(Descriptor {
-            media_type: MediaType::ImageLayerGzip.to_string(),
-            digest,
-            size: i64::try_from(sent).unwrap_or(i64::MAX),
-            ..Descriptor::default()
-        })
+        Ok(content::descriptor(MediaType::ImageLayerGzip, digest, sent))
     }
 
     async fn send_kept(&self, layer: &Layer) -> Result<Descriptor, Error> {
