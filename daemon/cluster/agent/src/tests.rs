@@ -12,6 +12,7 @@ use model::{Task, TaskId, TaskState, TaskStatus, Timestamp};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use tempfile::TempDir;
 use verdict::InTime as _;
 
 async fn open(dir: &Path, boot: &str, fake: &Fake) -> Worker {
@@ -35,6 +36,18 @@ async fn open(dir: &Path, boot: &str, fake: &Fake) -> Worker {
             Err(error) => panic!("{error}"),
         }
     }
+}
+
+/// Opens a worker in a new directory, with an executor that has no trouble.
+async fn open_new() -> (TempDir, Fake, Worker) {
+    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
+    let worker = open(dir.path(), "1", &fake).await;
+    (dir, fake, worker)
+}
+
+/// Closes a worker and drops it, so that the next one can open its directory.
+async fn close(worker: Worker) {
+    worker.close().await;
 }
 
 fn task(id: &str, desired: TaskState) -> Task {

@@ -1,7 +1,7 @@
 //! A service of thousands of tasks keeps no other waiting, neither in a plan nor in its parts.
 
 use crate::simulated::{SimulatedCluster, spec};
-use bramble_plan::{Limits, MAX_NEW_TASKS, Part, parts, plan};
+use bramble_plan::{Limits, MAX_NEW_TASKS, Part, parts};
 use state::{Change, Object, Transaction};
 
 /// The services whose tasks a plan changes, in the order in which they are committed.
@@ -42,12 +42,7 @@ fn small_services_come_first_while_a_large_one_is_made() {
     let label = format!("label:text={}", "x".repeat(10_000));
     spec::create(&mut simulated, "small", &["replicas=1", "image=ok", &label]);
     spec::change(&mut simulated, "updated", &["image=new"]);
-    let planned = plan(
-        &simulated.view,
-        &simulated.reports,
-        simulated.now,
-        &mut simulated.rng,
-    );
+    let planned = simulated.plan();
     assert_eq!(order(planned.changes), ["updated", "small", "large"]);
     assert_eq!(
         planned.wake_at,

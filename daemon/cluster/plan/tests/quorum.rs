@@ -1,7 +1,7 @@
 //! The choice of managers.
 
 use crate::simulated::{SimulatedCluster, node_id, volumes};
-use bramble_plan::{Reason, plan};
+use bramble_plan::Reason;
 use jiff::SignedDuration;
 use model::*;
 use proptest::prelude::*;
@@ -42,12 +42,7 @@ fn label(simulated: &mut SimulatedCluster, number: usize, name: &str, value: &st
 
 /// The boards that are promoted now, in order.
 fn promoted(simulated: &mut SimulatedCluster) -> Vec<String> {
-    let planned = plan(
-        &simulated.view,
-        &simulated.reports,
-        simulated.now,
-        &mut simulated.rng,
-    );
+    let planned = simulated.plan();
     let names = planned.because.into_iter().filter_map(|reason| match reason {
         Reason::Promoted { node, .. } => Some(node),
         _ => None,
@@ -91,12 +86,7 @@ fn nobody_loses_its_seat_to_a_better_one() {
     }
     simulated.ails(2, Some(Ailment::UnderVoltage));
     label(&mut simulated, 4, "boot", "nvme");
-    let planned = plan(
-        &simulated.view,
-        &simulated.reports,
-        simulated.now,
-        &mut simulated.rng,
-    );
+    let planned = simulated.plan();
     let changes = planned
         .because
         .iter()

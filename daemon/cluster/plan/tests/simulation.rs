@@ -5,7 +5,6 @@
 //! has time for; a life that goes wrong names its seed, and `BRAMBLE_SEED=n` lives that one again.
 
 use crate::simulated::{self, SimulatedCluster, cases, laws, spec};
-use bramble_plan::plan;
 use jiff::SignedDuration;
 use model::{Ailment, Availability, NodeState, TaskState};
 use proptest::prelude::*;
@@ -135,12 +134,7 @@ fn rest(simulated: &mut SimulatedCluster) {
             panic!("{} at {}: {unrest}", service.spec.name, simulated.now);
         }
     }
-    let idle = plan(
-        &simulated.view,
-        &simulated.reports,
-        simulated.now,
-        &mut simulated.rng,
-    );
+    let idle = simulated.plan();
     assert!(idle.changes.is_empty(), "{:?}", idle.because);
 }
 

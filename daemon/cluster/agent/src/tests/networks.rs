@@ -47,8 +47,7 @@ async fn error_of(worker: &Worker, id: &str) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn a_task_waits_for_its_networks_and_says_so() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     worker.receive_networks(network_map(13)).await;
     worker.assign(vec![in_net("t")], vec![], true).await;
     assert_eq!(
@@ -64,8 +63,7 @@ async fn a_task_waits_for_its_networks_and_says_so() {
 
 #[tokio::test(start_paused = true)]
 async fn a_network_that_can_not_be_applied_holds_up_only_its_own_tasks() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     let mut other = (*network_map(17)).clone();
     other.networks.push(Overlay {
         id: "other".into(),
@@ -89,13 +87,11 @@ async fn a_network_that_can_not_be_applied_holds_up_only_its_own_tasks() {
 
 #[tokio::test]
 async fn after_a_power_cut_networks_are_there_before_tasks_and_without_managers() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (dir, _, worker) = open_new().await;
     worker.receive_networks(network_map(7)).await;
     worker.assign(vec![in_net("t")], vec![], true).await;
     comes_to(&worker, "t", TaskState::Running).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let again = Fake::default();
     let worker = open(dir.path(), "2", &again).await;
@@ -112,8 +108,7 @@ async fn after_a_power_cut_networks_are_there_before_tasks_and_without_managers(
 /// No task may change on this board for weeks.
 #[tokio::test(start_paused = true)]
 async fn networks_are_saved_again_once_the_card_is_well() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (dir, _, worker) = open_new().await;
     let (file, aside) = (dir.path().join("tasks.redb"), dir.path().join("aside"));
     std::fs::rename(&file, &aside).unwrap();
     std::fs::create_dir(&file).unwrap();
@@ -156,11 +151,9 @@ async fn a_board_leaves_its_networks_whether_its_tasks_end_or_not() {
 
 #[tokio::test]
 async fn closing_during_a_write_leaves_the_newest_networks_on_the_card() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (dir, fake, worker) = open_new().await;
     worker.receive_networks(Arc::default()).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let worker = open(dir.path(), "1", &fake).await;
     worker.state.networks.receive(network_map(7));

@@ -1,7 +1,7 @@
 //! A session with a leader that is only a server.
 
-use super::fake::Fake;
-use super::{assign, comes_to, container, open, task};
+use super::{assign, comes_to, container, open_new, task};
+use crate::Worker;
 use crate::node_info::{LoopCounter, NodeInfo, RaftNumbers};
 use crate::session::session;
 use crate::session_state::SessionState;
@@ -44,6 +44,15 @@ fn all_tasks(tasks: Vec<Bytes>) -> from_leader::Message {
 }
 
 impl Leader {
+    /// A leader that sends these messages, and discards what the node says and offers.
+    fn sending(messages: Vec<from_leader::Message>) -> Self {
+        Self {
+            messages,
+            said: mpsc::channel(1).0,
+            offered: mpsc::channel(1).0,
+        }
+    }
+
     /// Serves it, and connects to it.
     async fn serve(self) -> (Channel, JoinHandle<Result<(), tonic::transport::Error>>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -117,24 +126,31 @@ impl Reported {
     }
 }
 
+/// Runs a session with a leader until `event` has come. The session must not end before that.
+async fn in_session<T>(worker: &Worker, leader: Leader, event: impl Future<Output = T>) -> T {
+    let (channel, serving) = leader.serve().await;
+    let (reported, session_state) = (Reported::default(), watch::Sender::default());
+    let me = reported.node_info();
+    let output = tokio::select! {
+        ended = session(worker, &me, channel, &session_state) => panic!("{ended}"),
+        output = tokio::time::timeout(Duration::from_secs(60), event) => output.in_time(),
+    };
+    serving.abort();
+    output
+}
+
 /// The leader would give the board's tasks to others.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_board_whose_card_is_slow_sends_heartbeats() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
+    let (_dir, _, worker) = open_new().await;
     let (said, mut heard) = mpsc::channel(64);
-    let offered = mpsc::channel(1).0;
     let leader = Leader {
-        messages: vec![all_tasks(Vec::new())],
         said,
-        offered,
+        ..Leader::sending(vec![all_tasks(Vec::new())])
     };
-    let (channel, serving) = leader.serve().await;
 
     // Assignments wait for it.
     let writing = worker.state.begin_write().await;
-    let (reported, session_state) = (Reported::default(), watch::Sender::default());
-    let me = reported.node_info();
     let beats = async {
         for _ in 0..5 {
             while !matches!(
@@ -143,19 +159,14 @@ async fn a_board_whose_card_is_slow_sends_heartbeats() {
             ) {}
         }
     };
-    tokio::select! {
-        ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
-        beaten = tokio::time::timeout(Duration::from_secs(60), beats) => beaten.in_time(),
-    }
+    in_session(&worker, leader, beats).await;
     drop(writing);
-    serving.abort();
 }
 
 /// The session would end again and again, and the board would get no tasks at all.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_that_can_not_be_read_holds_up_no_other() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
+    let (_dir, _, worker) = open_new().await;
     let (said, mut heard) = mpsc::channel(64);
     let newer = r#"{"ID":"x","Spec":{"RestartPolicy":{"Condition":"on-sundays"}}}"#;
     let leader = Leader {
@@ -166,9 +177,6 @@ async fn a_task_that_can_not_be_read_holds_up_no_other() {
         said,
         offered: mpsc::channel(1).0,
     };
-    let (channel, serving) = leader.serve().await;
-    let (reported, session_state) = (Reported::default(), watch::Sender::default());
-    let me = reported.node_info();
     let reports = async {
         let (mut is_rejected, mut runs) = (false, false);
         while !(is_rejected && runs) {
@@ -182,26 +190,17 @@ async fn a_task_that_can_not_be_read_holds_up_no_other() {
             }
         }
     };
-    tokio::select! {
-        ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
-        reports = tokio::time::timeout(Duration::from_secs(60), reports) => reports.in_time(),
-    }
-    serving.abort();
+    in_session(&worker, leader, reports).await;
 }
 
 /// The cluster may not trust it, and answers it no questions.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_worker_knows_the_names_of_all_replicated_volumes() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
+    let (_dir, _, worker) = open_new().await;
     let told = VolumeNames {
         names: vec!["db".to_owned()],
     };
-    let leader = Leader {
-        messages: vec![from_leader::Message::VolumeNames(told)],
-        said: mpsc::channel(64).0,
-        offered: mpsc::channel(1).0,
-    };
+    let leader = Leader::sending(vec![from_leader::Message::VolumeNames(told)]);
     let (channel, serving) = leader.serve().await;
     let (reported, session_state) = (Reported::default(), watch::Sender::<SessionState>::default());
     let me = reported.node_info();
@@ -217,8 +216,7 @@ async fn a_worker_knows_the_names_of_all_replicated_volumes() {
 /// The board would get no tasks either.
 #[tokio::test(flavor = "multi_thread")]
 async fn networks_that_can_not_be_read_end_no_session() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
+    let (_dir, _, worker) = open_new().await;
     let networks = |number, network_map| {
         from_leader::Message::NetworkUpdate(NetworkUpdate {
             number,
@@ -266,19 +264,14 @@ async fn networks_that_can_not_be_read_end_no_session() {
 /// The test's leader lacks the service `Membership`, so without a version it is one of protocol 0.
 #[tokio::test(flavor = "multi_thread")]
 async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
+    let (_dir, _, worker) = open_new().await;
     assign(&worker, task("t", TaskState::Running), true).await;
     for (protocol, says) in [(0, "too new for the cluster"), (4, "too old for the cluster")] {
         let welcome = from_leader::Message::Welcome(Welcome {
             heartbeat_ms: 1_000,
             protocol,
         });
-        let leader = Leader {
-            messages: vec![welcome, all_tasks(Vec::new())],
-            said: mpsc::channel(1).0,
-            offered: mpsc::channel(1).0,
-        };
+        let leader = Leader::sending(vec![welcome, all_tasks(Vec::new())]);
         let (channel, serving) = leader.serve().await;
         let (reported, session_state) = (Reported::default(), watch::Sender::default());
         let ended = session(&worker, &reported.node_info(), channel, &session_state).await;
@@ -292,21 +285,15 @@ async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() 
 /// The managers go on from a backup that is older than the container.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_container_that_is_not_listed_is_offered_to_the_leader() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
+    let (_dir, _, worker) = open_new().await;
     assign(&worker, container("c", TaskState::Running), true).await;
     comes_to(&worker, "c", TaskState::Running).await;
 
     let (offered, mut offers) = mpsc::channel(64);
-    let said = mpsc::channel(1).0;
     let leader = Leader {
-        messages: vec![all_tasks(Vec::new())],
-        said,
         offered,
+        ..Leader::sending(vec![all_tasks(Vec::new())])
     };
-    let (channel, serving) = leader.serve().await;
-    let (reported, session_state) = (Reported::default(), watch::Sender::default());
-    let me = reported.node_info();
     let mut unlisted = worker.unlisted();
     let refused = async {
         let call = offers.recv().await.unwrap();
@@ -315,13 +302,8 @@ async fn a_container_that_is_not_listed_is_offered_to_the_leader() {
         let explained = unlisted.wait_for(|all| all.values().any(Option::is_some)).await;
         explained.unwrap().values().flatten().cloned().collect::<Vec<_>>()
     };
-    tokio::select! {
-        ended = session(&worker, &me, channel, &session_state) => panic!("{ended}"),
-        reasons = tokio::time::timeout(Duration::from_secs(60), refused) => {
-            assert_eq!(reasons.in_time(), ["db: its port is taken"]);
-        }
-    }
-    serving.abort();
+    let reasons = in_session(&worker, leader, refused).await;
+    assert_eq!(reasons, ["db: its port is taken"]);
 }
 
 /// The way to one leader.
@@ -347,13 +329,8 @@ impl crate::Uplink for Way {
 /// A cable that is plugged in beside Wi-Fi ends no connection.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_board_that_calls_from_another_address_begins_a_new_session() {
-    let dir = tempfile::tempdir().unwrap();
-    let worker = open(dir.path(), "1", &Fake::default()).await;
-    let leader = Leader {
-        messages: vec![all_tasks(Vec::new())],
-        said: mpsc::channel(1).0,
-        offered: mpsc::channel(1).0,
-    };
+    let (_dir, _, worker) = open_new().await;
+    let leader = Leader::sending(vec![all_tasks(Vec::new())]);
     let (channel, serving) = leader.serve().await;
     let (reported, session_state) = (Reported::default(), watch::Sender::default());
     let at = |last: u8| std::net::SocketAddr::from(([10, 0, 0, last], 2377));

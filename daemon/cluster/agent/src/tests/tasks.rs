@@ -8,8 +8,7 @@ use std::sync::atomic::Ordering::SeqCst;
 
 #[tokio::test]
 async fn a_task_runs_and_its_end_is_reported() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     run(&worker, "t").await;
     fake.end.notify_waiters();
     // The wait may begin after the first call.
@@ -47,8 +46,7 @@ async fn the_process_of_a_task_is_reported_once_it_is_known() {
 /// Managers would wait for it for ever.
 #[tokio::test]
 async fn a_task_that_was_rejected_when_it_came_is_reported() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, _, worker) = open_new().await;
     let mut changes = worker.changes();
     let mut rejected = task("t", TaskState::Running);
     rejected.status.state = TaskState::Rejected;
@@ -59,8 +57,7 @@ async fn a_task_that_was_rejected_when_it_came_is_reported() {
 
 #[tokio::test]
 async fn a_task_is_shut_down_and_forgotten() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     run(&worker, "t").await;
     assign(&worker, task("t", TaskState::Shutdown), false).await;
     comes_to(&worker, "t", TaskState::Shutdown).await;
@@ -75,14 +72,12 @@ async fn after_a_restart_a_running_task_is_found_and_after_a_power_cut_it_is_mad
     let first = Fake::default();
     let worker = open(dir.path(), "1", &first).await;
     run(&worker, "t").await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let second = Fake::default();
     let worker = open(dir.path(), "1", &second).await;
     comes_to(&worker, "t", TaskState::Running).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
     assert_eq!(
         second.did("start t"),
         0,
@@ -103,8 +98,7 @@ async fn after_a_restart_a_running_task_is_found_and_after_a_power_cut_it_is_mad
 async fn interrupt_twice(dir: &Path) {
     let worker = open(dir, "1", &Fake::default()).await;
     run(&worker, "t").await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let second = Fake {
         trouble: Some(Error::Temporary("containerd is starting".to_owned())),
@@ -148,13 +142,11 @@ async fn a_container_that_runs_again_after_a_power_cut_is_not_ended_by_the_next_
 /// Its mounts and its network were in memory.
 #[tokio::test]
 async fn a_task_that_was_ready_is_made_again_after_a_power_cut() {
-    let (dir, first) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &first).await;
+    let (dir, _, worker) = open_new().await;
     let mut ready = task("t", TaskState::Ready);
     ready.status.state = TaskState::Ready;
     worker.assign(vec![ready], vec![], true).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let second = Fake::default();
     let worker = open(dir.path(), "2", &second).await;
@@ -166,12 +158,10 @@ async fn a_task_that_was_ready_is_made_again_after_a_power_cut() {
 /// Managers start no other one in its place.
 #[tokio::test(start_paused = true)]
 async fn a_standalone_container_is_made_again_after_a_power_cut_however_long_that_takes() {
-    let (dir, first) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &first).await;
+    let (dir, _, worker) = open_new().await;
     assign(&worker, container("c", TaskState::Running), true).await;
     comes_to(&worker, "c", TaskState::Running).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let second = Fake {
         trouble: Some(Error::Temporary("containerd is restarting".to_owned())),
@@ -249,8 +239,7 @@ async fn a_late_report_does_not_bring_back_a_task_that_is_gone() {
     let mut late = task("t", TaskState::Running);
     late.status.state = TaskState::Failed;
     worker.state.report(&late).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
     let worker = open(dir.path(), "1", &Fake::default()).await;
     assert_eq!(worker.tasks(), []);
 }
@@ -281,8 +270,7 @@ async fn tasks_that_are_not_in_the_whole_list_are_removed() {
 /// The managers go on from a backup that is older than the container.
 #[tokio::test]
 async fn a_container_goes_only_if_somebody_has_removed_it() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, _, worker) = open_new().await;
     let both = vec![container("c", TaskState::Running), task("s", TaskState::Running)];
     worker.assign(both, vec![], true).await;
     comes_to(&worker, "c", TaskState::Running).await;
@@ -305,8 +293,7 @@ async fn a_container_goes_only_if_somebody_has_removed_it() {
 async fn managers_hear_of_a_removed_container_s_end_once_the_card_can_be_written() {
     // On a full card, its files may be in the way.
     for (trouble, removals) in [(DiskFault::ReadOnly, 0), (DiskFault::Full, 1)] {
-        let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-        let worker = open(dir.path(), "1", &fake).await;
+        let (_dir, fake, worker) = open_new().await;
         assign(&worker, container("c", TaskState::Running), true).await;
         comes_to(&worker, "c", TaskState::Running).await;
         worker.state.fault.send_replace(Some(trouble));
@@ -325,8 +312,7 @@ async fn managers_hear_of_a_removed_container_s_end_once_the_card_can_be_written
 /// It gives no error, and the board would get more tasks.
 #[tokio::test(start_paused = true)]
 async fn a_card_that_hangs_counts_as_failing_until_it_answers() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, _, worker) = open_new().await;
     let (answer, answered) = std::sync::mpsc::channel::<()>();
     let writing = worker.state.begin_write().await;
     let write = worker.state.on_disk(&writing, move |_| {
@@ -350,8 +336,7 @@ async fn a_card_that_hangs_counts_as_failing_until_it_answers() {
 
 #[tokio::test]
 async fn a_board_that_leaves_gives_up_all_containers() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     assign(&worker, container("c", TaskState::Running), true).await;
     comes_to(&worker, "c", TaskState::Running).await;
     worker.leave(Duration::from_secs(30)).await;
@@ -373,8 +358,7 @@ async fn a_task_does_not_fail_because_nobody_can_say_how_it_runs() {
 /// Nobody would look for it at its old ones.
 #[tokio::test(start_paused = true)]
 async fn a_running_task_gets_its_new_addresses_however_long_that_takes() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     run(&worker, "t").await;
     fake.does("wait t", 1).await;
     fake.failing_updates.store(20, SeqCst);
@@ -419,13 +403,11 @@ async fn trouble_that_does_not_pass_ends_in_a_rejection() {
 /// containerd may be starting with the daemon.
 #[tokio::test]
 async fn a_task_that_has_ended_is_cleaned_up_if_nobody_can_say_whether_it_runs() {
-    let (dir, first) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &first).await;
+    let (dir, first, worker) = open_new().await;
     run(&worker, "t").await;
     first.end.notify_one();
     comes_to(&worker, "t", TaskState::Failed).await;
-    worker.close().await;
-    drop(worker);
+    close(worker).await;
 
     let second = Fake::default();
     second.failing_ends.store(1, SeqCst);
@@ -464,8 +446,7 @@ async fn a_standalone_container_is_not_ended_because_its_task_has_failed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_task_has_not_ended_while_nobody_can_say_whether_it_runs() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (_dir, fake, worker) = open_new().await;
     run(&worker, "t").await;
     fake.failing_ends.store(20, SeqCst);
     assign(&worker, task("t", TaskState::Shutdown), false).await;
@@ -507,8 +488,7 @@ async fn a_board_is_switched_off_though_its_tasks_do_not_end() {
 
 #[tokio::test]
 async fn tasks_end_with_their_board_and_begin_again_with_it() {
-    let (dir, fake) = (tempfile::tempdir().unwrap(), Fake::default());
-    let worker = open(dir.path(), "1", &fake).await;
+    let (dir, fake, worker) = open_new().await;
     run(&worker, "t").await;
     worker.close().await;
     assert_eq!(fake.did("shutdown t"), 0);

@@ -8,7 +8,6 @@
 use super::confirmation::confirmation;
 use super::registration::{admit, learn, record, record_changes};
 use super::{network_sync, outgoing};
-use crate::Manager;
 use crate::tests::in_process::LocalTransport;
 use crate::tests::two_managers;
 use crate::tests::unanswered_plan::add_managers;
@@ -59,8 +58,7 @@ async fn a_leader_that_is_cut_off_gives_no_orders() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = founded(&stores, dir.path()).await;
     stores.0.lock().unwrap().clear();
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    let manager = Manager::start(first.clone(), "n1".into(), address, pki::Clock::system());
+    let manager = two_managers::start(first.clone(), "n1");
     let (node, known) = (
         NodeId::from("worker"),
         BTreeMap::from([(TaskId::from("made since"), TaskState::Running)]),
@@ -93,8 +91,7 @@ async fn a_leader_that_is_cut_off_gives_no_orders() {
 async fn a_node_that_had_a_session_can_t_make_that_unknown() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = founded(&stores, dir.path()).await;
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    let manager = Manager::start(first.clone(), "n1".into(), address, pki::Clock::system());
+    let manager = two_managers::start(first.clone(), "n1");
     // No node reaches this leader: on a slow machine it would give up its lead during the test. One that has just done so does not do it again.
     manager.inner.gave_up.send_replace(Some(Instant::now()));
     let node = NodeId::from("worker");
@@ -118,8 +115,7 @@ async fn a_node_that_had_a_session_can_t_make_that_unknown() {
 async fn a_description_that_came_while_the_quorum_was_lost_is_written_down_later() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = founded(&stores, dir.path()).await;
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    let manager = Manager::start(first.clone(), "n1".into(), address, pki::Clock::system());
+    let manager = two_managers::start(first.clone(), "n1");
     let (node, address) = (NodeId::from("worker"), "10.0.0.7:2377".parse().unwrap());
     let named = |name: &str| NodeDescription {
         hostname: name.to_owned(),

@@ -3,8 +3,6 @@
 use super::in_process::LocalTransport;
 use super::two_managers::{self, NO_ELECTION};
 use super::unanswered_plan::{TIMEOUT, beat, founding};
-use crate::Manager;
-use tokio::sync::watch;
 use verdict::InTime as _;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -12,8 +10,7 @@ async fn a_manager_that_steps_out_takes_its_vote_along() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = two_managers::found(&stores, dir.path(), founding(), NO_ELECTION).await;
     let mut status = first.status();
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    let manager = Manager::start(first, "n1".into(), address, pki::Clock::system());
+    let manager = two_managers::start(first, "n1");
     let left = async {
         manager.step_out(&"n2".into()).await.unwrap();
         status.wait_for(|status| status.members.len() == 1).await.unwrap();

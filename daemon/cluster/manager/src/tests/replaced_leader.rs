@@ -6,9 +6,8 @@
 )]
 
 use super::in_process::LocalTransport;
-use super::two_managers::{self, NO_ELECTION};
+use super::two_managers::{self, NO_ELECTION, start};
 use super::unanswered_plan::{beat, container, founding, tasks};
-use crate::Manager;
 use controlapi::Request;
 use controlapi::secrets_configs::Edit;
 use controlapi::services::ServiceRequest;
@@ -17,22 +16,16 @@ use model::{Hidden, SecretSpec, ServiceId, TaskState};
 use state::{Transaction, View};
 use std::time::Duration;
 use store::Store;
-use tokio::sync::watch;
 use tokio::task::yield_now;
 
 /// For an election to be over soon, and not to come by itself on a busy machine.
 const ELECTION: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(1500));
 
-fn start(store: &Store, id: &str) -> Manager {
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    Manager::start(store.clone(), id.into(), address, pki::Clock::system())
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_leader_can_discard_what_the_last_one_began() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = two_managers::found(&stores, dir.path(), founding(), ELECTION).await;
-    let (before, after) = (start(&first, "n1"), start(&second, "n2"));
+    let (before, after) = (start(first.clone(), "n1"), start(second.clone(), "n2"));
     let id = ServiceId::from("chosen");
     let asked = ServiceRequest {
         id: Some(id.clone()),
@@ -71,7 +64,7 @@ async fn the_next_leader_can_discard_what_the_last_one_began() {
 async fn a_late_try_does_not_bring_back_what_was_removed() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = two_managers::found(&stores, dir.path(), founding(), NO_ELECTION).await;
-    let manager = start(&first, "n1");
+    let manager = start(first.clone(), "n1");
     let create = async |id: &str| {
         let spec = SecretSpec {
             name: "password".to_owned(),
@@ -134,7 +127,7 @@ async fn make_ready(store: &Store) {
 async fn a_container_waits_for_boards_that_have_just_reported() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = two_managers::found(&stores, dir.path(), founding(), NO_ELECTION).await;
-    let manager = start(&first, "n1");
+    let manager = start(first.clone(), "n1");
     let creator = manager.clone();
     let created = tokio::spawn(async move { creator.create_container(container("db")).await });
     let mut views = first.watch();

@@ -16,7 +16,6 @@ use state::Transaction;
 use std::convert::Infallible;
 use std::time::Duration;
 use store::Store;
-use tokio::sync::watch;
 use tokio::task::yield_now;
 use verdict::InTime as _;
 
@@ -103,8 +102,7 @@ async fn submit(manager: &Manager, name: &str) -> ServiceId {
 async fn a_container_has_one_task_though_the_plan_with_it_went_unanswered() {
     let (dir, stores) = (tempfile::tempdir().unwrap(), LocalTransport::default());
     let [first, second] = two_managers::found(&stores, dir.path(), founding(), NO_ELECTION).await;
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    let manager = Manager::start(first.clone(), "n1".into(), address, pki::Clock::system());
+    let manager = two_managers::start(first.clone(), "n1");
     let planning = async {
         // After that, nothing else is left to plan.
         let earlier = submit(&manager, "earlier").await;

@@ -3,9 +3,6 @@
 use super::in_process::LocalTransport;
 use super::two_managers::{self, NO_ELECTION};
 use super::unanswered_plan::{TIMEOUT, beat, founding};
-use crate::Manager;
-use store::Member;
-use tokio::sync::watch;
 use verdict::InTime as _;
 
 /// Else one that is away for a moment, and again when the leader next looks, would seem to have been away all the while.
@@ -17,14 +14,8 @@ async fn a_leader_plans_as_soon_as_a_manager_is_out_of_reach_or_is_back() {
     first.remove(2).await.unwrap();
     let mut status = first.status();
     status.wait_for(|status| status.members.len() == 1).await.unwrap();
-    let peer = Member {
-        id: 2,
-        node: "n2".into(),
-        address: String::new(),
-    };
-    first.add_learner(peer).await.unwrap();
-    let address = watch::channel("10.0.0.1:2377".parse().unwrap()).1;
-    let manager = Manager::start(first, "n1".into(), address, pki::Clock::system());
+    first.add_learner(two_managers::member(2)).await.unwrap();
+    let manager = two_managers::start(first, "n1");
     let noted = async {
         let (mut planned, mut others) = (manager.inner.planned.subscribe(), Default::default());
         for is_away in [true, false] {

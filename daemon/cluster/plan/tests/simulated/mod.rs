@@ -12,7 +12,7 @@ pub mod laws;
 pub mod spec;
 pub mod volumes;
 
-use bramble_plan::{Limits, NodeReport, Part, Reason, Reports, parts, plan};
+use bramble_plan::{Limits, NodeReport, Part, Plan, Reason, Reports, parts, plan};
 use jiff::SignedDuration;
 use model::*;
 use rand::rngs::StdRng;
@@ -245,6 +245,11 @@ impl SimulatedCluster {
         }
     }
 
+    /// Makes one plan, and commits none of it.
+    pub fn plan(&mut self) -> Plan {
+        plan(&self.view, &self.reports, self.now, &mut self.rng)
+    }
+
     /// Plans until nothing is left to do.
     pub fn settle(&mut self) {
         for _ in 0..if self.short_lived { 300 } else { 30 } {
@@ -252,7 +257,7 @@ impl SimulatedCluster {
                 return;
             }
             self.reports.note_drained(&self.view, self.now);
-            let planned = plan(&self.view, &self.reports, self.now, &mut self.rng);
+            let planned = self.plan();
             let next = self.view.apply(self.view.index() + 1, &planned.changes);
             let next = next.expect("a plan fits the view it was made from");
             for reason in planned.because {

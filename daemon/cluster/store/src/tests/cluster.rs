@@ -127,11 +127,6 @@ impl TestCluster {
     }
 
     pub fn options(&self, dir: &Path, id: u64, timing: Timing) -> Options {
-        let me = Member {
-            id,
-            node: NodeId::from(format!("n{id}")),
-            address: format!("10.0.0.{id}:1"),
-        };
         let transport = Arc::new(TestTransport {
             from: id,
             cluster: self.clone(),
@@ -141,7 +136,7 @@ impl TestCluster {
             broken: self.broken.clone(),
             stalled: self.stalled.clone(),
         });
-        let mut options = Options::new(dir.join(id.to_string()), seal, me, transport);
+        let mut options = Options::new(dir.join(id.to_string()), seal, peer(id), transport);
         options.timing = Timing {
             commit_timeout: TIMEOUT,
             ..timing
@@ -163,14 +158,20 @@ impl TestCluster {
         opened.await.unwrap()
     }
 
+    /// One manager, which leads and has the service `first`.
+    pub async fn found(&self, dir: &Path, timing: Timing) -> Store {
+        let first = self.open_with(dir, 1, timing).await;
+        first.initialize(create_service("first")).await.unwrap();
+        first
+    }
+
     /// Three managers, the first of which leads.
     pub async fn three(&self, dir: &Path) -> [Store; 3] {
         self.three_with(dir, Timing::default()).await
     }
 
     pub async fn three_with(&self, dir: &Path, timing: Timing) -> [Store; 3] {
-        let first = self.open_with(dir, 1, timing).await;
-        first.initialize(create_service("first")).await.unwrap();
+        let first = self.found(dir, timing).await;
         for id in [2, 3] {
             self.open_with(dir, id, timing).await;
             first.add_learner(peer(id)).await.unwrap();

@@ -24,8 +24,7 @@ async fn leadership_is_handed_over_and_a_member_goes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_does_not_fall_silent_for_nobody() {
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
-    let first = cluster.open_with(dir.path(), 1, one_leader()).await;
-    first.initialize(create_service("first")).await.unwrap();
+    let first = cluster.found(dir.path(), one_leader()).await;
     let silent = first.transferring.subscribe();
     assert!(matches!(
         first.transfer_leadership().await,
@@ -54,8 +53,7 @@ async fn removing_what_would_lose_the_quorum_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_vote_counts_once_its_change_is_complete_and_one_left_half_way_is_completed() {
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
-    let first = cluster.open_with(dir.path(), 1, one_leader()).await;
-    first.initialize(create_service("first")).await.unwrap();
+    let first = cluster.found(dir.path(), one_leader()).await;
     for id in [2, 3] {
         cluster.open_with(dir.path(), id, one_leader()).await;
         first.add_learner(peer(id)).await.unwrap();

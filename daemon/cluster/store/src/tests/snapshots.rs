@@ -17,8 +17,7 @@ async fn a_late_comer_gets_a_snapshot() {
         keep_entries: 2,
         ..Timing::default()
     };
-    let first = cluster.open_with(dir.path(), 1, timing).await;
-    first.initialize(create_service("first")).await.unwrap();
+    let first = cluster.found(dir.path(), timing).await;
     for number in 0..60 {
         first.commit(create_service(&format!("s{number}"))).await.unwrap();
     }
@@ -36,8 +35,7 @@ async fn a_log_of_large_entries_is_cut_short() {
         log_bytes: 200_000,
         ..Timing::default()
     };
-    let first = cluster.open_with(dir.path(), 1, timing).await;
-    first.initialize(create_service("first")).await.unwrap();
+    let first = cluster.found(dir.path(), timing).await;
     let mut metrics = first.raft.metrics();
     for number in 0..40 {
         let name = format!("{number}{}", "x".repeat(10_000));
