@@ -6,7 +6,7 @@ use exec::Sandbox;
 
 use crate::place::{
     self, ask,
-    boards::{APP, Board, Boards, MESH, WEB, changes, lan, sorted},
+    boards::{APP, Board, Boards, MESH, WEB, changes, lan, serving, sorted},
     call, serve, within,
 };
 
@@ -22,10 +22,7 @@ fn all(board: &Board, task: &Sandbox) -> String {
 fn a_restarted_daemon_mends_all_that_was_broken() {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
-        let tasks = boards.populate().await;
-        for (task, name) in tasks.iter().zip(["a", "b", "c"]) {
-            serve(Some(&task.namespace), 80, name).await;
-        }
+        let tasks = serving(&mut boards).await;
         let task = &tasks[0];
         let before = all(&boards.boards[0], task);
         boards.apply().await;
@@ -92,10 +89,7 @@ fn a_restarted_daemon_mends_all_that_was_broken() {
 fn connections_outlive_the_daemon_and_its_news() {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
-        let tasks = boards.populate().await;
-        for (task, name) in tasks.iter().zip(["a", "b", "c"]) {
-            serve(Some(&task.namespace), 80, name).await;
-        }
+        let _tasks = serving(&mut boards).await;
         boards.boards[0].shut();
         assert_eq!(ask(None, lan(0), 8080, 6).await.len(), 3, "with nobody at home");
         boards.boards[0].reopen().await;

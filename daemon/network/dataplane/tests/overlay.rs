@@ -7,7 +7,7 @@ use model::PortProtocol;
 
 use crate::place::{
     self, ask,
-    boards::{APP, Boards, CALLER, IDLE, MESH, WEB, at, gate, lan},
+    boards::{APP, Boards, CALLER, IDLE, MESH, WEB, at, gate, lan, serving},
     call, call_udp, on_lan, options, ping, serve, within,
 };
 
@@ -15,10 +15,7 @@ use crate::place::{
 fn tasks_of_all_boards_are_neighbours() {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
-        let tasks = boards.populate().await;
-        for (task, name) in tasks.iter().zip(["a", "b", "c"]) {
-            serve(Some(&task.namespace), 80, name).await;
-        }
+        let tasks = serving(&mut boards).await;
         for from in 0..3 {
             for (to, name) in ["a", "b", "c"].into_iter().enumerate() {
                 for vni in [APP, MESH] {
@@ -103,10 +100,7 @@ fn a_task_leaves_the_lan_and_comes_back_while_it_runs() {
 fn tasks_follow_their_network_to_another_subnet() {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
-        let tasks = boards.populate().await;
-        for (task, name) in tasks.iter().zip(["a", "b", "c"]) {
-            serve(Some(&task.namespace), 80, name).await;
-        }
+        let tasks = serving(&mut boards).await;
         let moved = |address: Ipv4Addr| {
             let [a, b, _, last] = address.octets();
             Ipv4Addr::new(a, b, 9, last)
@@ -149,10 +143,7 @@ fn tasks_follow_their_network_to_another_subnet() {
 fn a_virtual_address_is_served_in_turn() {
     place::run(async |place| {
         let mut boards = Boards::new(&place.dir).await;
-        let tasks = boards.populate().await;
-        for (task, name) in tasks.iter().zip(["a", "b", "c"]) {
-            serve(Some(&task.namespace), 80, name).await;
-        }
+        let tasks = serving(&mut boards).await;
         for (n, task) in tasks.iter().enumerate() {
             let own = at(APP, 11 + u8::try_from(n).unwrap());
             let answers = ask(Some(&task.namespace), WEB, 80, 30).await;

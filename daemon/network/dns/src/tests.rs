@@ -149,6 +149,10 @@ fn dns() -> TaskDns {
     }
 }
 
+fn zone_of<'a>(network_map: &'a NetworkMap, dns: &'a TaskDns) -> Zone<'a> {
+    Zone { network_map, dns }
+}
+
 fn question(name: &str, kind: RecordType, payload: Option<u16>) -> Vec<u8> {
     let mut message = Message::query();
     message.metadata.id = 77;
@@ -178,7 +182,7 @@ fn answer_in(
     turn: usize,
 ) -> Option<Message> {
     let asked = asked(&question(name, kind, None));
-    let bytes = asked.answer(&Zone { network_map, dns }, turn, asked.limit())?;
+    let bytes = asked.answer(&zone_of(network_map, dns), turn, asked.limit())?;
     let message = Message::from_vec(&bytes).unwrap();
     assert_eq!(
         (message.metadata.id, message.metadata.message_type),

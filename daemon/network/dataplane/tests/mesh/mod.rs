@@ -9,23 +9,13 @@ use std::{
     net::{Ipv4Addr, TcpListener},
 };
 
-use exec::Sandbox;
-
 use crate::place::{
     self, ask,
-    boards::{APP, Boards, CALLER, MESH, at, changes, gate, lan},
+    boards::{APP, Boards, CALLER, MESH, at, changes, gate, lan, serving},
     call, call_udp, inside, serve, serve_at,
 };
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
-
-async fn serving(boards: &mut Boards) -> Vec<Sandbox> {
-    let tasks = boards.populate().await;
-    for (task, name) in tasks.iter().zip(NAMES) {
-        serve(Some(&task.namespace), 80, name).await;
-    }
-    tasks
-}
 
 /// The answers to thirty calls that go to three tasks in turn.
 fn thirds(seen: Ipv4Addr) -> BTreeMap<String, usize> {

@@ -15,7 +15,7 @@ use model::{DualStack, PortProtocol, WireguardKey};
 use nix::sched::{CloneFlags, unshare};
 use tokio::{runtime::Handle, sync::oneshot};
 
-use super::{config, sh};
+use super::{config, serve, sh};
 
 /// The routing mesh's number.
 pub const MESH: u32 = 0x1000;
@@ -258,6 +258,15 @@ impl Boards {
             self.attach("c").await,
         ]
     }
+}
+
+/// Populates the boards with tasks that each answer on port 80 with their name.
+pub async fn serving(boards: &mut Boards) -> Vec<Sandbox> {
+    let tasks = boards.populate().await;
+    for (task, name) in tasks.iter().zip(["a", "b", "c"]) {
+        serve(Some(&task.namespace), 80, name).await;
+    }
+    tasks
 }
 
 impl Board {

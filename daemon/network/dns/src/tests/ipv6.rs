@@ -85,10 +85,7 @@ fn ipv6_addresses_have_names() {
 #[test]
 fn ipv6_addresses_without_room_are_left_out() {
     let (network_map, dns) = (crowded(network_map()), dns());
-    let zone = Zone {
-        network_map: &network_map,
-        dns: &dns,
-    };
+    let zone = zone_of(&network_map, &dns);
     for (payload, few, many) in [(None, 14, 18), (Some(1232), 38, 44), (Some(65535), 100, 100)] {
         let asked = asked(&question("web.", RecordType::AAAA, payload));
         let bytes = asked.answer(&zone, 3, asked.limit()).unwrap();

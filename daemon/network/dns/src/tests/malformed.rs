@@ -8,10 +8,7 @@ use crate::message::LARGE;
 
 fn any_answer(bytes: &[u8]) -> Option<Vec<u8>> {
     let (network_map, dns) = (network_map(), dns());
-    let zone = Zone {
-        network_map: &network_map,
-        dns: &dns,
-    };
+    let zone = zone_of(&network_map, &dns);
     match parse(bytes) {
         Parsed::Invalid => None,
         Parsed::Rejected(answer) => Some(answer),

@@ -8,10 +8,7 @@ use crate::message::{LARGE, Verdict, with_id};
 #[test]
 fn no_name_of_ours_holds_a_dot_in_a_label_or_what_is_no_text() {
     let (network_map, dns) = (network_map(), dns());
-    let zone = Zone {
-        network_map: &network_map,
-        dns: &dns,
-    };
+    let zone = zone_of(&network_map, &dns);
     for labels in [
         &[&b"tasks.web"[..]][..],
         &[b"w\xc3b"],
@@ -31,10 +28,7 @@ fn no_name_of_ours_holds_a_dot_in_a_label_or_what_is_no_text() {
 #[test]
 fn answers_without_room_are_truncated() {
     let (network_map, dns) = (crowded(network_map()), dns());
-    let zone = Zone {
-        network_map: &network_map,
-        dns: &dns,
-    };
+    let zone = zone_of(&network_map, &dns);
     for (payload, few, many) in [
         (None, 25, 32),
         (Some(1232), 70, 77),

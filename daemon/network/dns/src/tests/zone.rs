@@ -240,11 +240,7 @@ fn a_task_on_the_lan_may_ask_for_names_of_the_world() {
             lans,
             ..SandboxOptions::default()
         };
-        let zone = Zone {
-            network_map: &network_map,
-            dns: &TaskDns::of(&options, &attached()),
-        };
-        zone.is_closed()
+        zone_of(&network_map, &TaskDns::of(&options, &attached())).is_closed()
     };
     assert!(is_closed(Vec::new()));
     assert!(!is_closed(vec![on_lan()]));
@@ -327,13 +323,7 @@ fn containers_on_the_lan_find_each_other() {
         "the LAN's own servers know its other names"
     );
 
-    let is_whole = |network_map: &NetworkMap| {
-        let zone = Zone {
-            network_map,
-            dns: &inside,
-        };
-        zone.is_whole()
-    };
+    let is_whole = |network_map: &NetworkMap| zone_of(network_map, &inside).is_whole();
     assert!(is_whole(&network_map));
     assert!(
         !is_whole(&NetworkMap::default()),
@@ -345,19 +335,13 @@ fn containers_on_the_lan_find_each_other() {
 fn a_task_without_networks_knows_itself_only() {
     let (network_map, mut dns) = (network_map(), dns());
     dns.places.clear();
-    let zone = Zone {
-        network_map: &network_map,
-        dns: &dns,
-    };
+    let zone = zone_of(&network_map, &dns);
     assert!(zone.is_whole());
     let ask = |name: &str| answer_in(&network_map, &dns, name, RecordType::A, 0);
     assert!(ask("web.").is_none());
     let itself = ask("0123456789ab.").unwrap();
     assert_eq!(addresses(&itself), ["172.30.0.5"]);
     dns.places.push(place("coming", "10.0.9.9"));
-    let zone = Zone {
-        network_map: &network_map,
-        dns: &dns,
-    };
+    let zone = zone_of(&network_map, &dns);
     assert!(!zone.is_whole());
 }
