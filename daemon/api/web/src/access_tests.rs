@@ -2,7 +2,7 @@ use super::*;
 use axum::http::HeaderValue;
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use futures::FutureExt as _;
+use futures::{FutureExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::future::ready;
 
@@ -128,9 +128,15 @@ async fn an_owner_does_not_queue_behind_addresses_that_guess() {
     let guesses = (0..20).map(|number| ("guess".to_owned(), IpAddr::from([192, 0, 2, number / 4])));
     let attempts = guesses.chain([(first, FROM)]);
     let attempts = attempts.map(|(password, from)| access.sign_in(password, from));
-    let attempts: futures::stream::FuturesUnordered<_> = attempts.collect();
-    let outcomes: Vec<_> = futures::StreamExt::collect(attempts).await;
-    assert_eq!(outcomes.iter().position(Result::is_ok), Some(5));
+    let mut attempts: futures::stream::FuturesUnordered<_> = attempts.collect();
+    // All attempts queue before the first check begins.
+    let checking = access.checking.lock().await;
+    assert_eq!(attempts.next().now_or_never(), None);
+    drop(checking);
+    // Each address gets one check. Its other guesses wait in the second queue, which stands still.
+    let _retrying = access.retrying.lock().await;
+    let outcomes: Vec<_> = attempts.take(6).collect().await;
+    assert_eq!(outcomes.iter().filter(|outcome| outcome.is_ok()).count(), 1);
 }
 
 #[tokio::test]
