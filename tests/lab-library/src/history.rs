@@ -24,7 +24,9 @@ use crate::{
 const WRAPPER: &str = "#!/bin/sh\nexec \"$@\"\n";
 
 /// Settings of the profile: as today's, for libraries, and quick ones for our own packages.
-const PROFILE: [&str; 4] = [
+const PROFILE: [&str; 6] = [
+    "profile.dev.debug-assertions=false",
+    "profile.dev.overflow-checks=true",
     "profile.dev.lto=\"off\"",
     "profile.dev.debug=0",
     "profile.dev.package.bramble-plan.opt-level=0",
@@ -65,7 +67,7 @@ pub fn daemon_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Re
 
 /// The same build as today's daemon gets, so that its libraries serve, but for our own packages with all that takes time left out.
 fn build(source: &Path, wrapper: &Path, out: &Path) -> Result<Command> {
-    let libraries = optimizations(&fs::read_to_string(repository().join("Cargo.toml"))?)?;
+    let libraries = library_settings(&fs::read_to_string(repository().join("Cargo.toml"))?)?;
     let mut command = building(cargo_program());
     command
         .args([
@@ -90,8 +92,8 @@ fn build(source: &Path, wrapper: &Path, out: &Path) -> Result<Command> {
     Ok(command)
 }
 
-/// The settings by which today's `Cargo.toml` has libraries optimized: with others they would be built again.
-fn optimizations(manifest: &str) -> Result<BTreeSet<String>> {
+/// The settings that today's `Cargo.toml` has for libraries: with other settings, cargo would rebuild the libraries.
+fn library_settings(manifest: &str) -> Result<BTreeSet<String>> {
     let manifest: Table = manifest.parse().context("cannot read today's Cargo.toml")?;
     let packages = ["profile", "dev", "package"]
         .iter()
@@ -100,9 +102,9 @@ fn optimizations(manifest: &str) -> Result<BTreeSet<String>> {
         .into_iter()
         .flatten()
         .filter(|(name, _)| !name.starts_with("bramble-"));
-    let settings = libraries.filter_map(|(name, settings)| {
-        let level = settings.get("opt-level")?;
-        Some(format!("profile.dev.package.{name:?}.opt-level={level}"))
+    let settings = libraries.flat_map(|(name, settings)| {
+        let settings = settings.as_table().into_iter().flatten();
+        settings.map(move |(key, value)| format!("profile.dev.package.{name:?}.{key}={value}"))
     });
     Ok(settings.collect())
 }
@@ -176,12 +178,14 @@ mod tests {
             h2 = { opt-level = "s" }
         "#;
         let settings = [
+            r#"profile.dev.package."*".debug=false"#,
+            r#"profile.dev.package."redb".debug=false"#,
             r#"profile.dev.package."h2".opt-level="s""#,
             r#"profile.dev.package."redb".opt-level=2"#,
         ];
         let expected = BTreeSet::from(settings.map(str::to_owned));
-        assert_eq!(optimizations(manifest).unwrap(), expected);
-        assert!(optimizations("[workspace]").unwrap().is_empty());
+        assert_eq!(library_settings(manifest).unwrap(), expected);
+        assert!(library_settings("[workspace]").unwrap().is_empty());
     }
 
     #[test]
