@@ -114,7 +114,7 @@ pub struct NetworkFailure {
     pub reason: String,
 }
 
-/// Networks of the board: sandboxes of its tasks, and its part of the cluster's networks. Implemented by `network`.
+/// Networks of the board: sandboxes of its tasks, and its part of the cluster's networks. Implemented by `dataplane`.
 #[async_trait]
 pub trait Networking: Send + Sync + 'static {
     /// Gives a task its sandbox. Idempotent.

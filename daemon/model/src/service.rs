@@ -283,7 +283,7 @@ pub enum RestartCondition {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Placement {
-    /// All must hold: `syntax::Constraint`.
+    /// All must hold: `spec::Constraint`.
     pub constraints: Option<Vec<String>>,
     /// Over what to spread, the first counts most.
     pub preferences: Option<Vec<PlacementPreference>>,

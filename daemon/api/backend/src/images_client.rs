@@ -1,4 +1,4 @@
-//! Calls to other boards about images (`Images` in wire/proto).
+//! Calls to other boards about images (`Images` in the rpc crate's proto file).
 
 use super::Backend;
 use async_trait::async_trait;

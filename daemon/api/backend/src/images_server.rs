@@ -1,4 +1,4 @@
-//! Answers to other boards about images (`Images` in wire/proto). Every member may have every image: tasks may be sent to any of them.
+//! Answers to other boards about images (`Images` in the rpc crate's proto file). Every member may have every image: tasks may be sent to any of them.
 
 use super::Backend;
 use super::images_client::boards_of;
