@@ -140,10 +140,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
                 grant.role,
                 grant.expires_at
             );
-            eprintln!(
-                "Copy the file to your computer and run: docker context import NAME {}",
-                output.display()
-            );
+            eprintln!("Copy the file to your computer and run: docker context import NAME FILE");
             Ok(())
         }
         Context::Ls => list(api_client).await,
