@@ -19,7 +19,7 @@ pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<
     let from = board(&nodes, &old)?;
     let (all, new) = (volumes.join(", "), &to.description.hostname);
     if from.id == to.id {
-        println!("{all}: already on {new}");
+        println!("{all}: on {new} already");
         return Ok(());
     }
     let spec = OperationSpec::Move(model::Move {
