@@ -41,7 +41,7 @@ pub enum Kind {
     Stop,
     /// A board freezes
     Hang,
-    /// A cable is unplugged
+    /// A cable is pulled
     Cut,
     /// A board's outgoing packets are dropped
     LoseSent,
