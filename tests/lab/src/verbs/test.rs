@@ -160,9 +160,9 @@ impl Test {
         thread::scope(|scope| {
             scope.spawn(|| self.compile_for_boards(aside, report, tests));
             self.compile_last_release(aside, report, tests);
+            // Last: its many small jobs keep both processors busy while the image is built and boots.
+            self.compile_for_this_machine(aside, report, tests);
         });
-        // Last: its many small jobs keep both processors busy while the image boots on one.
-        self.compile_for_this_machine(aside, report, tests);
     }
 
     fn compile_last_release(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
