@@ -85,8 +85,8 @@ pub(crate) struct ManagerContext {
     pub(crate) sessions: Sessions,
     pub(crate) logs: LogBroker,
     pub(crate) network_states: NetworkStates,
-    /// Held from looking to committing by whoever gives out what is only one's: subnets, VXLAN numbers, addresses, ports. So
-    /// of two that ask for the same in one instant the second is refused.
+    /// Held from read to commit while subnets, VNIs, addresses or ports are allocated, so that the second of two concurrent requests
+    /// for the same value is refused.
     pub(crate) claims: tokio::sync::Mutex<()>,
     /// The count of reports ([`ReportedState::changes`]) that the last plan was made from.
     pub(crate) planned: watch::Sender<u64>,

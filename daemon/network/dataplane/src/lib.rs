@@ -18,7 +18,7 @@
 //! - `kernel` has one small step each for bridges, tunnels, tasks' links, neighbours, routes and connections. Every step may be
 //!   repeated and finishes what a crash left half done.
 //!
-//! [`PagesNetworking`] has the web page leave its port to whoever publishes it. [`nftables`] applies packet filters, and [`dns`] resolves
+//! [`PagesNetworking`] makes the web page yield its port to a task that publishes it. [`nftables`] applies packet filters, and [`dns`] resolves
 //! names for tasks.
 //!
 //! This crate must not know containers, images or Raft.
