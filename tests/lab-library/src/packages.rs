@@ -1,4 +1,4 @@
-//! Programs that tests use and that the machine does not need: fetched from Debian and PyPI by their own clients, kept below
+//! Programs that tests use and that the machine does not need: fetched from Debian, PyPI and conda-forge by their own clients, kept below
 //! `target/lab/tools`, and never installed.
 
 use std::{
@@ -7,10 +7,11 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 
 use crate::{
     command::{call, run},
+    docker::on_path,
     paths::tools,
     setup,
 };
@@ -109,6 +110,36 @@ pub fn pip(environment: &Path, args: &[&str], path: &Path) -> Result<()> {
     let mut command = Command::new(environment.join("bin/pip"));
     command.args(["--quiet", "--disable-pip-version-check"]);
     run(command.args(args).arg(path)).ok().map(drop)
+}
+
+/// A program from the PATH, or else from conda-forge's package of the same name.
+///
+/// # Errors
+/// When it is missing and cannot be had; the message names `by_hand`, the command that installs it otherwise.
+pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
+    if let Some(installed) = on_path(name) {
+        return Ok(installed);
+    }
+    let folder = once(&format!("conda-{name}"), name, |folder| {
+        // It refuses a folder that it has not made.
+        fs::remove_dir(folder)?;
+        let mut create = Command::new("micromamba");
+        create.args([
+            "create",
+            "--yes",
+            "--quiet",
+            "--override-channels",
+            "--channel=conda-forge",
+        ]);
+        run(create.arg("--prefix").arg(folder).arg(name)).ok().map(drop)
+    });
+    match folder {
+        Ok(folder) => Ok(folder.join("bin").join(name)),
+        Err(_) if on_path("micromamba").is_none() => {
+            bail!("{name} not found: run `{by_hand}`, or install micromamba")
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Fills a folder below the tools, unless it was filled for the same `stamp` before. Callers take turns.
