@@ -1,6 +1,7 @@
 //! The daemon of an earlier commit, built from this repository's own history.
 
 mod features;
+mod versions;
 
 use std::{
     collections::BTreeSet,
@@ -51,7 +52,9 @@ pub fn daemon_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Re
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
     let out = place.join("target");
     let mut command = build(&source, &wrapper, &out)?;
-    let quick = features::add(&source).and_then(|()| run(command.args(["--package", features::PACKAGE])));
+    let quick = versions::take_todays(&source)
+        .and_then(|()| features::add(&source))
+        .and_then(|()| run(command.args(["--package", features::PACKAGE])));
     if quick.is_err() {
         // It may be from before there was a workspace, or ask for what today's features exclude: then all of it is built.
         unpack(&commit, &source)?;
