@@ -10,9 +10,11 @@ use jiff::Timestamp;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName, DnType,
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, PublicKeyData,
-    SerialNumber,
+    SerialNumber, SubjectPublicKeyInfo,
 };
-use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, CertificateSigningRequestDer};
+use x509_parser::prelude::{FromDer as _, X509CertificationRequest};
 
 use crate::clock::not_before_build;
 use crate::names::{self, Role};
@@ -26,6 +28,8 @@ pub const DEFAULT_VALIDITY: Duration = Duration::from_secs(90 * 24 * 3600);
 pub const MIN_VALIDITY: Duration = Duration::from_secs(3600);
 /// The root's validity and the longest that a node's certificate can have: 20 years.
 pub const ROOT_VALIDITY: Duration = Duration::from_secs(20 * 365 * 24 * 3600);
+/// What errors call a certificate request.
+const REQUEST: &str = "the certificate request";
 
 /// The subject of a certificate. It is set by the CA; the names in the request are ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -169,14 +173,8 @@ impl Ca {
         validity: Duration,
         now: Timestamp,
     ) -> Result<String, Error> {
-        let unusable = |why: rcgen::Error| Error::unusable("the certificate request", why);
-        let request = CertificateSigningRequestParams::from_pem(csr_pem).map_err(unusable)?;
-        if request.public_key.algorithm() != &rcgen::PKCS_ECDSA_P256_SHA256 {
-            return Err(Error::unusable(
-                "the certificate request",
-                "its key is not ECDSA P-256",
-            ));
-        }
+        let unusable = |why: rcgen::Error| Error::unusable(REQUEST, why);
+        let key = requested_key(csr_pem)?;
         let mut params = params(now, validity.clamp(MIN_VALIDITY, ROOT_VALIDITY))?;
         let role = subject.role.as_str();
         let alternatives = CertificateParams::new(vec![subject.node_id.clone(), role.to_owned()]);
@@ -197,11 +195,22 @@ impl Ca {
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         params.use_authority_key_identifier_extension = true;
-        Ok(params
-            .signed_by(&request.public_key, &self.issuer)
-            .map_err(unusable)?
-            .pem())
+        Ok(params.signed_by(&key, &self.issuer).map_err(unusable)?.pem())
     }
+}
+
+/// The P-256 key of a certificate request that is signed with that key.
+fn requested_key(csr_pem: &str) -> Result<SubjectPublicKeyInfo, Error> {
+    let der = CertificateSigningRequestDer::from_pem_slice(csr_pem.as_bytes())
+        .map_err(|why| Error::unusable(REQUEST, why))?;
+    // rcgen verifies the signature. Its `public_key` is of no use: it infers the curve from the signature's hash.
+    CertificateSigningRequestParams::from_der(&der).map_err(|why| Error::unusable(REQUEST, why))?;
+    let (_, request) =
+        X509CertificationRequest::from_der(&der).map_err(|why| Error::unusable(REQUEST, why))?;
+    SubjectPublicKeyInfo::from_der(request.certification_request_info.subject_pki.raw)
+        .ok()
+        .filter(|key| key.algorithm() == &rcgen::PKCS_ECDSA_P256_SHA256)
+        .ok_or_else(|| Error::unusable(REQUEST, "its key is not ECDSA P-256"))
 }
 
 /// Certificate parameters with only the validity set: from 1970 until `validity` after now.
@@ -234,3 +243,7 @@ pub(crate) fn issuer_of_der(cert: &CertificateDer<'_>) -> Result<(String, String
         text(parsed.tbs_certificate.subject_pki.raw),
     ))
 }
+
+#[cfg(test)]
+#[path = "ca_tests.rs"]
+mod tests;
