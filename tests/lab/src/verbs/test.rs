@@ -1,28 +1,33 @@
 //! `cargo lab test`
 
 pub(super) mod aside;
-mod cases;
 mod compile;
+mod nextest;
 mod outcome;
 mod processors;
-mod queue;
 mod report;
-mod room;
-mod side_by_side;
+mod runner;
 #[cfg(test)]
-mod side_by_side_tests;
+mod runner_tests;
+mod script;
+mod targets;
 
-use std::{fmt, sync::mpsc::channel, thread};
+use std::{env, fmt, sync::mpsc::channel, thread};
 
 use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
-use lab::{cargo::building, clients, images, setup};
+use lab::{
+    cargo::{building, daemon_binary},
+    clients, images, setup,
+};
 
 use super::{chaos, failover, image, setup::Setup, show, upgrade, verify};
-use aside::Aside;
-use cases::Case;
-use queue::{Queue, queue};
+use aside::{Aside, ONCE};
+use compile::{SETTINGS, compile};
+use nextest::Suite;
 use report::Report;
+use runner::Runner;
+use script::Script;
 
 /// Run all tests, as CI does
 #[derive(Debug, Args)]
@@ -42,9 +47,9 @@ enum Part {
     Setup,
     /// Format, lints and arrows
     Verify,
-    /// Every package's own tests
+    /// The tests of `cargo test`, and those that it ignores for lack of root or tools
     Unit,
-    /// Whole clusters, by the docker command
+    /// Whole clusters and networks
     E2e,
     /// A cluster of the last release, updated to today's daemon
     Upgrade,
@@ -60,6 +65,13 @@ enum Part {
 
 /// The script that starts those machines.
 const VM: &str = "tests/vm/run";
+
+/// The filter of nextest for all tests that CI runs.
+const ALL: &str = "default()";
+/// The option of cargo for all targets but those that need root.
+const ALL_TARGETS: &str = "--all-targets";
+/// Time limits are so many times longer than for a test that has the machine to itself (`LAB_PATIENCE`).
+const TIME_FACTOR: &str = "3";
 
 /// Parts that begin first: clusters wait more than they compute, so all else is compiled beside them.
 const CLUSTERS: [Part; 3] = [Part::E2e, Part::Upgrade, Part::Chaos];
@@ -90,32 +102,58 @@ impl Test {
         if self.wants(Part::Setup) {
             report.part(Part::Setup, || Setup {}.run());
         }
-        let (tests, coming) = queue(report);
+        let mut e2e = None;
         thread::scope(|scope| {
             if self.wants(Part::Setup) {
                 // Packages mostly wait for the disk, so they are installed while processors compile.
                 scope.spawn(|| report.part(Part::Setup, || self.install_for_tests()));
             }
             if let Some(part) = CLUSTERS.into_iter().find(|part| self.wants(*part)) {
-                report.part(part, || self.begin(&tests));
+                report.part(part, || {
+                    compile(&for_clusters()?, Aside::Alone)?;
+                    e2e = self.wants(Part::E2e).then(|| suite(Part::E2e)).transpose()?;
+                    Ok(())
+                });
             }
         });
         let aside = match self.only.as_slice() {
             [_] => Aside::Alone,
             _ => Aside::Behind,
         };
+        let runner = &Runner::new(report);
         thread::scope(|scope| {
-            if self.wants(Part::E2e) {
+            if e2e.is_some() {
                 scope.spawn(fetch_clients);
             }
-            scope.spawn(move || self.compile_the_rest(aside, report, &tests));
-            side_by_side::run_all(coming, report);
+            scope.spawn(|| {
+                if let Some(suite) = e2e {
+                    let _turn = runner.turn();
+                    report.part(Part::E2e, || runner.suite(Part::E2e, suite, ALL));
+                }
+                if self.wants(Part::Chaos) {
+                    runner.script(Script::of_lab(Part::Chaos, &chaos::IN_CI));
+                }
+            });
+            // Two builds at a time: each leaves a processor idle at times, and they share no files.
+            scope.spawn(|| self.test_for_boards(aside, report, runner));
+            if self.wants(Part::Upgrade) {
+                report.part(Part::Upgrade, || {
+                    if upgrade::build_released(|command| aside.show(command))? {
+                        scope.spawn(|| runner.script(Script::of_lab(Part::Upgrade, &["upgrade"])));
+                    }
+                    Ok(())
+                });
+            }
+            // Last: its many small jobs keep both processors busy while the image is built and boots.
+            self.test_packages(aside, report, runner);
         });
+        runner.retry_timeouts();
         if self.wants(Part::Vm) {
             // Last: beside other work, daemons on emulated processors miss their heartbeats.
             for args in [&["all"][..], &failover::IN_CI] {
-                side_by_side::run_alone(&Case::of_script(Part::Vm, VM).with_args(args), report);
+                runner.script(Script::new(Part::Vm, VM, args));
             }
+            runner.retry_timeouts();
         }
     }
 
@@ -129,99 +167,91 @@ impl Test {
             image::install_tools()?;
         }
         setup::tests(|what| println!("{what}"))?;
+        nextest::install()?;
         if self.wants(Part::Vm) {
             show(building(VM).arg("prepare"))?;
         }
         images::make().map(drop)
     }
 
-    /// Compiles what clusters need, and has their tests begin.
-    fn begin(&self, tests: &Queue<'_>) -> Result<()> {
-        let mut programs = compile::clusters()?;
-        // Last, as their clients are still fetched.
-        programs.sort_by_key(|program| program.folder.ends_with("clients"));
-        if self.wants(Part::Chaos) {
-            // The longest goes first.
-            tests.add(Case::of_lab(Part::Chaos, &chaos::IN_CI));
-        }
-        if self.wants(Part::E2e) {
-            for program in programs.iter().filter(|program| program.clusters) {
-                for case in Case::each(Part::E2e, program)? {
-                    tests.add(case);
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Compiles all else, and sends the tests among it to be run.
-    fn compile_the_rest(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
-        // Each build leaves a processor idle at times, and they share no files.
+    /// Compiles the aarch64 binary, and tests it in an image and by itself.
+    fn test_for_boards(&self, aside: Aside, report: &Report, runner: &Runner<'_>) {
         thread::scope(|scope| {
-            scope.spawn(|| self.compile_for_boards(aside, report, tests));
-            self.compile_last_release(aside, report, tests);
-            // Last: its many small jobs keep both processors busy while the image is built and boots.
-            self.compile_for_this_machine(aside, report, tests);
+            if self.wants(Part::Image) {
+                report.part(Part::Image, || {
+                    let image = image::build(|command| aside.show(command))?;
+                    let image = image.to_string_lossy();
+                    let boot = Script::of_lab(Part::Image, &["image", "--only", "boot", "--image", &image]);
+                    scope.spawn(|| runner.script(boot));
+                    Ok(())
+                });
+            }
+            if self.wants(Part::Cross) {
+                report.part(Part::Cross, || {
+                    aside.show(building("cross/test").arg("--build"))?;
+                    scope.spawn(|| runner.script(Script::new(Part::Cross, "cross/test", &[])));
+                    Ok(())
+                });
+            }
         });
     }
 
-    fn compile_last_release(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
-        if self.wants(Part::Upgrade) {
-            report.part(Part::Upgrade, || {
-                if upgrade::build_released(|command| aside.show(command))? {
-                    tests.add(Case::of_lab(Part::Upgrade, &["upgrade"]));
-                }
-                Ok(())
-            });
-        }
-    }
-
-    /// Compiles the aarch64 binary, and makes an image with it.
-    fn compile_for_boards(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
-        if self.wants(Part::Image) {
-            report.part(Part::Image, || {
-                let image = image::build(|command| aside.show(command))?;
-                let image = image.to_string_lossy();
-                let args = ["image", "--only", "boot", "--image", &*image];
-                tests.add(Case::of_lab(Part::Image, &args));
-                Ok(())
-            });
-        }
-        if self.wants(Part::Cross) {
-            report.part(Part::Cross, || {
-                aside.show(building("cross/test").arg("--build"))?;
-                tests.add(Case::of_script(Part::Cross, "cross/test"));
-                Ok(())
-            });
-        }
-    }
-
-    /// Compiles all packages, with lints or without.
-    fn compile_for_this_machine(&self, aside: Aside, report: &Report, tests: &Queue<'_>) {
+    /// Compiles all packages with their lints, and runs the tests that `cargo test` runs, with those that it ignores.
+    fn test_packages(&self, aside: Aside, report: &Report, runner: &Runner<'_>) {
         if self.wants(Part::Verify) {
-            report.part(Part::Verify, || {
-                verify::check(|| self.compile_packages(aside, tests))
+            report.part(Part::Verify, || verify::check(|| lint(aside)));
+        }
+        if self.wants(Part::Unit) {
+            report.part(Part::Unit, || {
+                compile(&[ALL_TARGETS.to_owned()], aside)?;
+                runner.suite(Part::Unit, suite(Part::Unit)?, ALL)
             });
-        } else if self.wants(Part::Unit) {
-            report.part(Part::Unit, || self.compile_packages(aside, tests));
         }
     }
+}
 
-    /// Compiles all packages with their own tests, which begin as they are compiled.
-    fn compile_packages(&self, aside: Aside, tests: &Queue<'_>) -> Result<()> {
-        let problems = compile::everything(aside, |program| {
-            if self.wants(Part::Unit) && !program.clusters {
-                tests.add(Case::all(Part::Unit, &program));
-            }
-        })?;
-        let problems: Vec<String> = problems.into_iter().collect();
-        ensure!(
-            problems.is_empty() || !self.wants(Part::Verify),
-            "clippy found:\n{}",
-            problems.join("\n")
-        );
-        Ok(())
+/// The options of cargo for the daemon, the lab's own program, which tidies up after labs, and the tests that need root.
+fn for_clusters() -> Result<Vec<String>> {
+    let programs = ["--bin=bramble", "--bin=bramble-lab"].map(str::to_owned);
+    Ok([&programs[..], &targets::needing_root()?].concat())
+}
+
+/// Compiles everything, and fails if clippy finds anything.
+fn lint(aside: Aside) -> Result<()> {
+    let mut problems = compile(&[ALL_TARGETS.to_owned()], aside)?;
+    problems.append(&mut compile(&targets::needing_root()?, aside)?);
+    let problems: Vec<String> = problems.into_iter().collect();
+    ensure!(problems.is_empty(), "clippy found:\n{}", problems.join("\n"));
+    Ok(())
+}
+
+/// The compiled tests of the part `e2e` or `unit`.
+fn suite(part: Part) -> Result<Suite> {
+    let suite = match part {
+        Part::E2e => Suite::list("e2e", &targets::needing_root()?, &SETTINGS)?,
+        _ => Suite::list("default", &[ALL_TARGETS.to_owned()], &SETTINGS)?,
+    };
+    Ok(suite.with_environment(environment(part)))
+}
+
+/// The variables that a part's tests get.
+fn environment(part: Part) -> Vec<(&'static str, String)> {
+    let mut variables = match part {
+        // They ask cargo for programs that are compiled already.
+        Part::Unit | Part::Vm => SETTINGS.to_vec(),
+        // They need not wait for the cargo that compiles beside them: all that they would build is built.
+        Part::E2e => vec![("CARGO", "true")],
+        _ => ONCE.to_vec(),
+    };
+    // The script of the machines sets longer time limits itself.
+    if part != Part::Vm && env::var_os("LAB_PATIENCE").is_none() {
+        variables.push(("LAB_PATIENCE", TIME_FACTOR));
     }
+    let daemon = ("BRAMBLE_BIN", daemon_binary().display().to_string());
+    let variables = variables
+        .into_iter()
+        .map(|(name, value)| (name, value.to_owned()));
+    variables.chain([daemon]).collect()
 }
 
 /// Fetches what the last tests of clusters need, so that they don't wait for it.

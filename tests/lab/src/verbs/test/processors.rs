@@ -40,11 +40,6 @@ impl Used {
             idle: self.idle.saturating_sub(before.idle),
         }
     }
-
-    /// True if half of the processors was free, or used by what runs behind all others.
-    pub fn leaves_room(self) -> bool {
-        self.ahead < self.behind + self.idle
-    }
 }
 
 impl fmt::Display for Used {
@@ -66,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_runs_behind_all_others_takes_no_room() {
+    fn work_at_the_lowest_priority_is_counted_apart() {
         let before = Used::of("cpu  100 50 20 1000 5 0 3 2 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n");
         let expected = Used {
             ahead: 125,
@@ -75,12 +70,9 @@ mod tests {
         };
         assert_eq!(before, expected);
         let compiling = Used::of("cpu  140 120 25 1010 6 0 3 2 0 0\n").since(before);
-        assert!(compiling.leaves_room());
         assert_eq!(
             compiling.to_string(),
             "processors: 35 % in use, 55 % at the lowest priority, 8 % idle"
         );
-        let testing = Used::of("cpu  180 70 25 1010 6 0 3 2 0 0\n").since(before);
-        assert!(!testing.leaves_room());
     }
 }

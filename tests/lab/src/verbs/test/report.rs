@@ -4,7 +4,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
         Mutex, PoisonError,
-        atomic::{AtomicUsize, Ordering},
         mpsc::{Receiver, RecvTimeoutError},
     },
     time::Duration,
@@ -28,9 +27,7 @@ pub struct Report {
     rows: Mutex<BTreeMap<Part, Row>>,
     /// The names of the tests that passed in a QEMU machine.
     in_machine: Mutex<BTreeSet<String>>,
-    /// Tests that wait for their turn.
-    waiting: AtomicUsize,
-    /// Tests that run and parts that are compiled, with the time when each began.
+    /// Scripts and parts that run, with the time when each began.
     running: Mutex<BTreeMap<String, f64>>,
 }
 
@@ -54,7 +51,6 @@ impl Report {
             used: Used::now(),
             rows: Mutex::default(),
             in_machine: Mutex::default(),
-            waiting: AtomicUsize::new(0),
             running: Mutex::default(),
         }
     }
@@ -62,16 +58,6 @@ impl Report {
     /// Seconds since the beginning.
     pub fn now(&self) -> f64 {
         self.since.seconds()
-    }
-
-    /// Counts a test that waits for its turn.
-    pub fn waits(&self) {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Counts one less.
-    pub fn waits_no_more(&self) {
-        self.waiting.fetch_sub(1, Ordering::Relaxed);
     }
 
     /// Does something that the progress names.
@@ -83,7 +69,7 @@ impl Report {
         done
     }
 
-    /// Prints what runs and what waits, every few minutes until the other end of the channel is gone.
+    /// Prints what runs, every few minutes until the other end of the channel is gone.
     pub fn print_progress(&self, ended: &Receiver<()>) {
         let mut before = self.used;
         while ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
@@ -94,15 +80,12 @@ impl Report {
     }
 
     fn progress(&self, now: f64) -> String {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
-        let passed: usize = rows.values().map(|row| row.passed).sum();
-        let waiting = self.waiting.load(Ordering::Relaxed);
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
         let running = running
             .iter()
             .map(|(title, began)| format!("{title} ({:.0} s)", now - began));
         format!(
-            "--- after {:.0} minutes: {passed} tests passed, {waiting} wait; now: {}",
+            "--- after {:.0} minutes: {}",
             now / 60.0,
             running.collect::<Vec<_>>().join(", ")
         )
@@ -116,7 +99,7 @@ impl Report {
         let failure = done.err().map(|error| format!("{error:#}"));
         let verdict = failure
             .as_ref()
-            .map_or_else(|| "good".to_owned(), |error| format!("FAILED: {error}"));
+            .map_or_else(|| "done".to_owned(), |error| format!("FAILED: {error}"));
         println!("=== {part}: {verdict} in {:.0} s", self.now() - began);
         self.note(part, began, |row| row.failures.extend(failure));
     }
@@ -131,7 +114,7 @@ impl Report {
         self.note(part, began, |row| {
             if !ran.success() {
                 row.failures.push(title.to_owned());
-            } else if skipped.iter().all(|note| note.test != title) {
+            } else if skipped.iter().all(|note| !title.ends_with(&note.test)) {
                 row.passed += 1;
             }
             row.skipped.extend(skipped);
@@ -284,10 +267,8 @@ mod tests {
     }
 
     #[test]
-    fn the_progress_names_what_runs_and_counts_what_waits() {
+    fn the_progress_names_what_runs() {
         let report = Report::begin();
-        report.test(Part::E2e, 0.0, "mesh::turns", &ran(0, ""));
-        report.waits();
         report.during("names::all", || {
             assert!(report.progress(0.0).contains("names::all"));
         });
@@ -296,9 +277,6 @@ mod tests {
             .lock()
             .unwrap()
             .insert("names::own".to_owned(), 30.0);
-        assert_eq!(
-            report.progress(120.0),
-            "--- after 2 minutes: 1 tests passed, 1 wait; now: names::own (90 s)"
-        );
+        assert_eq!(report.progress(120.0), "--- after 2 minutes: names::own (90 s)");
     }
 }

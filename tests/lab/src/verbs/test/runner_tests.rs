@@ -3,59 +3,62 @@
 use std::{
     fs,
     io::{BufRead, BufReader, Write},
-    os::unix::process::parent_id,
-    path::PathBuf,
     time::Duration,
 };
 
 use anyhow::{Result, ensure};
 use lab::{Lab, Load, Options, Style};
 
-use super::{Part, cases::Case, queue::queue, report::Report, side_by_side::run_all};
+use super::{Part, nextest::Suite, report::Report, runner::Runner};
 
-/// Runs one of the ignored tests below as CI would; returns the final table, and whether CI passes.
+/// The variable with a file that exists once the first run has begun.
+const MARKER: &str = "LAB_FIRST_RUN_MARKER";
+
+/// Runs one of the child tests below as CI would; returns the final table, and whether CI passes.
 fn run_in_ci(name: &str) -> (String, bool) {
-    let report = Report::begin();
-    let (tests, coming) = queue(&report);
+    let (report, folder) = (Report::begin(), tempfile::tempdir().unwrap());
+    let marker = (MARKER, folder.path().join("marker").display().to_string());
+    let suite = Suite::list("e2e", &["--bin=bramble-lab".to_owned()], &[]).unwrap();
     let module = module_path!().split_once("::").unwrap().1;
-    tests.add(Case::of_ignored(Part::E2e, &format!("{module}::{name}")));
-    drop(tests);
-    run_all(coming, &report);
-    fs::remove_file(marker(std::process::id(), name)).unwrap();
+    let runner = Runner::new(&report);
+    let filter = format!("test(={module}::{name})");
+    runner
+        .suite(Part::E2e, suite.with_environment([marker]), &filter)
+        .unwrap();
+    runner.retry_timeouts();
     (report.table(), report.end().is_ok())
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_request_lost_in_the_first_run_fails_ci() {
-    let (table, passed) = run_in_ci("loses_a_request");
+    let (table, passed) = run_in_ci("child_loses_a_request");
     assert!(!passed && !table.contains("flaky"), "{table}");
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_timeout_does_not_excuse_a_request_lost_before_it() {
-    let (table, passed) = run_in_ci("loses_a_request_and_times_out");
+    let (table, passed) = run_in_ci("child_loses_a_request_and_times_out");
     assert!(!passed && !table.contains("flaky"), "{table}");
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_timeout_is_retried_and_listed_as_flaky_with_its_first_output() {
-    let (table, passed) = run_in_ci("times_out");
+    let (table, passed) = run_in_ci("child_times_out");
     assert!(passed && table.contains("flaky"), "{table}");
     assert!(table.contains("the second run: not within 0 s"), "{table}");
 }
 
-fn marker(runner: u32, name: &str) -> PathBuf {
-    std::env::temp_dir().join(format!("lab-runner-{runner}-{name}"))
-}
-
 /// A lab whose boards stay off, and whether this is the test's first run.
-fn begin(name: &str, lab: &str) -> Result<(Lab, bool)> {
+fn begin(lab: &str) -> Result<(Lab, bool)> {
     let options = Options {
         daemon: "/bin/true".into(),
         ..Options::new(1)
     };
     let lab = Lab::owned(lab, options)?;
-    Ok((lab, fs::File::create_new(marker(parent_id(), name)).is_ok()))
+    Ok((lab, fs::File::create_new(std::env::var(MARKER)?).is_ok()))
 }
 
 /// Starts a client and its server, which loses the first request or none.
@@ -85,8 +88,8 @@ fn wait_for_second_run(lab: &Lab, is_first: bool) -> Result<()> {
 
 #[test]
 #[ignore = "a part of another test"]
-fn loses_a_request() -> Result<()> {
-    let (lab, is_first) = begin("loses_a_request", "t-loses")?;
+fn child_loses_a_request() -> Result<()> {
+    let (lab, is_first) = begin("t-loses")?;
     // A timeout that the test handles is not its failure.
     ensure!(wait_for_second_run(&lab, true).is_err());
     serve(&lab, is_first)?.stop()?.clean().map(drop)
@@ -94,8 +97,8 @@ fn loses_a_request() -> Result<()> {
 
 #[test]
 #[ignore = "a part of another test"]
-fn loses_a_request_and_times_out() -> Result<()> {
-    let (lab, is_first) = begin("loses_a_request_and_times_out", "t-loses-waits")?;
+fn child_loses_a_request_and_times_out() -> Result<()> {
+    let (lab, is_first) = begin("t-loses-waits")?;
     let load = serve(&lab, is_first)?;
     wait_for_second_run(&lab, is_first)?;
     load.stop()?.clean().map(drop)
@@ -103,8 +106,8 @@ fn loses_a_request_and_times_out() -> Result<()> {
 
 #[test]
 #[ignore = "a part of another test"]
-fn times_out() -> Result<()> {
-    let (lab, is_first) = begin("times_out", "t-waits")?;
+fn child_times_out() -> Result<()> {
+    let (lab, is_first) = begin("t-waits")?;
     let load = serve(&lab, false)?;
     wait_for_second_run(&lab, is_first)?;
     load.stop()?.clean().map(drop)
