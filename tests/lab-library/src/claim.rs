@@ -4,7 +4,7 @@
 use std::{
     fs::{self, File, TryLockError},
     os::unix::fs::MetadataExt as _,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -29,7 +29,10 @@ impl Claim {
     /// # Errors
     /// When another run has the name for a quarter of an hour, or its file can't be locked.
     pub fn take(name: &Name) -> Result<Self> {
-        let path = file_of(name);
+        Self::take_at(name, &file_of(name))
+    }
+
+    fn take_at(name: &Name, path: &Path) -> Result<Self> {
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
         }
@@ -38,7 +41,7 @@ impl Claim {
             &format!("the lab {name} of somebody else to end"),
             TIMEOUT,
             || {
-                let file = File::create(&path).with_context(|| format!("cannot make {}", path.display()))?;
+                let file = File::create(path).with_context(|| format!("cannot make {}", path.display()))?;
                 match file.try_lock() {
                     Ok(()) => {}
                     Err(TryLockError::WouldBlock) => {
@@ -50,7 +53,7 @@ impl Claim {
                     }
                     Err(TryLockError::Error(error)) => return Err(error.into()),
                 }
-                Ok(Claim::of(file, path.clone()))
+                Ok(Claim::of(file, path.to_owned()))
             },
         )
     }
@@ -90,12 +93,13 @@ mod tests {
     #[test]
     fn the_second_waits_until_the_first_has_ended() {
         let name: Name = "claim-test".parse().unwrap();
-        let first = Claim::take(&name).unwrap();
+        let path = std::env::temp_dir().join(format!("lab-claim-{}", std::process::id()));
+        let first = Claim::take_at(&name, &path).unwrap();
         let (tell, announced) = std::sync::mpsc::channel();
         let second = std::thread::spawn({
-            let name = name.clone();
+            let path = path.clone();
             move || {
-                let claim = Claim::take(&name).unwrap();
+                let claim = Claim::take_at(&name, &path).unwrap();
                 tell.send(()).unwrap();
                 claim
             }
@@ -104,8 +108,7 @@ mod tests {
         drop(first);
         announced.recv_timeout(Duration::from_secs(10)).unwrap();
         let claim = second.join().unwrap();
-        assert!(claim.path.exists());
-        let path = claim.path.clone();
+        assert!(path.exists());
         drop(claim);
         assert!(!path.exists());
     }

@@ -183,6 +183,9 @@ mod tests {
 
     #[test]
     fn a_missing_program_is_named() {
+        if Command::new("no-such-program").status().is_ok() {
+            return verdict::skip("qemu-user reports a missing program only by exit code 127");
+        }
         let error = run(&mut Command::new("no-such-program"))
             .ok()
             .unwrap_err()

@@ -16,6 +16,9 @@ const PAGE_NAME: &str = r"[A-Za-z0-9_./-]*[A-Za-z0-9]\.md\b(#[a-z0-9_-]+)?";
 
 #[test]
 fn what_the_documentation_names_exists() -> Result<()> {
+    if skip_without_git() {
+        return Ok(());
+    }
     let root = repository();
     let mut missing = Vec::new();
     for name in git(&["ls-files", "*.md"])?.lines() {
@@ -36,6 +39,9 @@ fn what_the_documentation_names_exists() -> Result<()> {
 /// Comments, messages and scripts name a page relative to their own folder, or to a folder above it.
 #[test]
 fn pages_that_the_code_names_exist() -> Result<()> {
+    if skip_without_git() {
+        return Ok(());
+    }
     let root = repository();
     let found = git(&["grep", "-I", "--only-matching", "-E", PAGE_NAME, "--", ":!*.md"])?;
     let exists = |(file, link): (&str, &str)| {
@@ -53,6 +59,9 @@ fn pages_that_the_code_names_exist() -> Result<()> {
 
 #[test]
 fn the_index_lists_every_page_of_the_manual() -> Result<()> {
+    if skip_without_git() {
+        return Ok(());
+    }
     let listed = links(&read(&repository().join("daemon/docs/README.md"))?);
     for page in git(&["ls-files", "daemon/docs/*/*.md"])?.lines() {
         let link = page.trim_start_matches("daemon/docs/");
@@ -70,8 +79,20 @@ fn anchors_are_derived_from_headings_as_on_github() {
     );
 }
 
+#[must_use]
+fn skip_without_git() -> bool {
+    if !repository().join(".git").exists() {
+        verdict::skip("needs a git clone, to tell the repository's files from others");
+        return true;
+    }
+    verdict::skip_without(&[("git", "git")])
+}
+
 fn git(args: &[&str]) -> Result<String> {
-    run(Command::new("git").arg("-C").arg(repository()).args(args)).ok()
+    let mut git = Command::new("git");
+    // In a container, the clone may belong to another user.
+    git.args(["-c", "safe.directory=*", "-C"]).arg(repository());
+    run(git.args(args)).ok()
 }
 
 fn read(page: &Path) -> Result<String> {

@@ -2,8 +2,23 @@
 
 use std::process::Command;
 
+/// Programs that the scripts and their tests call, with their packages.
+const PROGRAMS: [(&str, &str); 8] = [
+    ("/usr/sbin/mkfs.vfat", "dosfstools"),
+    ("/usr/sbin/sfdisk", "fdisk"),
+    ("git", "git"),
+    ("mcopy", "mtools"),
+    ("python3", "python3"),
+    ("shellcheck", "shellcheck"),
+    ("xz", "xz-utils"),
+    ("zstd", "zstd"),
+];
+
 #[test]
 fn the_scripts_for_cards_and_boards_do_as_recorded() {
+    if verdict::skip_without(&PROGRAMS) {
+        return;
+    }
     let script = lab::repository().join("hardware/test");
     let done = Command::new(&script).output().expect("hardware/test starts");
     assert!(

@@ -3,10 +3,12 @@
 //! A test writes a [`Note`] as one line on its standard error, and `cargo lab test` reads the line there. This also works through the
 //! serial console of a QEMU machine.
 //!
-//! [`routes_of`] is here because the tests of several crates need it.
+//! [`routes_of`] and [`target_command`] are here because the tests of several crates need them.
 
+mod programs;
 mod routes;
 
+pub use programs::{skip_without, target_command};
 pub use routes::routes_of;
 
 use std::{fmt, io::Write, thread};

@@ -12,7 +12,7 @@ use model::{NodeId, Service};
 use state::Transaction;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Member, OpenError, Options, Store};
@@ -76,7 +76,7 @@ async fn write(dir: &Path) {
 
 /// Starts a child and kills it when it has printed `count` commits. Returns the last number that it printed.
 fn killed_after(dir: &Path, count: u64) -> u64 {
-    let mut child = Command::new(std::env::current_exe().unwrap())
+    let mut child = verdict::target_command(std::env::current_exe().unwrap())
         .args(["--exact", "nothing_acknowledged_is_lost", "--nocapture"])
         .env(CHILD, dir)
         .stdout(Stdio::piped())

@@ -141,9 +141,8 @@ mod tests {
     fn attributes_that_were_removed_between_two_copies_go() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let set_one = |name: &str| lsetxattr(file.path(), name, b"x", XattrFlags::empty()).is_ok();
-        // Not every file system takes them.
         if !set_one("user.removed") || !set_one("user.kept") {
-            return;
+            return verdict::skip("the file system of TMPDIR has no extended attributes");
         }
         let kept = json!([{ "name": "user.kept", "value": "eA==" }]);
         let meta = Metadata {

@@ -31,6 +31,11 @@ use tokio_util::sync::CancellationToken;
 
 const KEY: &str = "a key";
 
+#[must_use]
+fn skip_without_restic() -> bool {
+    verdict::skip_without(&[("restic", "restic")])
+}
+
 /// A board with a volume, and a disk for its backups.
 struct Board {
     folder: TempDir,
@@ -85,10 +90,7 @@ impl Board {
 
     /// The output of restic; an error if it fails.
     fn run_restic(&self, words: &str) -> Result<String, String> {
-        let ended = self
-            .restic(words)
-            .output()
-            .expect("apt-get install restic, or cargo lab setup");
+        let ended = self.restic(words).output().unwrap();
         let said = String::from_utf8_lossy(&[ended.stdout, ended.stderr].concat()).into_owned();
         if ended.status.success() {
             Ok(said)
@@ -365,6 +367,9 @@ fn an_interrupted_backup_resumes_with_its_uploads_after_a_prune() {
 
 #[test]
 fn packs_stay_small_in_a_repository_that_restic_made() {
+    if skip_without_restic() {
+        return;
+    }
     let board = Board::new();
     fs::remove_dir_all(board.path("disk")).unwrap();
     board.run_restic("init").unwrap();

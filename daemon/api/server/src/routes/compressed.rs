@@ -132,6 +132,9 @@ mod tests {
 
     #[tokio::test]
     async fn archives_come_compressed_or_not() {
+        if verdict::skip_without(&[("xz", "xz-utils"), ("bzip2", "bzip2")]) {
+            return;
+        }
         let single = |bytes: &[u8]| {
             bytes
                 .iter()

@@ -37,6 +37,9 @@ fn assert_healed_by_next_backup(board: &Board) {
 
 #[test]
 fn a_flipped_bit_costs_one_file_until_the_next_backup() {
+    if skip_without_restic() {
+        return;
+    }
     let board = with_photos();
     let pack = &board.files(Kind::Pack)[0];
     flip(pack, 1_050_000);
@@ -68,6 +71,9 @@ fn a_flipped_bit_costs_one_file_until_the_next_backup() {
 
 #[test]
 fn each_kind_of_damaged_file_is_named_and_healed() {
+    if skip_without_restic() {
+        return;
+    }
     type Damage = fn(&Path);
     let (remove, empty): (Damage, Damage) = (
         |file| fs::remove_file(file).unwrap(),
@@ -105,6 +111,9 @@ fn each_kind_of_damaged_file_is_named_and_healed() {
 
 #[test]
 fn bad_snapshot_and_index_files_stop_neither_backups_nor_restores() {
+    if skip_without_restic() {
+        return;
+    }
     let board = with_photos();
     let bad = "ab".repeat(32);
     fs::write(board.path("disk/snapshots").join(&bad), "").unwrap();
@@ -121,6 +130,9 @@ fn bad_snapshot_and_index_files_stop_neither_backups_nor_restores() {
 
 #[test]
 fn files_that_no_backup_can_heal_are_written_off_so_that_pruning_goes_on() {
+    if skip_without_restic() {
+        return;
+    }
     for (pack, at, lost) in [(0, 1_050_000, "_data/album/"), (1, 20, "_data/album")] {
         let board = with_photos();
         flip(&board.files(Kind::Pack)[pack], at);
@@ -144,6 +156,9 @@ fn files_that_no_backup_can_heal_are_written_off_so_that_pruning_goes_on() {
 
 #[test]
 fn a_file_with_the_id_of_an_empty_folder_survives_saving_and_pruning() {
+    if skip_without_restic() {
+        return;
+    }
     let board = Board::new();
     fs::write(board.path("db/_data/a.json"), EMPTY_TREE).unwrap();
     // Fills some packs, so that the file is indexed before the folder is read.

@@ -15,6 +15,9 @@ fn with_a_backup() -> Board {
 
 #[test]
 fn prune_leaves_a_running_backup_alone() {
+    if skip_without_restic() {
+        return;
+    }
     let board = with_a_backup();
     fs::write(board.path("db/_data/photo"), noise(100_000)).unwrap();
     let ((arrived, has_arrived), (go_on, may_go_on)) = (mpsc::sync_channel(0), mpsc::sync_channel::<()>(0));
@@ -42,6 +45,9 @@ fn prune_leaves_a_running_backup_alone() {
 
 #[test]
 fn restic_honours_a_refreshed_exclusive_lock() {
+    if skip_without_restic() {
+        return;
+    }
     let board = with_a_backup();
     let opened = board.open();
     let lock = opened.lock(Mode::Exclusive, Duration::ZERO).unwrap();
@@ -69,6 +75,9 @@ fn wait_for_a_lock(board: &Board) {
 
 #[test]
 fn restics_locks_are_honoured() {
+    if skip_without_restic() {
+        return;
+    }
     let board = with_a_backup();
     let mut backup = board.restic("backup --stdin");
     let mut backup = backup

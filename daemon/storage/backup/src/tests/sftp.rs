@@ -12,16 +12,16 @@ const CLUSTER: &str = "the cluster";
 const SERVER: &str = "the server";
 const NAME: &str = "sftp:me@nas:/home/backups";
 
+#[must_use]
+fn skip_without_server() -> bool {
+    verdict::skip_without(&[("/usr/lib/openssh/sftp-server", "openssh-sftp-server")])
+}
+
 /// A server's disk.
 struct Server(TempDir);
 
 impl Server {
     fn new() -> Self {
-        let program = Path::new("/usr/lib/openssh/sftp-server");
-        assert!(
-            program.exists(),
-            "apt-get install openssh-sftp-server, or cargo lab setup"
-        );
         Self(tempfile::tempdir().unwrap())
     }
 
@@ -74,6 +74,9 @@ fn ssh(address: &SftpAddress, access: &Access) -> Ssh {
 
 #[test]
 fn a_server_takes_backups_by_sftp_also_if_the_connection_breaks() {
+    if skip_without_server() {
+        return;
+    }
     let (server, board) = (Server::new(), Board::new());
     assert_eq!(
         server.open(CLUSTER, SERVER).err(),
@@ -124,6 +127,9 @@ fn a_server_takes_backups_by_sftp_also_if_the_connection_breaks() {
 
 #[test]
 fn what_lost_connections_have_left_on_a_server_does_not_stay_for_ever() {
+    if skip_without_server() {
+        return;
+    }
     let server = Server::new();
     server.create().unwrap();
     let at = |name: &str| server.folder().join("snapshots").join(name);
@@ -139,6 +145,9 @@ fn what_lost_connections_have_left_on_a_server_does_not_stay_for_ever() {
 
 #[test]
 fn a_server_whose_clock_is_behind_keeps_what_is_being_written() {
+    if skip_without_server() {
+        return;
+    }
     let server = Server::new();
     server.create().unwrap();
     let folder = server.folder().join("snapshots");
@@ -156,6 +165,9 @@ fn a_server_whose_clock_is_behind_keeps_what_is_being_written() {
 
 #[test]
 fn a_server_that_refuses_is_explained() {
+    if skip_without_server() {
+        return;
+    }
     let server = Server::new();
     let refused = |cluster: &str, key: &str| server.open(cluster, key).err().unwrap().to_string();
     let text = refused("another", SERVER);
@@ -175,6 +187,9 @@ fn a_server_that_refuses_is_explained() {
 
 #[test]
 fn the_cluster_gets_a_key_for_a_server_that_it_gets_to_know() {
+    if verdict::skip_without(&[("ssh-keygen", "openssh-client")]) {
+        return;
+    }
     let (_, address) = Server::new().ssh("", "");
     let known = ssh(&address, &Access::default()).introduce().unwrap();
     let fingerprint = "ED25519 SHA256:mKqU+0K8OhKmA8bBQi9Rz0Q5l7/g160hIP+rJYSTNj4";
