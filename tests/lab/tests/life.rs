@@ -349,7 +349,7 @@ fn a_process_that_joins_a_lab_comes_before_others_and_ends_with_it() {
 fn a_lab_ends_when_its_owner_is_killed() {
     let name = "t-janitor";
     let mut owner = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "owner", "--ignored", "--nocapture"])
+        .args(["--exact", "child_owner", "--ignored", "--nocapture"])
         .env("LAB_TEST_OWNS", name)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
@@ -369,7 +369,7 @@ fn a_lab_ends_when_its_owner_is_killed() {
 /// Not a test: the process that the test above kills.
 #[test]
 #[ignore = "a part of another test"]
-fn owner() {
+fn child_owner() {
     let Ok(name) = std::env::var("LAB_TEST_OWNS") else {
         return;
     };

@@ -27,6 +27,7 @@ fn a_connection_that_breaks_is_no_refusal() {
 
 /// All records together are larger than any answer.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn containers_are_listed_however_many_there_are() {
     let engine = Containerd::start().await.unwrap();
     assert_eq!(has_containers(&engine.client).await, Some(false));
@@ -61,6 +62,7 @@ async fn containers_are_listed_however_many_there_are() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_board_stays_with_the_containerd_that_it_uses() {
     let engine = Containerd::start().await.unwrap();
     let folder = tempfile::tempdir().unwrap();
@@ -85,6 +87,7 @@ async fn a_board_stays_with_the_containerd_that_it_uses() {
 
 /// As from a card that has become read-only.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_board_with_images_goes_on_if_its_own_containerd_does_not_start() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("file");
@@ -103,6 +106,7 @@ async fn a_board_with_images_goes_on_if_its_own_containerd_does_not_start() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_containerd_that_starts_late_is_used_from_then_on() {
     let folder = tempfile::tempdir().unwrap();
     let socket = folder.path().join("containerd.sock");
@@ -116,6 +120,7 @@ async fn a_containerd_that_starts_late_is_used_from_then_on() {
 
 /// As when somebody hangs up in the midst of `docker load`.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_lease_does_not_outlive_work_that_is_broken_off() {
     let engine = Containerd::start().await.unwrap();
     let (begin, begun) = oneshot::channel();
@@ -138,6 +143,7 @@ async fn a_lease_does_not_outlive_work_that_is_broken_off() {
 
 /// The clock of a board without a battery may jump by months in the midst of a pull.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn leases_last_for_a_day_whatever_the_clock_says() {
     let engine = Containerd::start().await.unwrap();
     let client = &engine.client;

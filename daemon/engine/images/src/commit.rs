@@ -132,6 +132,7 @@ mod tests {
 
     /// By another digest no board could give it to others.
     #[tokio::test]
+    #[ignore = "needs root and containerd"]
     async fn a_layer_that_can_not_be_packed_again_is_named_by_the_archive_that_was_kept() {
         let engine = Containerd::start().await.unwrap();
         let (images, client) = (images(&engine), &engine.client);

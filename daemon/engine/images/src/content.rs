@@ -190,6 +190,7 @@ mod tests {
 
     /// As while images are unpacked or saved: containerd would seem to hang.
     #[tokio::test]
+    #[ignore = "needs root and containerd"]
     async fn content_that_waits_for_its_readers_holds_up_no_other_answer() {
         let engine = Containerd::start().await.unwrap();
         let whole = lease::with(&engine.client, async |client| {

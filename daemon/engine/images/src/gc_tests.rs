@@ -35,6 +35,7 @@ async fn put(client: &Client, lease: &str, text: &'static str) -> String {
 
 /// Two pulls that share parts: what the first one brought stays when that is over.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn content_that_is_found_and_held_stays() {
     let engine = Containerd::start().await.unwrap();
     let client = &engine.client;
@@ -54,6 +55,7 @@ async fn content_that_is_found_and_held_stays() {
 
 /// A container's root holds its image's config until the container is recorded: `runtime` gives it such a label.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_root_holds_the_content_of_its_label() {
     let engine = Containerd::start().await.unwrap();
     let client = &engine.client;

@@ -144,6 +144,7 @@ mod tests {
     use futures::StreamExt as _;
 
     #[tokio::test]
+    #[ignore = "needs root and containerd"]
     async fn an_image_with_a_layer_that_can_not_be_packed_again_keeps_its_id() {
         let engine = Containerd::start().await.unwrap();
         let images = images(&engine);

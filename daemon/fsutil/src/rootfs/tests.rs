@@ -1,15 +1,9 @@
 use super::*;
 
-/// Does something in a thread of its own; none where the user may not mount.
-fn opened<T: Send + 'static>(rootfs: RootFs, work: impl FnOnce(Root) -> T + Send + 'static) -> Option<T> {
+/// Does something with the mounted root, in a thread of its own.
+fn opened<T: Send + 'static>(rootfs: RootFs, work: impl FnOnce(Root) -> T + Send + 'static) -> T {
     let done = std::thread::spawn(move || rootfs.open().map(work));
-    match done.join().unwrap() {
-        Err(error) if !nix::unistd::geteuid().is_root() => {
-            verdict::skip(&format!("mounting needs root: {error}"));
-            None
-        }
-        done => Some(done.unwrap()),
-    }
+    done.join().unwrap().unwrap()
 }
 
 #[test]
@@ -49,8 +43,8 @@ fn the_place_of_a_mount_is_made_where_a_link_leads() {
     assert!(dir.path().join("usr/share/zone").is_file());
 }
 
-/// Mounting takes root, which tests in CI have.
 #[test]
+#[ignore = "needs root"]
 fn many_layers_make_one_root_with_what_is_mounted_in_it() {
     let dir = tempfile::tempdir().unwrap();
     let at = |path: &str| dir.path().join(path);
@@ -91,10 +85,7 @@ fn many_layers_make_one_root_with_what_is_mounted_in_it() {
         let names = ["/file-0", "/file-119", "/srv/data/inside"];
         names.map(|name| root.look(Path::new(name)).is_ok())
     };
-    let Some(found) = opened(rootfs.clone(), read) else {
-        return;
-    };
-    assert_eq!(found, [true; 3]);
+    assert_eq!(opened(rootfs.clone(), read), [true; 3]);
     assert_eq!(
         std::fs::read_dir(at("own/fs")).unwrap().count(),
         0,
@@ -108,7 +99,7 @@ fn many_layers_make_one_root_with_what_is_mounted_in_it() {
         };
         ["/", "/srv/data", "/srv/data/bound"].map(|folder| write(folder).is_ok())
     };
-    assert_eq!(opened(rootfs, write).unwrap(), [true, true, false]);
+    assert_eq!(opened(rootfs, write), [true, true, false]);
     assert!(at("own/fs/new").exists() && at("volume/new").exists());
     // Nobody but that thread ever saw a mount.
     assert_eq!(std::fs::read_dir(at("own/fs/srv/data")).unwrap().count(), 0);

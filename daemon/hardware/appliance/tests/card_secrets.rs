@@ -71,6 +71,7 @@ fn a_file_that_has_another_name_is_not_erased() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_raw_fat_image_lacks_a_secret_that_was_taken_off() -> anyhow::Result<()> {
     let dir = tempfile::tempdir()?;
     let (image, folder) = (dir.path().join("card.img"), dir.path().join("boot"));

@@ -26,7 +26,7 @@ const TASKS: u16 = 6;
 /// Not a test but the daemon to kill: this program is started again for it by the test below.
 #[test]
 #[ignore = "the other test's daemon"]
-fn busy_daemon() {
+fn child_busy_daemon() {
     let Ok(dir) = std::env::var(DIR) else { return };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -164,7 +164,7 @@ fn network_map(tasks: u8) -> Arc<NetworkMap> {
 /// The daemon, on the calling thread's board.
 fn start(dir: &Path) -> std::process::Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--ignored", "--exact", "killed::busy_daemon"])
+        .args(["--ignored", "--exact", "killed::child_busy_daemon"])
         .env(DIR, dir)
         .stdout(Stdio::null())
         .spawn()

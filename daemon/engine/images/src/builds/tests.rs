@@ -63,6 +63,7 @@ fn layer(archive: &[u8]) -> Descriptor {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_is_built_upon_another_one() {
     let engine = Containerd::start().await.unwrap();
     let images = images(&engine);
@@ -110,6 +111,7 @@ async fn an_image_is_built_upon_another_one() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_is_built_upon_one_with_a_layer_that_can_not_be_packed_again() {
     let engine = Containerd::start().await.unwrap();
     let images = images(&engine);

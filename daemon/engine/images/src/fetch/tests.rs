@@ -157,6 +157,7 @@ pub(crate) fn appended_archive() -> Vec<u8> {
 
 /// Several names at once, for which the registry has images of the same parts: each part comes once, and is there for all.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn parts_that_images_share_are_fetched_once() {
     let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
     let images = images(&engine);
@@ -188,6 +189,7 @@ async fn parts_that_images_share_are_fetched_once() {
 
 /// Registries count manifests that they give out, and limit them.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn no_manifest_is_asked_for_of_an_image_that_is_here() {
     let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
     let images = images(&engine);
@@ -211,6 +213,7 @@ async fn no_manifest_is_asked_for_of_an_image_that_is_here() {
 
 /// Charts of Helm, for instance, are in registries as well.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn what_is_no_image_is_named() {
     let kind = "application/vnd.cncf.helm.config.v1+json";
     let manifest = json!({

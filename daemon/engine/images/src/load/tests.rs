@@ -54,6 +54,7 @@ impl Layout {
 
 /// BuildKit makes such images of Dockerfiles without files, and lists attestations like images.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_without_files_is_loaded_and_its_attestation_is_not() {
     let mut layout = Layout::new();
     let config =
@@ -69,6 +70,7 @@ async fn an_image_without_files_is_loaded_and_its_attestation_is_not() {
 
 /// `docker save` on a computer with another processor, of an image that was built for both.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_for_several_platforms_is_loaded_for_this_board() {
     let config = |architecture: &str| json!({ "os": "linux", "architecture": architecture, "rootfs": { "type": "layers", "diff_ids": null } });
     let (other, own) = (config("amd64"), config("arm64"));

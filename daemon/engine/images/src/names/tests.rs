@@ -61,6 +61,7 @@ async fn recorded(images: &Images) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn records_follow_the_store_and_outlive_a_restore() {
     let engine = Containerd::start().await.unwrap();
     let (images, store) = (images(&engine), Arc::new(FakeStore::default()));
@@ -108,6 +109,7 @@ async fn records_follow_the_store_and_outlive_a_restore() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn without_a_quorum_known_names_work_and_a_new_image_is_kept_without_its_name() {
     let engine = Containerd::start().await.unwrap();
     let (images, store) = (images(&engine), Arc::new(FakeStore::default()));
@@ -124,6 +126,7 @@ async fn without_a_quorum_known_names_work_and_a_new_image_is_kept_without_its_n
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_without_a_name_stays_until_its_id_is_taken_away() {
     let engine = Containerd::start().await.unwrap();
     let images = images(&engine);

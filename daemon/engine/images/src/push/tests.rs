@@ -36,6 +36,7 @@ async fn pushed(
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_made_here_is_pushed_once_and_is_the_same_elsewhere() {
     let (_engines, [images]) = start_boards::<1>().await;
     let mock = MockRegistry::start(None).await;
@@ -93,6 +94,7 @@ async fn an_image_made_here_is_pushed_once_and_is_the_same_elsewhere() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_index_is_pushed_whole_only_if_its_other_images_are_there() {
     let (_engines, [images]) = start_boards::<1>().await;
     let mock = MockRegistry::start(None).await;
@@ -140,6 +142,7 @@ async fn an_index_is_pushed_whole_only_if_its_other_images_are_there() {
 
 /// Each part of a push is sent again if its registry fails for a moment.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_push_survives_errors_that_pass() {
     let (_engines, [images]) = start_boards::<1>().await;
     let mock = MockRegistry::start(None).await;
@@ -155,6 +158,7 @@ async fn a_push_survives_errors_that_pass() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn nothing_wrong_is_pushed() {
     let (_engines, [images]) = start_boards::<1>().await;
     let mock = MockRegistry::start(Some(("a", "b"))).await;

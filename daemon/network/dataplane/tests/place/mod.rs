@@ -85,7 +85,7 @@ pub fn run(test: impl AsyncFnOnce(Place) + Send + 'static) {
 /// with the test, however that ends.
 #[test]
 #[ignore = "the other tests' names process"]
-fn names_process() {
+fn child_names_process() {
     let socket = UnixListener::from(std::io::stdin().as_fd().try_clone_to_owned().unwrap());
     let Some(path) = socket
         .local_addr()
@@ -105,7 +105,7 @@ fn names_process() {
 
 /// The usual names and addresses, with all files below `dir`, for tests.
 pub fn config(dir: &Path) -> Config {
-    let arguments = ["--ignored", "--exact", "place::names_process"];
+    let arguments = ["--ignored", "--exact", "place::child_names_process"];
     Config {
         names: arguments.map(str::to_owned).into(),
         ..Config::in_run_dir(dir)

@@ -42,6 +42,7 @@ async fn import(images: &Images, name: &str, content: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_that_a_user_made_on_one_board_runs_on_the_others() {
     let (_engines, [first, second]) = start_boards::<2>().await;
     // A registry that has no images.
@@ -76,6 +77,7 @@ async fn an_image_that_a_user_made_on_one_board_runs_on_the_others() {
 
 /// `tar --append` makes archives with files that come twice.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_untrusted_worker_gives_verified_content_and_decides_no_name() {
     let (_engines, [manager, misled, worker]) = start_boards::<3>().await;
     let name = "localhost/mine:1";
@@ -97,6 +99,7 @@ async fn an_untrusted_worker_gives_verified_content_and_decides_no_name() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_layer_that_can_not_be_packed_again_is_for_all_boards_too() {
     let (_engines, [first, second]) = start_boards::<2>().await;
     let name = "localhost/mine:1";
@@ -124,6 +127,7 @@ async fn push(images: &Images, name: &str, content: &str) -> String {
 
 /// A board that may have to take over a service gets the image that runs, though its tag means a newer one in the registry.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_image_is_copied_as_boards_have_it() {
     let (_engines, [maker, running, other]) = start_boards::<3>().await;
     let mock = MockRegistry::start(None).await;
@@ -140,6 +144,7 @@ async fn an_image_is_copied_as_boards_have_it() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_answer_says_whether_a_registry_has_confirmed_it() {
     let (_engines, [maker, running]) = start_boards::<2>().await;
     let mock = MockRegistry::start(None).await;
@@ -171,6 +176,7 @@ async fn an_answer_says_whether_a_registry_has_confirmed_it() {
 
 /// An image that was loaded once must not keep services from what its registry has by the name since.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_new_service_gets_the_image_that_a_registry_has_by_its_name() {
     let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
     let images = images(&engine);
@@ -184,6 +190,7 @@ async fn a_new_service_gets_the_image_that_a_registry_has_by_its_name() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_damaged_copy_is_noticed_and_another_is_taken() {
     let (_engines, [damaged, sound, asking]) = start_boards::<3>().await;
     let id = import(&sound, "localhost/mine:1", "one").await;
@@ -201,6 +208,7 @@ async fn a_damaged_copy_is_noticed_and_another_is_taken() {
 
 /// A service on all boards costs the registry as much as on one.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn boards_that_want_the_same_ask_the_registry_once() {
     let registry = Registry::start().await;
     let (_engines, all) = start_boards::<3>().await;
@@ -229,6 +237,7 @@ async fn boards_that_want_the_same_ask_the_registry_once() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_layer_that_no_board_can_read_comes_from_its_registry() {
     let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
     let images = images(&engine);
@@ -239,6 +248,7 @@ async fn a_layer_that_no_board_can_read_comes_from_its_registry() {
 
 /// A board removes archives once it has unpacked them, while others are about to copy them.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_layer_that_a_board_has_just_unpacked_still_comes_from_it() {
     let registry = Registry::start().await;
     let (_engines, [first, second]) = start_boards::<2>().await;
@@ -255,6 +265,7 @@ async fn a_layer_that_a_board_has_just_unpacked_still_comes_from_it() {
 
 /// A cluster on bad Wi-Fi pulls as fast as its registry gives, and still has its images without one.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_layer_that_boards_give_slowly_comes_from_its_registry() {
     let registry = Registry::start().await;
     let (_engines, [first, second, third]) = start_boards::<3>().await;

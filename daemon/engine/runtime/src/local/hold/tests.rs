@@ -131,6 +131,7 @@ async fn open(containerd: &Containerd, folder: &Path, name: &str) -> (Runtime, T
 
 /// If its task ended, managers would start another one anywhere, with an empty volume.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_start_after_a_hold_is_tried_again_also_by_the_next_daemon() {
     let (containerd, folder) = (Containerd::start().await.unwrap(), tempfile::tempdir().unwrap());
     let (runtime, task) = Box::pin(open(&containerd, folder.path(), "held")).await;
@@ -166,6 +167,7 @@ async fn a_start_after_a_hold_is_tried_again_also_by_the_next_daemon() {
 
 /// Docker publishes `stop` for one that ends when it is asked to, and for one that has to be killed.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_container_that_had_to_be_killed_was_stopped() {
     let (containerd, folder) = (Containerd::start().await.unwrap(), tempfile::tempdir().unwrap());
     let (runtime, mut task) = Box::pin(open(&containerd, folder.path(), "killed")).await;
@@ -188,6 +190,7 @@ async fn a_container_that_had_to_be_killed_was_stopped() {
 
 /// Otherwise `docker rm` would refuse to remove it until its volume has moved.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_held_container_that_a_user_stops_is_not_shown_as_restarting() {
     let (containerd, folder) = (Containerd::start().await.unwrap(), tempfile::tempdir().unwrap());
     let (runtime, task) = Box::pin(open(&containerd, folder.path(), "stopped")).await;

@@ -20,6 +20,7 @@ async fn names(images: &Images) -> Vec<String> {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn images_that_nobody_needs_go_when_the_card_is_full() {
     let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
     let images = images(&engine);
@@ -57,6 +58,7 @@ async fn images_that_nobody_needs_go_when_the_card_is_full() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_use_is_noted_at_the_image() {
     let engine = Containerd::start().await.unwrap();
     let images = images(&engine);
@@ -73,6 +75,7 @@ async fn a_use_is_noted_at_the_image() {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn of_two_boards_with_an_image_that_a_user_made_one_keeps_it() {
     let (_engines, [first, second]) = start_boards::<2>().await;
     import(&first, "localhost/mine:1", "one").await;
@@ -87,6 +90,7 @@ async fn of_two_boards_with_an_image_that_a_user_made_one_keeps_it() {
 
 /// A service names an image by its digest, also after the image's tag has moved to a newer one.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn an_older_image_that_a_user_made_goes_only_if_another_board_keeps_it() {
     let (_engines, [maker, other]) = start_boards::<2>().await;
     other.set_neighbours(others([board(&maker)]));

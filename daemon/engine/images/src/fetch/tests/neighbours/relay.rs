@@ -116,11 +116,13 @@ async fn requests_of_two_boards(is_cut_off: bool) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_layer_goes_on_to_the_next_board_while_it_still_comes() {
     assert_eq!(requests_of_two_boards(false).await, 1);
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_board_that_was_following_one_that_is_cut_off_gets_the_rest() {
     assert!(requests_of_two_boards(true).await <= 2);
 }
@@ -149,6 +151,7 @@ impl MockBoard for Corrupting {
 }
 
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn a_layer_that_a_board_damages_on_its_way_comes_from_elsewhere() {
     let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
     let images = images(&engine);
@@ -160,6 +163,7 @@ async fn a_layer_that_a_board_damages_on_its_way_comes_from_elsewhere() {
 
 /// A slow registry may take hours for them.
 #[tokio::test]
+#[ignore = "needs root and containerd"]
 async fn layers_that_still_come_keep_no_board_from_those_that_are_here() {
     let engine = Containerd::start().await.unwrap();
     let images = images(&engine);

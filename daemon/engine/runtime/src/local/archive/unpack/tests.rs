@@ -54,6 +54,7 @@ fn packed_files_are_unpacked_the_same() {
 
 /// `ping` is of no use to most users without them.
 #[test]
+#[ignore = "needs root"]
 fn programs_keep_their_capabilities() {
     const ATTRIBUTE: &str = "security.capability";
     // cap_net_raw=ep
@@ -61,7 +62,7 @@ fn programs_keep_their_capabilities() {
     let (from, into) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let program = from.path().join("ping");
     std::fs::write(&program, "hello").unwrap();
-    // Only root may give them, and not every file system takes them.
+    // Not every file system takes them.
     if let Err(error) = lsetxattr(&program, ATTRIBUTE, &VALUE, XattrFlags::empty()) {
         return verdict::skip(&format!("a file can't get capabilities here: {error}"));
     }
