@@ -4,6 +4,7 @@
 
 pub mod buildkit;
 pub mod expected;
+pub mod manual_page;
 
 use std::{
     fs,

@@ -8,16 +8,17 @@
 //! | `<!-- file: NAME -->` | is saved in the working folder, for later commands |
 
 mod options;
-mod page;
 
 use std::{fs, os::unix::fs::symlink, path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use bramble_clients::docker_config;
+use bramble_clients::{
+    docker_config,
+    manual_page::{self, Item},
+};
 use lab::{Board, CommandOutput, Lab, docker_command, patience, repository};
 
 use options::OptionChecker;
-use page::Item;
 
 /// This page locks a board out, so it runs after the others.
 const LAST_PAGE: &str = "guide/access";
@@ -66,13 +67,13 @@ fn commands_in_the_manual_work() -> Result<()> {
 /// The items of all guides and reference pages, each with the name of its page.
 fn read_manual() -> Result<Vec<(String, Item)>> {
     let read = |page: &str| fs::read_to_string(repository().join("daemon/docs").join(page));
-    let mut pages = page::links(&read("README.md")?);
+    let mut pages = manual_page::links(&read("README.md")?);
     pages.retain(|page| page.starts_with("guide/") || page.starts_with("reference/"));
     ensure!(pages.iter().any(|page| page.starts_with(LAST_PAGE)), "{pages:?}");
     pages.sort_by_key(|page| page.starts_with(LAST_PAGE));
     let mut all = Vec::new();
     for page in pages {
-        let items = page::items(&read(&page)?).with_context(|| page.clone())?;
+        let items = manual_page::items(&read(&page)?).with_context(|| page.clone())?;
         all.extend(items.into_iter().map(|item| (page.clone(), item)));
     }
     Ok(all)
@@ -112,7 +113,7 @@ impl<'a> Terminal<'a> {
     }
 
     fn ensure_runnable(&self, line: &str) -> Result<()> {
-        for command in page::commands(&self.adapt(line))? {
+        for command in manual_page::commands(&self.adapt(line))? {
             ensure!(
                 command
                     .first()

@@ -26,7 +26,6 @@ mod faults;
 mod formation;
 mod handover;
 mod hardware;
-mod help;
 mod host;
 mod images;
 mod large_objects;
@@ -64,18 +63,3 @@ mod standalone;
 mod update;
 mod volume_move;
 mod volumes;
-
-/// A file that is missing above would be tested by nobody.
-#[test]
-fn every_file_is_part_of_the_program() -> std::io::Result<()> {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
-    for entry in std::fs::read_dir(folder)? {
-        let name = entry?.file_name().to_string_lossy().into_owned();
-        let module = format!("\nmod {};\n", name.trim_end_matches(".rs"));
-        assert!(
-            name == "main.rs" || include_str!("main.rs").contains(&module),
-            "{name} is not in main.rs"
-        );
-    }
-    Ok(())
-}

@@ -51,6 +51,7 @@ impl Lab {
     /// # Errors
     /// When a part cannot be made; nothing is left behind then but logs.
     pub fn owned(name: &str, options: Options) -> Result<Self> {
+        crate::setup::require_root()?;
         let name: Name = name.parse()?;
         let claim = Claim::take(&name)?;
         down::down(&name)?;

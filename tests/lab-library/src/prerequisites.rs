@@ -14,6 +14,7 @@ pub(crate) fn install() -> Result<()> {
     static DONE: Mutex<bool> = Mutex::new(false);
     let mut done = DONE.lock().unwrap_or_else(PoisonError::into_inner);
     if !*done {
+        setup::require_root()?;
         fs::create_dir_all(labs())?;
         let lock = fs::File::create(labs().join("lock"))?;
         lock.lock()?;

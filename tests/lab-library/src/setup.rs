@@ -103,14 +103,25 @@ const DOCKER: [&str; 2] = ["docker-cli", "docker.io"];
 const ENGINE_NEEDS: [&str; 2] = ["iptables", "libdevmapper1.02.1"];
 const POLICY: &str = "/usr/sbin/policy-rc.d";
 
+/// Checks that this process may make labs.
+///
+/// # Errors
+/// When it does not run as root.
+pub fn require_root() -> Result<()> {
+    if !nix::unistd::geteuid().is_root() {
+        bail!(
+            "the lab makes namespaces, so it must run as root; plain `cargo test` runs the tests that need no root"
+        );
+    }
+    Ok(())
+}
+
 /// Installs what is missing and tells what it does. Gives whether there was anything to do.
 ///
 /// # Errors
 /// When this is not root on a Debian, or a package cannot be had.
 pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
-    if !nix::unistd::geteuid().is_root() {
-        bail!("the lab makes namespaces, so it must run as root");
-    }
+    require_root()?;
     let installed = install_missing(&NEEDED, &mut tell)?;
     let docker = docker_command().is_file();
     if !docker {

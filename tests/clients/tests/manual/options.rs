@@ -3,9 +3,10 @@
 use std::collections::HashMap;
 
 use anyhow::{Context, Result, ensure};
+use bramble_clients::manual_page;
 use lab::{repository, typed_words};
 
-use super::{Terminal, page};
+use super::Terminal;
 
 /// Programs that are checked; the system's own tools are not.
 const PROGRAMS: [&str; 3] = ["docker", "bramble", "restic"];
@@ -32,7 +33,7 @@ impl<'a> OptionChecker<'a> {
     }
 
     pub fn check(&mut self, line: &str) -> Result<()> {
-        for command in page::commands(line)? {
+        for command in manual_page::commands(line)? {
             let words: Vec<&str> = command.iter().map(String::as_str).collect();
             self.check_command(&words).with_context(|| format!("`{line}`"))?;
         }

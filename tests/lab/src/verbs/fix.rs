@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use lab::cargo::cargo;
 
-use super::show;
+use super::{show, verify::ALL_TARGETS};
 
 /// Format the code, and apply clippy's fixes
 #[derive(Debug, Args)]
@@ -19,9 +19,10 @@ impl Fix {
             "--allow-dirty",
             "--allow-staged",
             "--workspace",
-            "--all-targets",
         ];
-        show(&mut cargo(&clippy))?;
+        for targets in ALL_TARGETS {
+            show(cargo(&clippy).arg(targets))?;
+        }
         show(&mut cargo(&["fmt", "--all"]))
     }
 }

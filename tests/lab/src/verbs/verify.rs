@@ -6,6 +6,9 @@ use lab::cargo::cargo;
 
 use super::{arrows::Arrows, show};
 
+/// Options of two cargo commands that cover every target: `--all-targets` leaves out the test programs that need root.
+pub const ALL_TARGETS: [&str; 2] = ["--all-targets", "--test=*"];
+
 /// Check formatting, lints and crate dependencies, without changing anything
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cargo lab verify       `cargo lab fix` corrects what it can")]
@@ -14,14 +17,16 @@ pub struct Verify {}
 impl Verify {
     pub fn run(self) -> Result<()> {
         check(|| {
-            show(&mut cargo(&[
-                "clippy",
-                "--workspace",
-                "--all-targets",
-                "--",
-                "--deny",
-                "warnings",
-            ]))
+            ALL_TARGETS.into_iter().try_for_each(|targets| {
+                show(&mut cargo(&[
+                    "clippy",
+                    "--workspace",
+                    targets,
+                    "--",
+                    "--deny",
+                    "warnings",
+                ]))
+            })
         })
     }
 }

@@ -56,7 +56,8 @@ pub fn run(test: impl AsyncFnOnce(Place) + Send + 'static) {
     // A test that is skipped is known by its thread's name.
     let name = std::thread::current().name().unwrap_or_default().to_owned();
     let board = std::thread::Builder::new().name(name).spawn(move || {
-        unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS).unwrap();
+        unshare(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWNS)
+            .expect("these tests make namespaces, so they must run as root");
         mount(
             None::<&str>,
             "/",

@@ -11,7 +11,12 @@ pub enum Item {
     /// A shell line whose subcommands and options must exist.
     Check(String),
     /// A file that later commands read.
-    File { name: String, text: String },
+    File {
+        /// Its name in the working folder.
+        name: String,
+        /// Its content.
+        text: String,
+    },
 }
 
 /// The items of a page, in order. Fails on a code block that the test would otherwise ignore.

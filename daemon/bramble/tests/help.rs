@@ -1,16 +1,16 @@
 //! The help of each command.
 
 use anyhow::{Result, ensure};
-use lab::run;
-use std::process::Command;
 
 /// The longest line, in characters.
 const MAX_WIDTH: usize = 110;
 
 /// Checks the help of a command, and of those that it lists.
 fn check(command: &[&str]) -> Result<()> {
-    let mut ask = Command::new(lab::cargo::daemon_binary());
-    let help = run(ask.args(command).arg("--help")).ok()?;
+    let mut ask = verdict::target_command(env!("CARGO_BIN_EXE_bramble"));
+    let output = ask.args(command).arg("--help").output()?;
+    ensure!(output.status.success(), "{command:?}: {output:?}");
+    let help = String::from_utf8(output.stdout)?;
     ensure!(help.contains("Example"), "{command:?} has no example");
     for line in help.lines() {
         ensure!(line.chars().count() <= MAX_WIDTH, "{command:?}: {line}");
