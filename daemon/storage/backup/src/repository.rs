@@ -75,17 +75,16 @@ impl Opened {
 /// # Errors
 /// [`Error::Exists`] if there is one, or [`Error::Storage`].
 pub fn create(place: &Place, key: &str) -> Result<Opened, Error> {
-    create_prepared(prepare(place, Report::default())?, key)
+    create_prepared(prepare(place, Report::default())?, &Credentials::password(key))
 }
 
-pub(crate) fn create_prepared((storage, report): Prepared, key: &str) -> Result<Opened, Error> {
+pub(crate) fn create_prepared((storage, report): Prepared, key: &Credentials) -> Result<Opened, Error> {
     if !storage.list(Kind::Config)?.is_empty() {
         return Err(Error::Exists(storage.name.clone()));
     }
     let mut config = ConfigOptions::default().set_datapack_growfactor(0);
     config.set_datapack_size = PACK_SIZE.to_string().parse().ok();
-    let made =
-        unopened(&storage, &report)?.init(&Credentials::password(key), &KeyOptions::default(), &config);
+    let made = unopened(&storage, &report)?.init(key, &KeyOptions::default(), &config);
     Opened::new(made.map_err(|error| storage.failed(&error))?, (storage, report))
 }
 

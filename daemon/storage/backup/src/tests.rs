@@ -1,5 +1,6 @@
 //! Real repositories in temporary folders: what is saved comes back.
 
+mod cheap_key;
 mod damage;
 mod locks;
 mod sftp;
@@ -8,7 +9,7 @@ use super::*;
 use crate::folder::Folder;
 use crate::kind::Kind;
 use crate::place::{Access, Place, Way};
-use crate::repository::{open_prepared, prepare_files};
+use crate::repository::{open_prepared, prepare, prepare_files};
 use crate::storage::Files;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -50,7 +51,7 @@ impl Board {
             way: Way::Folder(folder.path().join("disk")),
             access: Access::default(),
         };
-        create(&place, KEY).unwrap();
+        cheap_key::create(prepare(&place, Report::default()).unwrap()).unwrap();
         fs::create_dir_all(folder.path().join("db/_data")).unwrap();
         Self { folder, place }
     }
@@ -420,7 +421,7 @@ fn another_board_writes_to_the_disk_by_http() {
     };
     let refused = |key: &str| open(&place, key, Report::default()).err();
     assert_eq!(refused(KEY), Some(Error::NoRepository(place.name.clone())));
-    create(&place, KEY).unwrap();
+    cheap_key::create(prepare(&place, Report::default()).unwrap()).unwrap();
     assert_eq!(refused("wrong"), Some(Error::WrongKey(place.name.clone())));
     fs::write(board.path("db/_data/file"), vec![7; 3 << 20]).unwrap();
     open(&place, KEY, Report::default())

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::place::SftpAddress;
-use crate::repository::create_prepared;
 use crate::sftp::Sftp;
 use crate::ssh::Ssh;
 use crate::unfinished::MAX_AGE;
@@ -62,7 +61,7 @@ impl Server {
     }
 
     fn create(&self) -> Result<Opened, Error> {
-        create_prepared(self.prepare(CLUSTER, SERVER), KEY)
+        cheap_key::create(self.prepare(CLUSTER, SERVER))
     }
 }
 
