@@ -1,6 +1,7 @@
 //! Image names, in Docker's normal form: `nginx` is `docker.io/library/nginx:latest`.
 
 use std::fmt;
+use std::net::Ipv6Addr;
 
 /// The registry of names that have none.
 pub const DEFAULT_REGISTRY: &str = "docker.io";
@@ -39,6 +40,8 @@ impl Reference {
             "a tag has up to 128 letters, digits, '.', '_' and '-'"
         } else if name.repository.len() > 255 || !name.repository.split('/').all(is_component) {
             "a repository has lower-case letters, digits, '.', '_', '-' and '/'"
+        } else if !is_registry(&name.registry) {
+            "a registry is a host name or an address, with an optional port"
         } else {
             return Ok(name);
         };
@@ -85,7 +88,9 @@ impl Reference {
 
     /// The short form of the repository: `nginx` for `docker.io/library/nginx`.
     pub fn familiar_name(&self) -> String {
-        if self.registry != DEFAULT_REGISTRY {
+        // Without its registry, `docker.io/a.b/c` would name an image of the registry `a.b`.
+        let first = self.repository.split_once('/').map(|(first, _)| first);
+        if self.registry != DEFAULT_REGISTRY || first.is_some_and(is_host) {
             return format!("{}/{}", self.registry, self.repository);
         }
         let official = self.repository.strip_prefix("library/");
@@ -121,6 +126,22 @@ pub fn split_registry(name: &str) -> (&str, String) {
 /// True if a name's first component is a registry. Repositories have no capital letters.
 fn is_host(text: &str) -> bool {
     text == "localhost" || text.contains(|letter: char| ".:".contains(letter) || letter.is_ascii_uppercase())
+}
+
+/// True of `host`, `host:port` and `[address]:port`. The text becomes part of URLs and of messages.
+fn is_registry(text: &str) -> bool {
+    let host = match text.rsplit_once(':') {
+        Some((host, port)) if !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        _ => text,
+    };
+    let is_valid = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
+        None => {
+            let fits = |c: char| c.is_alphanumeric() || "._-".contains(c);
+            host.starts_with(char::is_alphanumeric) && host.chars().all(fits)
+        }
+    };
+    is_valid && text.len() <= 255
 }
 
 /// The short form of a name, with its tag: `nginx:latest` for `docker.io/library/nginx`.
@@ -163,6 +184,9 @@ mod tests {
             ("10.0.0.1:5000/app:1", "10.0.0.1:5000/app:1"),
             ("index.docker.io/me/app", "docker.io/me/app:latest"),
             ("NAS/a", "NAS/a:latest"),
+            ("[fd00::7]:5000/a", "[fd00::7]:5000/a:latest"),
+            ("[fd00::7]/a", "[fd00::7]/a:latest"),
+            ("my_nas.lan./a", "my_nas.lan./a:latest"),
             ("ghcr.io/a/b/c", "ghcr.io/a/b/c:latest"),
             (
                 &format!("nginx:1@{digest}"),
@@ -176,6 +200,8 @@ mod tests {
             ("library/nginx:1", "nginx:1"),
             ("library/a/b", "library/a/b:latest"),
             ("docker.io/me/app", "me/app:latest"),
+            ("docker.io/a.b/c", "docker.io/a.b/c:latest"),
+            ("docker.io/library/a.b", "a.b:latest"),
             ("10.0.0.1:5000/app", "10.0.0.1:5000/app:latest"),
             ("nginx:1@sha256:ab", "nginx@sha256:ab"),
         ] {
@@ -196,6 +222,13 @@ mod tests {
             ":1",
             "a:b c",
             "a/../b",
+            "../a",
+            ":/a",
+            "r.lan:port/a",
+            "r.lan?x=/a",
+            "r.lan#/a",
+            "r\n.lan/a",
+            "[r.lan]/a",
         ] {
             assert!(Reference::parse(text).is_err(), "{text}");
         }
