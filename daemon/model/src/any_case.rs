@@ -1,6 +1,6 @@
 //! JSON from clients, read as programs in Go read it: the names of fields count without regard to letter case, and so do the words
 //! that Swarm takes in any case. Keys of maps (labels, driver options) stay as they are. Of a name that comes twice the last value
-//! counts, or the one whose name is written exactly. A text that is `null` is empty, also in maps and lists.
+//! counts; of different spellings the exact one, or else any one. A text that is `null` is empty, also in maps and lists.
 //!
 //! Stored objects and messages between managers are written by Bramble and read without this.
 
