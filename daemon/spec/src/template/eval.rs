@@ -2,6 +2,7 @@
 
 use super::parse::{Block, Node, Pipe, Term};
 use super::value::Value;
+use super::variables::Variables;
 use super::{MAX_LENGTH, MAX_VALUES, STEPS};
 
 const TOO_LONG: &str = "takes too long to evaluate, or its output is too long";
@@ -13,7 +14,7 @@ pub(super) fn run(nodes: &[Node], data: &Value, functions: Functions<'_>) -> Res
     let mut run = Run {
         root: data,
         functions,
-        variables: Vec::new(),
+        variables: Variables::default(),
         out: String::new(),
         steps: 0,
         left: MAX_VALUES,
@@ -25,37 +26,41 @@ pub(super) fn run(nodes: &[Node], data: &Value, functions: Functions<'_>) -> Res
 struct Run<'a> {
     root: &'a Value,
     functions: Functions<'a>,
-    variables: Vec<(String, Value)>,
+    variables: Variables<'a>,
     out: String,
     steps: usize,
     /// The remaining budget for values, in bytes.
     left: usize,
 }
 
-impl Run<'_> {
-    fn nodes(&mut self, nodes: &[Node], dot: &Value) -> Result<(), String> {
-        let known = self.variables.len();
+impl<'a> Run<'a> {
+    fn nodes(&mut self, nodes: &'a [Node], dot: &Value) -> Result<(), String> {
+        let scope = self.variables.scope();
         for node in nodes {
             self.steps += 1;
             if self.steps > STEPS || self.out.len() > MAX_LENGTH {
                 return Err(TOO_LONG.to_owned());
             }
+            let before = self.variables.scope();
             self.node(node, dot)?;
+            // The variables in a block's head end with the block.
+            if !matches!(node, Node::Set(_)) {
+                self.variables.leave(before);
+            }
         }
-        self.variables.truncate(known);
+        self.variables.leave(scope);
         Ok(())
     }
 
-    fn node(&mut self, node: &Node, dot: &Value) -> Result<(), String> {
+    fn node(&mut self, node: &'a Node, dot: &Value) -> Result<(), String> {
         match node {
             Node::Text(text) => self.out.push_str(text),
             Node::Show(pipe) => {
                 let shown = self.pipe(pipe, dot)?.to_string();
                 self.out.push_str(&shown);
             }
-            Node::Set(name, pipe) => {
-                let value = self.pipe(pipe, dot)?;
-                self.set(name, value);
+            Node::Set(head) => {
+                self.head(head, dot)?;
             }
             Node::If(cases, otherwise) => {
                 for (head, body) in cases {
@@ -77,42 +82,37 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn range(&mut self, head: &Block, body: &[Node], otherwise: &[Node], dot: &Value) -> Result<(), String> {
+    fn range(
+        &mut self,
+        head: &'a Block,
+        body: &'a [Node],
+        otherwise: &'a [Node],
+        dot: &Value,
+    ) -> Result<(), String> {
         let Value::Map(map, false) = self.pipe(&head.pipe, dot)? else {
             return Err("range can't iterate over this value".to_owned());
         };
         if map.is_empty() {
             return self.nodes(otherwise, dot);
         }
-        let known = self.variables.len();
+        let scope = self.variables.scope();
         for (key, value) in map {
-            match head.names.as_slice() {
-                [] => {}
-                [only] => self.variables.push((only.clone(), value.clone())),
-                [first, second, ..] => self
-                    .variables
-                    .extend([(first.clone(), Value::Text(key)), (second.clone(), value.clone())]),
+            // A single variable gets the value.
+            for (name, value) in head.names.iter().rev().zip([value.clone(), Value::Text(key)]) {
+                self.variables.set(name, value, head.declares);
             }
             self.nodes(body, &value)?;
-            self.variables.truncate(known);
+            self.variables.leave(scope);
         }
         Ok(())
     }
 
-    fn head(&mut self, head: &Block, dot: &Value) -> Result<Value, String> {
+    fn head(&mut self, head: &'a Block, dot: &Value) -> Result<Value, String> {
         let value = self.pipe(&head.pipe, dot)?;
         if let Some(name) = head.names.first() {
-            self.variables.push((name.clone(), value.clone()));
+            self.variables.set(name, value.clone(), head.declares);
         }
         Ok(value)
-    }
-
-    /// Assigns to an existing variable, or declares a new one.
-    fn set(&mut self, name: &str, value: Value) {
-        match self.variables.iter_mut().rev().find(|(known, _)| known == name) {
-            Some((_, old)) => *old = value,
-            None => self.variables.push((name.to_owned(), value)),
-        }
     }
 
     fn pipe(&mut self, pipe: &Pipe, dot: &Value) -> Result<Value, String> {
@@ -149,10 +149,9 @@ impl Run<'_> {
             Term::Dot(names) => dot.fields(names)?,
             Term::Variable(name, names) if name.is_empty() => self.root.fields(names)?,
             Term::Variable(name, names) => {
-                let found = self.variables.iter().rev().find(|(known, _)| known == name);
+                let found = self.variables.get(name);
                 found
                     .ok_or_else(|| format!("undefined variable \"${name}\""))?
-                    .1
                     .fields(names)?
             }
             Term::Inner(pipe, names) => self.pipe(pipe, dot)?.fields(names)?,
@@ -259,6 +258,7 @@ fn printf(format: &str, args: &[Value]) -> Result<String, String> {
         let shown = match (verb, value) {
             ('s' | 'v', value) => value.to_string(),
             ('d', Value::Number(number)) => number.to_string(),
+            ('x', Value::Number(number @ ..0)) => format!("-{:x}", number.unsigned_abs()),
             ('x', Value::Number(number)) => format!("{number:x}"),
             ('q', Value::Text(text)) => format!("{text:?}"),
             ('t', Value::Flag(flag)) => flag.to_string(),
@@ -279,7 +279,10 @@ fn printf(format: &str, args: &[Value]) -> Result<String, String> {
         let zeros = digits.starts_with('0') && matches!(value, Value::Number(_));
         out.push_str(&match (left, zeros) {
             (true, _) => format!("{shown:<width$}"),
-            (false, true) => format!("{shown:0>width$}"),
+            (false, true) => match shown.strip_prefix('-') {
+                Some(digits) => format!("-{digits:0>0$}", width.saturating_sub(1)),
+                None => format!("{shown:0>width$}"),
+            },
             (false, false) => format!("{shown:>width$}"),
         });
     }

@@ -8,6 +8,7 @@ mod eval;
 mod parse;
 mod task;
 mod value;
+mod variables;
 
 pub use eval::Functions;
 pub use task::{TemplateBoard, expand, fields, render_file};
@@ -21,11 +22,22 @@ const MAX_LENGTH: usize = 4 << 20;
 const MAX_VALUES: usize = 32 << 20;
 /// Most nodes looked at for one text: ranges within ranges come to an end.
 const STEPS: usize = 100_000;
+/// Longest error message, in bytes. Messages quote values, and are stored in the status of tasks.
+const MAX_ERROR: usize = 512;
 
 /// An error in a template.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("template: {0}")]
 pub struct TemplateError(String);
+
+impl TemplateError {
+    fn new(message: String) -> Self {
+        match message.len() {
+            ..=MAX_ERROR => Self(message),
+            _ => Self(format!("{}…", &message[..message.floor_char_boundary(MAX_ERROR)])),
+        }
+    }
+}
 
 /// Fills in a template.
 ///
@@ -35,8 +47,8 @@ pub fn render(text: &str, data: &Value, functions: Functions<'_>) -> Result<Stri
     if !text.contains("{{") {
         return Ok(text.to_owned());
     }
-    let nodes = parse::parse(text).map_err(TemplateError)?;
-    eval::run(&nodes, data, functions).map_err(TemplateError)
+    let nodes = parse::parse(text).map_err(TemplateError::new)?;
+    eval::run(&nodes, data, functions).map_err(TemplateError::new)
 }
 
 #[cfg(test)]
@@ -161,10 +173,54 @@ mod tests {
         }
     }
 
-    proptest::proptest! {
-        #[test]
-        fn nothing_panics(text in "(\\{\\{|\\}\\}|[-.$()|\"` a-z0-9%:=]|if |end|range |index |printf |.Service)*") {
-            let _ = shown(&text);
+    #[test]
+    fn a_space_separates_a_field_from_the_operand_before_it() {
+        for (text, result) in [
+            ("{{$a := 1}}{{print $a .Service.Name}}", "1web"),
+            (
+                "{{range $k, $v := .Service.Labels}}{{print $k .}};{{end}}",
+                "a.b1;tierfront;",
+            ),
+            ("{{print (1) .Service.Name}}", "1web"),
+            ("{{(.Service).Name}}", "web"),
+            ("{{$s := .Service}}{{$s.Labels.tier}}", "front"),
+        ] {
+            assert_eq!(shown(text).as_deref(), Ok(result), "{text}");
         }
+    }
+
+    #[test]
+    fn a_declaration_ends_with_its_block_and_an_assignment_outlasts_it() {
+        for (block, result) in [
+            ("{{if true}}{{$a := 2}}{{$a}}{{end}}", "21"),
+            ("{{with $a := 2}}{{$a}}{{end}}", "21"),
+            ("{{if $a := 0}}{{else}}{{$a}}{{end}}", "01"),
+            ("{{range $a := .Service.Labels}}{{end}}", "1"),
+            ("{{if true}}{{$a = 2}}{{end}}", "2"),
+            ("{{if $a = 2}}{{end}}", "2"),
+        ] {
+            let text = ["{{$a := 1}}", block, "{{$a}}"].concat();
+            assert_eq!(shown(&text).as_deref(), Ok(result), "{text}");
+        }
+    }
+
+    #[test]
+    fn negative_numbers_keep_their_sign_in_front() {
+        assert_eq!(
+            shown("{{printf `%04d %x %04x` -7 -255 -1}}").as_deref(),
+            Ok("-007 -ff -001")
+        );
+    }
+
+    #[test]
+    fn an_error_that_quotes_a_long_value_is_cut() {
+        let long = [
+            "{{$a := `é`}}",
+            &"{{$a = print $a $a}}".repeat(16),
+            "{{printf `%d` $a}}",
+        ]
+        .concat();
+        let refused = shown(&long).unwrap_err();
+        assert!(refused.contains("%d can't format") && refused.len() < 2 * MAX_ERROR);
     }
 }

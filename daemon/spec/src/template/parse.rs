@@ -9,8 +9,8 @@ pub(super) enum Node {
     Text(String),
     /// `{{pipe}}`
     Show(Pipe),
-    /// `{{$name := pipe}}`
-    Set(String, Pipe),
+    /// `{{$name := pipe}}` or `{{$name = pipe}}`
+    Set(Block),
     /// `{{if}}` with its `else if` branches, and the final `else` branch.
     If(Vec<(Block, Vec<Node>)>, Vec<Node>),
     With(Block, Vec<Node>, Vec<Node>),
@@ -21,6 +21,8 @@ pub(super) enum Node {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Block {
     pub names: Vec<String>,
+    /// True for `:=`, which hides variables of the same name; `=` assigns to them.
+    pub declares: bool,
     pub pipe: Pipe,
 }
 
@@ -41,6 +43,9 @@ pub(super) enum Term {
 #[derive(Clone, Debug, PartialEq)]
 enum Token {
     Word(String),
+    /// Fields of `.`, none for itself.
+    Dot(Vec<String>),
+    /// Fields of the variable or the parenthesis that they follow without a space.
     Fields(Vec<String>),
     Variable(String),
     Value(Value),
@@ -110,11 +115,13 @@ fn action(text: &str) -> Result<(Vec<Token>, &str, bool), String> {
         if let Some(tail) = spaced.strip_prefix("}}") {
             return Ok((tokens, tail, false));
         }
-        rest = token(spaced, &mut tokens)?;
+        let is_attached = spaced.len() == rest.len()
+            && matches!(tokens.last(), Some(Token::Variable(_) | Token::Sign(")")));
+        rest = token(spaced, is_attached, &mut tokens)?;
     }
 }
 
-fn token<'a>(text: &'a str, tokens: &mut Vec<Token>) -> Result<&'a str, String> {
+fn token<'a>(text: &'a str, is_attached: bool, tokens: &mut Vec<Token>) -> Result<&'a str, String> {
     let first = text.chars().next().ok_or("unclosed action")?;
     for sign in [":=", "=", "|", "(", ")", ","] {
         if let Some(rest) = text.strip_prefix(sign) {
@@ -151,7 +158,10 @@ fn token<'a>(text: &'a str, tokens: &mut Vec<Token>) -> Result<&'a str, String> 
                 names.push(name.to_owned());
                 rest = after;
             }
-            tokens.push(Token::Fields(names));
+            tokens.push(match is_attached {
+                true => Token::Fields(names),
+                false => Token::Dot(names),
+            });
             Ok(rest)
         }
         '$' => {
@@ -238,7 +248,7 @@ impl Parser {
                     let block = block(&tokens)?;
                     match block.names.as_slice() {
                         [] => Node::Show(block.pipe),
-                        [name] => Node::Set(name.clone(), block.pipe),
+                        [_] => Node::Set(block),
                         _ => return Err("too many declarations in command".to_owned()),
                     }
                 }
@@ -302,10 +312,15 @@ fn block(tokens: &[Token]) -> Result<Block, String> {
         ] => (vec![key.clone(), value.clone()], rest),
         rest => (Vec::new(), rest),
     };
+    let declares = tokens[..tokens.len() - rest.len()].last() == Some(&Sign(":="));
     let mut at = 0;
     let pipe = pipe(rest, &mut at, 0)?;
     match rest.get(at) {
-        None => Ok(Block { names, pipe }),
+        None => Ok(Block {
+            names,
+            declares,
+            pipe,
+        }),
         Some(_) => Err("unexpected \")\" or operator in a command".to_owned()),
     }
 }
@@ -335,15 +350,15 @@ fn pipe(tokens: &[Token], at: &mut usize, depth: usize) -> Result<Pipe, String> 
                     return Err("unclosed left paren".to_owned());
                 }
                 *at += 1;
-                Term::Inner(inner, Vec::new())
+                Term::Inner(inner, fields(at))
             }
-            Token::Sign(_) => {
+            Token::Sign(_) | Token::Fields(_) => {
                 *at -= 1;
                 break;
             }
             Token::Value(value) => Term::Value(value.clone()),
             Token::Word(name) => Term::Function(name.clone()),
-            Token::Fields(names) => Term::Dot(names.clone()),
+            Token::Dot(names) => Term::Dot(names.clone()),
             Token::Variable(name) => Term::Variable(name.clone(), fields(at)),
         };
         if let Some(command) = commands.last_mut() {
