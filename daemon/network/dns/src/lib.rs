@@ -24,7 +24,7 @@
 mod connection;
 mod forward;
 mod lan;
-mod message;
+pub mod message;
 mod process;
 mod protocol;
 mod redirect;
@@ -35,7 +35,7 @@ mod servers;
 mod sockets;
 mod state;
 mod supervisor;
-mod zone;
+pub mod zone;
 
 use std::{
     collections::BTreeMap,

@@ -177,7 +177,7 @@ async fn answer(socket: &UdpSocket, name: &Name, kind: RecordType) -> io::Result
 }
 
 /// The addresses that a response has for a name.
-fn addresses_in(bytes: &[u8], name: &Name, kind: RecordType) -> Vec<IpAddr> {
+pub fn addresses_in(bytes: &[u8], name: &Name, kind: RecordType) -> Vec<IpAddr> {
     let Ok(message) = Message::from_vec(&only_answers(bytes)) else {
         return Vec::new();
     };
