@@ -15,6 +15,13 @@ if [[ -z ${CARGO_PROFILE_DEV_OPT_LEVEL:-} ]]; then
     done
 fi
 
+fail() {
+    echo "$*" >&2
+    exit 1
+}
+
+engine_answers() { { docker info || podman info; } >/dev/null 2>&1; }
+
 # Sets `cargo` to what builds for the boards: plain cargo on a board, `cross` where it and a container engine are
 # installed, and cargo with the toolchain of cross/setup anywhere else. CROSS_WAY=plain|cross|setup chooses.
 choose_cargo() {
@@ -22,21 +29,23 @@ choose_cargo() {
     if [[ -z $way ]]; then
         if [[ $(uname -m) == aarch64 ]]; then
             way=plain
-        elif command -v cross >/dev/null && { docker info || podman info; } >/dev/null 2>&1; then
+        elif command -v cross >/dev/null && engine_answers; then
             way=cross
         else
             way=setup
         fi
     fi
-    [[ $way == cross ]] || command -v cargo >/dev/null || {
-        echo "cargo not found: install Rust (see https://rustup.rs)" >&2
-        exit 1
-    }
+    [[ $way == cross ]] || command -v cargo >/dev/null || fail "cargo not found: install Rust (see https://rustup.rs)"
     case $way in
-    plain) cargo=(cargo) ;;
+    plain)
+        # shellcheck source=cross/static.sh
+        . "$repository/cross/static.sh"
+        cargo=(cargo)
+        ;;
     cross)
+        command -v cross >/dev/null || fail "cross not found: run 'cargo install cross --locked'"
+        engine_answers || fail "no container engine answers: install Docker or Podman, or run 'cargo lab cross --exec $0'"
         cargo=(cross)
-        export CROSS_CONFIG=$repository/cross/Cross.toml
         ;;
     setup)
         "$repository/cross/setup"

@@ -66,6 +66,16 @@ class Cross(unittest.TestCase):
             self.assertEqual((done.returncode, done.stdout), (1, ""))
             self.assertIn("install Rust", done.stderr)
 
+    def test_a_missing_cross_or_engine_is_one_line(self):
+        """The line says what to install."""
+        for stand_ins, advice in (({"docker": ""}, "cargo install cross"), ({"cross": "", "docker": "exit 1"}, "install Docker or Podman")):
+            with self.subTest(advice), tempfile.TemporaryDirectory() as folder:
+                programs(pathlib.Path(folder) / "bin", TOOLS, stand_ins)
+                done = subprocess.run([str(REPOSITORY / "cross/test")], env={"PATH": f"{folder}/bin", "CROSS_WAY": "cross"},
+                                      capture_output=True, text=True, check=False)
+                self.assertEqual((done.returncode, len(done.stderr.splitlines())), (1, 1), done.stderr)
+                self.assertIn(advice, done.stderr)
+
     def test_a_toolchain_can_be_in_a_folder_with_a_blank(self):
         """Its `env` names its compiler."""
         with tempfile.TemporaryDirectory(prefix="bramble cross ") as folder:

@@ -136,6 +136,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("e2e", &["lab-library", "verdict"]),
     ("compat", &["lab-library"]),
     ("clients", &["lab-library"]),
+    ("cross", &[]),
     ("bench", &["lab-library", "model", "exec", "nftables", "netstate"]),
 ];
 
