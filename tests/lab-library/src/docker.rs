@@ -37,8 +37,8 @@ pub fn docker_command() -> PathBuf {
     on_path("docker").unwrap_or_else(|| tools().join("docker/usr/bin/docker"))
 }
 
-/// A docker command that sees none of the user's own settings.
-fn prepare(mut command: Command, host: &str, config: &Path, args: &[&str]) -> Command {
+/// Points docker commands at an engine, and hides the user's own settings from them.
+pub(crate) fn without_user_settings(command: &mut Command, host: &str, config: &Path) {
     for theirs in [
         "DOCKER_CONTEXT",
         "DOCKER_TLS",
@@ -48,10 +48,12 @@ fn prepare(mut command: Command, host: &str, config: &Path, args: &[&str]) -> Co
     ] {
         command.env_remove(theirs);
     }
-    command
-        .env("DOCKER_HOST", host)
-        .env("DOCKER_CONFIG", config)
-        .args(args);
+    command.env("DOCKER_HOST", host).env("DOCKER_CONFIG", config);
+}
+
+fn prepare(mut command: Command, host: &str, config: &Path, args: &[&str]) -> Command {
+    without_user_settings(&mut command, host, config);
+    command.args(args);
     command
 }
 

@@ -18,6 +18,7 @@ mod clock;
 mod command;
 mod config;
 mod create;
+pub mod cross;
 mod docker;
 mod down;
 mod engine;

@@ -164,7 +164,7 @@ pub fn once(name: &str, stamp: &str, fill: impl FnOnce(&Path) -> Result<()>) -> 
 }
 
 /// The server that the machine gets Debian's packages from.
-fn mirror() -> Result<String> {
+pub(crate) fn mirror() -> Result<String> {
     let ask = || {
         let format = ["indextargets", "--format", "$(LABEL) $(COMPONENT) $(SITE)"];
         run(Command::new("apt-get").args(format).arg("Created-By: Packages")).ok()

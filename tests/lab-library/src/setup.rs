@@ -97,6 +97,9 @@ const BOARDS: [(&str, Sign); 3] = [
     ("qemu-user-static", Sign::Program("qemu-aarch64-static")),
 ];
 
+/// Packages that make a container image of Debian.
+const BASE_IMAGE: [(&str, Sign); 1] = [("mmdebstrap", Sign::Program("mmdebstrap"))];
+
 /// The packages that Debian has the docker command in, the newer first.
 const DOCKER: [&str; 2] = ["docker-cli", "docker.io"];
 /// Packages that Docker's engine links to or calls; containerd and runc are among [`NEEDED`].
@@ -175,6 +178,11 @@ pub fn nfs_server() -> Result<()> {
     install_missing(&NFS_SERVER, |_| ()).map(drop)
 }
 
+/// Installs what makes a container image of Debian.
+pub(crate) fn base_image(tell: impl FnMut(&str)) -> Result<()> {
+    install_missing(&BASE_IMAGE, tell).map(drop)
+}
+
 /// Installs what Python's environments need.
 ///
 /// # Errors
@@ -237,7 +245,7 @@ fn install(packages: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Docker's own engine (the path of `dockerd`) with what it runs on, for measuring beside it. The engine is unpacked and not installed, so that the
+/// Docker's own engine (the path of `dockerd`) with what it runs on. The engine is unpacked and not installed, so that the
 /// machine doesn't get a service it didn't ask for.
 ///
 /// # Errors

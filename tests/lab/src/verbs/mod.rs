@@ -6,6 +6,7 @@ mod bench;
 mod build;
 mod card;
 mod chaos;
+mod cross;
 mod cut;
 mod demo;
 mod down;
@@ -29,7 +30,10 @@ mod up;
 mod upgrade;
 mod verify;
 
-use std::process::{Command, ExitCode};
+use std::{
+    os::unix::process::ExitStatusExt,
+    process::{Command, ExitCode, ExitStatus},
+};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
@@ -54,6 +58,7 @@ pub enum Verb {
     Down(down::Down),
     Demo(demo::Demo),
     Test(test::Test),
+    Cross(cross::Cross),
     Upgrade(upgrade::Upgrade),
     Chaos(chaos::Chaos),
     Failover(failover::Failover),
@@ -85,6 +90,7 @@ impl Verb {
             Verb::Down(verb) => verb.run()?,
             Verb::Demo(verb) => verb.run()?,
             Verb::Test(verb) => verb.run()?,
+            Verb::Cross(verb) => return verb.run(),
             Verb::Upgrade(verb) => verb.run()?,
             Verb::Chaos(verb) => verb.run()?,
             Verb::Failover(verb) => verb.run()?,
@@ -149,6 +155,12 @@ fn number(lab: &Lab, name: &str) -> Result<usize> {
             lab.boards().len()
         ),
     }
+}
+
+/// A command's exit code; after a signal, the code that a shell would give.
+fn exit_code(status: ExitStatus) -> ExitCode {
+    let code = status.code().or_else(|| Some(128 + status.signal()?));
+    ExitCode::from(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX))
 }
 
 /// Runs a command whose output the person sees.

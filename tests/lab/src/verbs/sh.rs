@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use lab::Lab;
 
-use super::{Which, number};
+use super::{Which, exit_code, number};
 
 /// Run a shell or a command on a board
 #[derive(Debug, Args)]
@@ -34,12 +34,6 @@ impl Sh {
             words => words.iter().map(String::as_str).collect(),
         };
         let status = board.command(&words)?.status().context("cannot run it")?;
-        // After a signal, what a shell would say.
-        let code = status
-            .code()
-            .or_else(|| Some(128 + std::os::unix::process::ExitStatusExt::signal(&status)?));
-        Ok(ExitCode::from(
-            code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX),
-        ))
+        Ok(exit_code(status))
     }
 }
