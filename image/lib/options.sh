@@ -1,6 +1,9 @@
 # shellcheck shell=bash disable=SC2034 # Other parts use what is settled here.
 # The command line, and what follows from it.
 
+# Where cross/build puts the daemon.
+cross_daemon=target/cross/build/aarch64-unknown-linux-gnu/release/bramble
+
 usage() {
     cat <<'END'
 Builds an SD card image, as an ordinary user and without loop devices.
@@ -79,7 +82,7 @@ read_options() {
             shift
             ;;
         --publish)
-            publish=${2%/}
+            publish=$2
             shift
             ;;
         --bundle) bundle=yes ;;
@@ -92,13 +95,20 @@ read_options() {
         esac
         shift
     done
-    [[ -z $publish || $publish =~ ^(https?|file)://[^[:space:]\"\\]+$ ]] ||
-        die "--publish $publish: must be an address such as https://example.org/bramble or file:///home/me/bramble"
+    [[ -z $publish ]] || check_url
     [[ -z $publish || $compress == xz ]] || die "--publish needs --compress xz, which Imager can read on every system"
     [[ $compress =~ ^(xz|zstd|none)$ ]] || die "--compress $compress: must be xz, zstd or none"
     [[ -n $key && -n $cert || -z $key && -z $cert ]] || die "--key and --cert must be given together"
     log=/dev/null
 }
+
+check_url() {
+    publish=${publish%/}
+    [[ $publish =~ ^(https?|file)://[^[:space:]\"\\]+$ ]] ||
+        die "--publish $publish: must be an address such as https://example.org/bramble or file:///home/me/bramble"
+}
+
+cargo_version() { sed -n 's/^version = "\(.*\)"/\1/p' "$repository/Cargo.toml" | head -n 1; }
 
 # Which tree the image is made from.
 read_base() {
@@ -117,14 +127,14 @@ read_base() {
 
 # Sets the paths, the image's name and its timestamp.
 settle_options() {
-    local program=$repository/target/cross/build/aarch64-unknown-linux-gnu/release/bramble commit
-    daemon=${daemon:-$program}
+    local commit
+    daemon=${daemon:-$repository/$cross_daemon}
     [[ -f $daemon ]] || die "no daemon at $daemon: run cross/build, or use --daemon PATH"
     grep -q AArch64 <(readelf --file-header "$daemon") || die "$daemon is not an arm64 program"
     commit=$(git -C "$repository" log -1 --format='%cd %h' --date=format:%Y%m%d 2>/dev/null) || commit=
     export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$repository" log -1 --format=%ct 2>/dev/null || echo 1700000000)}
     if [[ -z $version ]]; then
-        version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$repository/Cargo.toml" | head -n 1)
+        version=$(cargo_version)
         version=${version:-0}${commit:+-${commit/ /-}}
     fi
     [[ $version =~ ^[A-Za-z0-9._+-]{1,64}$ ]] || die "--version $version: may only contain letters, digits and ._+-"

@@ -3,11 +3,12 @@
 use std::process::Command;
 
 /// Programs that the scripts and their tests call, with their packages.
-const PROGRAMS: [(&str, &str); 8] = [
+const PROGRAMS: [(&str, &str); 9] = [
     ("/usr/sbin/mkfs.vfat", "dosfstools"),
     ("/usr/sbin/sfdisk", "fdisk"),
     ("git", "git"),
     ("mcopy", "mtools"),
+    ("openssl", "openssl"),
     ("python3", "python3"),
     ("shellcheck", "shellcheck"),
     ("xz", "xz-utils"),
