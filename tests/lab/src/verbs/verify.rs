@@ -1,5 +1,7 @@
 //! `cargo lab verify`
 
+use std::process::Command;
+
 use anyhow::{Result, bail};
 use clap::Args;
 use lab::cargo::cargo;
@@ -9,7 +11,7 @@ use super::{arrows::Arrows, show};
 /// Options of two cargo commands that cover every target: `--all-targets` leaves out the test programs that need root.
 pub const ALL_TARGETS: [&str; 2] = ["--all-targets", "--test=*"];
 
-/// Check formatting, lints and crate dependencies, without changing anything
+/// Check formatting, lints, crate dependencies and workflows, without changing anything
 #[derive(Debug, Args)]
 #[command(after_help = "Example:\n  cargo lab verify       `cargo lab fix` corrects what it can")]
 pub struct Verify {}
@@ -36,6 +38,7 @@ pub fn check(lints: impl FnOnce() -> Result<()>) -> Result<()> {
     let all = [
         Arrows {}.run(),
         show(&mut cargo(&["fmt", "--all", "--check"])),
+        workflows(),
         lints(),
     ];
     let failed: Vec<String> = all
@@ -46,4 +49,13 @@ pub fn check(lints: impl FnOnce() -> Result<()>) -> Result<()> {
         bail!(failed.join("\n"));
     }
     Ok(())
+}
+
+/// Checks `.github/workflows`. actionlint passes their scripts to shellcheck, which `cargo lab setup` installs.
+fn workflows() -> Result<()> {
+    let by_hand = "go install github.com/rhysd/actionlint/cmd/actionlint@latest";
+    let actionlint = lab::packages::program("actionlint", by_hand)?;
+    // Without names it looks for a git repository, which a source archive lacks.
+    let files = lab::repository().join(".github/workflows").read_dir()?;
+    show(Command::new(actionlint).args(files.flatten().map(|file| file.path())))
 }

@@ -1,0 +1,83 @@
+# Publishes a release when its tag is pushed. image/README.md#releases has the steps before and after.
+#
+# There are three jobs so that the libraries' build scripts never see the signing key, and only gh may write to the repository.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions: {}
+
+jobs:
+  daemon:
+    runs-on: ubuntu-24.04
+    # cross/setup and image/build need Debian 12.
+    container: rust:1-bookworm
+    timeout-minutes: 90
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: cross/build
+      - uses: actions/upload-artifact@v6
+        with:
+          name: daemon
+          path: target/cross/build/aarch64-unknown-linux-gnu/release/bramble
+          if-no-files-found: error
+
+  files:
+    needs: daemon
+    runs-on: ubuntu-24.04
+    container: rust:1-bookworm
+    timeout-minutes: 60
+    environment: release
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v7
+        with:
+          name: daemon
+          path: target/daemon
+      - run: image/build --install-tools
+      - name: Run image/release
+        env:
+          RELEASE_KEY: ${{ secrets.RELEASE_KEY }}
+        run: |
+          # The checkout belongs to the runner's user, not to the container's.
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          (umask 077 && printf %s "$RELEASE_KEY" >"$RUNNER_TEMP/release.key")
+          unset RELEASE_KEY
+          image/release --tag "$GITHUB_REF_NAME" --key "$RUNNER_TEMP/release.key" --daemon target/daemon/bramble \
+            --publish "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" --output target/files
+      - uses: actions/upload-artifact@v6
+        with:
+          name: files
+          path: target/files
+          compression-level: 0
+          if-no-files-found: error
+
+  publish:
+    needs: files
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: files
+          path: files
+      - name: Create the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
+        run: |
+          gh release create "$GITHUB_REF_NAME" files/* --verify-tag --prerelease="$PRERELEASE" \
+            --title "Bramble ${GITHUB_REF_NAME#v}" --generate-notes
