@@ -47,9 +47,7 @@ pub fn daemon_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Re
     }
     let source = place.join("source");
     unpack(&commit, &source)?;
-    let wrapper = place.join("rustc");
-    fs::write(&wrapper, WRAPPER)?;
-    fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
+    let wrapper = wrapper_in(&place)?;
     let out = place.join("target");
     let mut command = build(&source, &wrapper, &out)?;
     let quick = versions::take_todays(&source)
@@ -66,6 +64,15 @@ pub fn daemon_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Re
     fs::remove_dir_all(&out)?;
     fs::remove_dir_all(&source)?;
     Ok(daemon)
+}
+
+/// Writes [`WRAPPER`] into a folder. Each commit needs a folder of its own.
+pub(crate) fn wrapper_in(folder: &Path) -> Result<PathBuf> {
+    fs::create_dir_all(folder)?;
+    let wrapper = folder.join("rustc");
+    fs::write(&wrapper, WRAPPER)?;
+    fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
+    Ok(wrapper)
 }
 
 /// The same build as today's daemon gets, so that its libraries serve, but for our own packages with all that takes time left out.
@@ -138,7 +145,7 @@ fn is_shallow() -> bool {
 }
 
 /// The full name of a commit.
-fn commit_of(revision: &str) -> Result<String> {
+pub(crate) fn commit_of(revision: &str) -> Result<String> {
     let commit = format!("{revision}^{{commit}}");
     let asked = run(&mut git(&["rev-parse", "--verify", "--end-of-options", &commit]));
     if !asked.success() && is_shallow() {
@@ -152,7 +159,7 @@ fn commit_of(revision: &str) -> Result<String> {
         .with_context(|| format!("there is no commit {revision} in {}", repository().display()))
 }
 
-fn git(args: &[&str]) -> Command {
+pub(crate) fn git(args: &[&str]) -> Command {
     let mut command = Command::new("git");
     // In a container the clone may belong to another user than the one who tests it.
     command

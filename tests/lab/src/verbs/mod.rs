@@ -15,6 +15,7 @@ mod fix;
 mod heal;
 mod image;
 mod images;
+mod install;
 mod janitor;
 mod kill;
 mod power_off;
@@ -60,6 +61,7 @@ pub enum Verb {
     Test(test::Test),
     Cross(cross::Cross),
     Upgrade(upgrade::Upgrade),
+    Install(install::Install),
     Chaos(chaos::Chaos),
     Failover(failover::Failover),
     Verify(verify::Verify),
@@ -92,6 +94,7 @@ impl Verb {
             Verb::Test(verb) => verb.run()?,
             Verb::Cross(verb) => return verb.run(),
             Verb::Upgrade(verb) => verb.run()?,
+            Verb::Install(verb) => verb.run()?,
             Verb::Chaos(verb) => verb.run()?,
             Verb::Failover(verb) => verb.run()?,
             Verb::Verify(verb) => verb.run()?,
