@@ -25,7 +25,7 @@ fn what_the_documentation_names_exists() -> Result<()> {
         let page = root.join(name);
         let text = read(&page)?;
         let mut names = links(&text);
-        names.retain(|link| !link.contains("://") && !resolves(&page, link));
+        names.retain(|link| !link.contains("://") && *link != latest_release(name) && !resolves(&page, link));
         for line in text.lines() {
             names.extend(missing_files(&root, &page, line));
             names.extend(missing_tests(&root, line));
@@ -86,6 +86,11 @@ fn skip_without_git() -> bool {
         return true;
     }
     verdict::skip_without(&[("git", "git")])
+}
+
+/// The link from a page to the repository's latest release. GitHub shows the page two levels down, in `blob/BRANCH`.
+fn latest_release(page: &str) -> String {
+    "../".repeat(page.matches('/').count() + 2) + "releases/latest"
 }
 
 fn git(args: &[&str]) -> Result<String> {
