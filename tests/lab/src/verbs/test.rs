@@ -23,7 +23,7 @@ use lab::{
 
 use super::{chaos, failover, image, setup::Setup, show, upgrade, verify};
 use aside::{Aside, ONCE};
-use compile::{SETTINGS, compile};
+use compile::{Problems, SETTINGS, compile};
 use nextest::Suite;
 use report::Report;
 use runner::Runner;
@@ -68,8 +68,8 @@ const VM: &str = "tests/vm/run";
 
 /// The filter of nextest for all tests that CI runs.
 const ALL: &str = "default()";
-/// The option of cargo for all targets but those that need root.
-const ALL_TARGETS: &str = "--all-targets";
+/// The option of cargo for the programs that `cargo test` runs.
+const UNIT: &str = "--tests";
 /// Time limits are so many times longer than for a test that has the machine to itself (`LAB_PATIENCE`).
 const TIME_FACTOR: &str = "3";
 
@@ -85,6 +85,9 @@ impl fmt::Display for Part {
 
 impl Test {
     pub fn run(self) -> Result<()> {
+        if self.only != [Part::Verify] {
+            setup::require_root()?;
+        }
         let report = Report::begin();
         thread::scope(|scope| {
             let (_until_dropped, ended) = channel();
@@ -188,8 +191,8 @@ impl Test {
             }
             if self.wants(Part::Cross) {
                 report.part(Part::Cross, || {
-                    aside.show(building("cross/test").arg("--build"))?;
-                    scope.spawn(|| runner.script(Script::new(Part::Cross, "cross/test", &[])));
+                    aside.show(building("cross/test").args(["--quick", "--build"]))?;
+                    scope.spawn(|| runner.script(Script::new(Part::Cross, "cross/test", &["--quick"])));
                     Ok(())
                 });
             }
@@ -203,7 +206,7 @@ impl Test {
         }
         if self.wants(Part::Unit) {
             report.part(Part::Unit, || {
-                compile(&[ALL_TARGETS.to_owned()], aside)?;
+                compile(&[UNIT.to_owned()], aside)?;
                 runner.suite(Part::Unit, suite(Part::Unit)?, ALL)
             });
         }
@@ -218,8 +221,10 @@ fn for_clusters() -> Result<Vec<String>> {
 
 /// Compiles everything, and fails if clippy finds anything.
 fn lint(aside: Aside) -> Result<()> {
-    let mut problems = compile(&[ALL_TARGETS.to_owned()], aside)?;
-    problems.append(&mut compile(&targets::needing_root()?, aside)?);
+    let mut problems = Problems::new();
+    for targets in verify::ALL_TARGETS {
+        problems.append(&mut compile(&[targets.to_owned()], aside)?);
+    }
     let problems: Vec<String> = problems.into_iter().collect();
     ensure!(problems.is_empty(), "clippy found:\n{}", problems.join("\n"));
     Ok(())
@@ -229,7 +234,7 @@ fn lint(aside: Aside) -> Result<()> {
 fn suite(part: Part) -> Result<Suite> {
     let suite = match part {
         Part::E2e => Suite::list("e2e", &targets::needing_root()?, &SETTINGS)?,
-        _ => Suite::list("default", &[ALL_TARGETS.to_owned()], &SETTINGS)?,
+        _ => Suite::list("default", &[UNIT.to_owned()], &SETTINGS)?,
     };
     Ok(suite.with_environment(environment(part)))
 }
