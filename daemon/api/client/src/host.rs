@@ -89,6 +89,10 @@ impl Host {
         }
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&proofs.certificate).collect();
         let key = PrivateKeyDer::from_pem_slice(&proofs.key).context("invalid client key")?;
+        #[expect(
+            deprecated,
+            reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = rustls::ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?

@@ -154,7 +154,7 @@ pub fn holder_of(chain: &[CertificateDer<'_>]) -> Option<Holder> {
 /// [`Error::Unusable`] and [`Error::Tls`].
 pub fn server_config(ca_pem: &str, issued: &Issued, clock: &Clock) -> Result<Arc<ServerConfig>, Error> {
     let root = read(ca_pem)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crate::tls::provider();
     let roots = Arc::new(roots(&root)?);
     let clients = WebPkiClientVerifier::builder_with_provider(roots, provider)
         .build()
@@ -183,7 +183,7 @@ fn with_clients(
     let certificate = read(&issued.certificate)?;
     let key = PrivateKeyDer::from_pem_slice(issued.key.reveal().as_bytes())
         .map_err(|why| Error::unusable("the API's key", why))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crate::tls::provider();
     // Who holds a role but shows it by TLS 1.2 is as good: what the docker command speaks depends on its age.
     let mut config = ServerConfig::builder_with_details(provider, Arc::new(clock.clone()))
         .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])?

@@ -13,7 +13,7 @@ pub(crate) fn verify_chain(
     root: &CertificateDer<'_>,
     now: UnixTime,
 ) -> Result<(), Error> {
-    let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
+    let algorithms = crate::tls::provider().signature_verification_algorithms;
     signed_by(leaf, others, &roots(root)?, now, &algorithms)
 }
 

@@ -67,6 +67,10 @@ impl LazyClients {
     }
 
     fn make(&self, trust: &Trust, patience: Patience) -> Result<Client, String> {
+        #[expect(
+            deprecated,
+            reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let system = || self.system.get_or_init(|| system_verifier(&provider)).clone();
         let verifier = trust.verifier(&self.config, provider.signature_verification_algorithms, system);

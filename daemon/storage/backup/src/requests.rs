@@ -37,6 +37,10 @@ impl Requests {
     /// If spawning a thread fails.
     pub fn new(socket: Option<&Path>) -> Result<Self> {
         // Another part of the process may have installed it already: that is as good.
+        #[expect(
+            deprecated,
+            reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
+        )]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut client = Client::builder()
             .connect_timeout(CONNECT_TIMEOUT)

@@ -209,7 +209,11 @@ fn finish(config: &mut ClientConfig, alpn: &[&[u8]]) {
     config.enable_sni = false;
 }
 
-fn provider() -> Arc<CryptoProvider> {
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
+)]
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

@@ -39,6 +39,10 @@ fn certified(is_self_signed: bool) -> (TlsAcceptor, Vec<u8>) {
         }
     };
     let key = PrivateKeyDer::try_from(key.serialize_der()).unwrap();
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum key exchange; see rustls in Cargo.toml"
+    )]
     let tls = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -32,7 +32,9 @@ async fn resolver(namespace: Option<&Path>, at: Ipv4Addr, says: &'static str) {
         message.edns = None;
         let mut records = vec![RData::A(rdata::A(says.parse().ok()?))];
         if query.query_type == RecordType::TXT {
-            records = vec![RData::TXT(rdata::TXT::new(vec![from.ip().to_string()]))];
+            records = vec![RData::TXT(
+                rdata::TXT::try_new([from.ip().to_string().into_bytes()].into_iter()).unwrap(),
+            )];
         }
         message.answers = records
             .into_iter()
