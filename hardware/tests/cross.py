@@ -22,6 +22,11 @@ touch "$2/conda-meta/rust-std-aarch64-unknown-linux-gnu-999.0.0-0.json"
 echo '#!/bin/sh' >"$2/bin/rustc"
 chmod +x "$2/bin/rustc"
 """
+FETCH_QEMU = """#!/usr/bin/env bash
+mkdir -p "${1%/*}"
+printf '#!/bin/sh\\necho ok aarch64\\n' >"$1"
+chmod +x "$1"
+"""
 
 
 def programs(folder, tools, stand_ins):
@@ -81,8 +86,11 @@ class Cross(unittest.TestCase):
         with tempfile.TemporaryDirectory(prefix="bramble cross ") as folder:
             place = pathlib.Path(folder).resolve()
             programs(place / "bin", (*TOOLS, "chmod", "head", "mktemp", "mv", "rm", "sed", "sort", "touch"),
-                     {"dpkg-query": "echo installed", "micromamba": MICROMAMBA, "qemu-aarch64-static": "echo ok aarch64", "uname": UNAME})
-            done = subprocess.run([str(REPOSITORY / "cross/setup"), str(place / "toolchain")], env={"PATH": str(place / "bin")},
+                     {"dpkg-query": "echo installed", "micromamba": MICROMAMBA, "uname": UNAME})
+            shutil.copytree(REPOSITORY / "cross", place / "cross")
+            shutil.copy(REPOSITORY / "Cargo.toml", place)
+            (place / "cross/fetch-qemu").write_text(FETCH_QEMU)
+            done = subprocess.run([str(place / "cross/setup"), str(place / "toolchain")], env={"PATH": str(place / "bin")},
                                   capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 0, done.stderr)
             named = subprocess.run(["bash", "-c", '. "$1" && echo "$RUSTC"', "-", str(place / "toolchain/env")], capture_output=True, text=True, check=False)

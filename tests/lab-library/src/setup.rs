@@ -90,11 +90,10 @@ const PROXY: [(&str, Sign); 2] = [
 /// Packages for the kernel's NFS server.
 const NFS_SERVER: [(&str, Sign); 1] = [("nfs-kernel-server", Sign::Program("exportfs"))];
 
-/// Packages that build and run programs for boards (`cross/setup`).
-const BOARDS: [(&str, Sign); 3] = [
+/// Packages that build programs for boards (`cross/setup`).
+const BOARDS: [(&str, Sign); 2] = [
     ("gcc-aarch64-linux-gnu", Sign::Program("aarch64-linux-gnu-gcc")),
     ("libc6-dev-arm64-cross", Sign::Package),
-    ("qemu-user-static", Sign::Program("qemu-aarch64-static")),
 ];
 
 /// Packages that make a container image of Debian.
