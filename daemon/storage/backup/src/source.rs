@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The kernel's clock for files is no finer.
-const TICK: SignedDuration = SignedDuration::from_millis(50);
+pub(crate) const TICK: SignedDuration = SignedDuration::from_millis(50);
 
 /// True if a file changed after reading began, or just before. Timestamps in the future come from clock skew and are ignored.
 fn is_recent(changed: Timestamp, begun: Timestamp, now: Timestamp) -> bool {

@@ -10,10 +10,11 @@ use crate::folder::Folder;
 use crate::kind::Kind;
 use crate::place::{Access, Place, Way};
 use crate::repository::{open_prepared, prepare, prepare_files};
+use crate::source::TICK;
 use crate::storage::Files;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
-use rustic_core::jiff::SignedDuration;
+use rustic_core::jiff::{SignedDuration, Timestamp};
 use rustic_core::{BytesList, Id};
 use rustix::fs::{XattrFlags, lgetxattr, lsetxattr};
 use std::collections::BTreeMap;
@@ -60,7 +61,12 @@ impl Board {
         self.folder.path().join(path)
     }
 
+    /// Returns once the volume's files are old enough: a backup takes those of the last [`TICK`] to be still changing.
     fn saving(&self) -> Saving {
+        let old_enough = Timestamp::now() + TICK;
+        while Timestamp::now() <= old_enough {
+            std::thread::park_timeout(TICK.unsigned_abs());
+        }
         Saving {
             name: "/volumes/db".to_owned(),
             folder: self.path("db"),
@@ -151,14 +157,9 @@ pub(crate) fn seen(folder: &Path) -> BTreeMap<PathBuf, String> {
                     String::new()
                 }
                 (_, true, _) => format!("{:?}", fs::read_link(&path).unwrap()),
-                (.., true) => format!(
-                    "{:x?}",
-                    fs::read(&path)
-                        .unwrap()
-                        .iter()
-                        .filter(|byte| **byte != 0)
-                        .collect::<Vec<_>>()
-                ),
+                (.., true) => crate::cipher::id_of(&fs::read(&path).unwrap())
+                    .to_hex()
+                    .to_string(),
                 _ => "special".to_owned(),
             };
             let (mode, owner, links) = (meta.mode(), (meta.uid(), meta.gid()), meta.nlink());
