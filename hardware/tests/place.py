@@ -1,5 +1,6 @@
 """Where a session plays: an image, a home, disks that are files, stand-ins for the system's programs."""
 
+import functools
 import os
 import pathlib
 import subprocess
@@ -12,6 +13,12 @@ MIB = 1 << 20
 def sh(*command, **more):
     """Runs a program that must not fail."""
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **more).stdout
+
+
+@functools.cache
+def roots():
+    """Content for the root partitions that does not compress to nothing."""
+    return b"".join(number.to_bytes(4, "big") for number in range(MIB))
 
 
 def make_image(path, label="BRAMBLE"):
@@ -39,9 +46,8 @@ unit: sectors
     with open(path, "r+b") as file:
         file.seek(4 * MIB)
         file.write(fat.read_bytes())
-        # Roots that do not compress to nothing.
         file.seek(21 * MIB)
-        file.write(b"".join(number.to_bytes(4, "big") for number in range(MIB)))
+        file.write(roots())
     fat.unlink()
     template.unlink()
 

@@ -18,12 +18,14 @@ use std::time::Duration;
 use store::{Member, Options, Seal, Store, Timing};
 use verdict::InTime as _;
 
-const CONFIGS: u64 = 40;
+/// The store is twice as large as [`MOST`], so a copy of it in memory fails the test.
+const CONFIGS: u64 = 20;
 /// Bytes of a config's payload in base 64: about 900 kB before that.
 const PAYLOAD: usize = 1_200_000;
 /// Bytes beside the store itself that a snapshot may take: pieces of 512 kB, as they are and sealed, and the database's cache.
 const MOST: usize = 12 << 20;
-const TIMEOUT: Duration = Duration::from_secs(120);
+/// An emulated processor takes minutes to read the store.
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Counts the bytes that are in use.
 struct Counting;
