@@ -22,9 +22,8 @@ use crate::{
     setup,
 };
 
-/// Not in the repository, whose path may be too long for a socket's address.
-const HOST: &str = "unix:///run/bramble-lab-cross.sock";
-const LOCK: &str = "/run/bramble-lab-cross.lock";
+/// The API's socket in the engine's own mounts. The repository's path may be too long for a socket's address.
+const SOCKET: &str = "/run/docker/api.sock";
 
 /// Mounts and processes are in namespaces that end with the lab's process, however it dies.
 const ISOLATED: [&str; 8] = [
@@ -56,7 +55,7 @@ const OPTIONS: [&str; 8] = [
 #[derive(Debug)]
 pub(super) struct Engine {
     process: Child,
-    /// A machine runs one such engine at a time.
+    /// Keeps a second engine out of the folder with the images.
     _lock: File,
 }
 
@@ -68,20 +67,20 @@ impl Engine {
             !Path::new("/sys/class/net/docker0").exists(),
             "this machine has a Docker engine of its own (docker0): run `cargo install cross --locked`, and then `cross` itself"
         );
-        let lock = File::create(LOCK).with_context(|| format!("cannot create {LOCK}"))?;
+        fs::create_dir_all(tools())?;
+        let lock = File::create(tools().join("cross-engine.lock"))?;
         if lock.try_lock().is_err() {
             tell("waiting for another `cargo lab cross` to end");
             lock.lock()?;
         }
         let dockerd = setup::engine(&mut tell)?;
-        fs::create_dir_all(tools())?;
         let log_file = tools().join("cross-engine.log");
         let log = File::create(&log_file)?;
         let process = Command::new("setpriv")
             .args(ISOLATED)
             .arg(dockerd)
             .args(OPTIONS)
-            .args(["--host", HOST, "--data-root"])
+            .args(["--host", &format!("unix://{SOCKET}"), "--data-root"])
             .arg(tools().join("cross-engine"))
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
@@ -111,7 +110,8 @@ impl Engine {
 
     /// Makes the docker commands that `command` runs talk to this engine.
     pub(super) fn connect(&self, command: &mut Command) {
-        without_user_settings(command, HOST, &tools().join("cross-docker"));
+        let host = format!("unix:///proc/{}/root{SOCKET}", self.process.id());
+        without_user_settings(command, &host, &tools().join("cross-docker"));
         // BuildKit would ask a registry about the base image.
         command.env("DOCKER_BUILDKIT", "0");
     }
