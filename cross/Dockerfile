@@ -15,6 +15,8 @@ ENTRYPOINT ["entrypoint"]
 ENV HOME=/tmp
 # Otherwise this cargo and the machine's own would keep rebuilding each other's build scripts in target/debug.
 ENV CARGO_BUILD_BUILD_DIR=/target/container
+# The tests then build faster and take less room. A panic still names its line.
+ENV CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0
 ENV CC_aarch64_unknown_linux_gnu=aarch64-linux-gnu-gcc AR_aarch64_unknown_linux_gnu=aarch64-linux-gnu-ar
 ENV CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc
 ENV CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUNNER=/usr/local/bin/runner
