@@ -1,6 +1,6 @@
 //! Networks and services come and go by the thousand: nobody's address is another's, and nothing is left behind.
 //!
-//! `BRAMBLE_CASES=n cargo test -p bramble-plan networks::` tries n cases that are new each time.
+//! `PROPTEST_CASES=n PROPTEST_RNG_SEED=$RANDOM cargo test -p bramble-plan networks::` tries n new cases.
 
 mod asked;
 mod laws;
@@ -8,8 +8,7 @@ mod lifetimes;
 mod mesh;
 mod simulated;
 
-use crate::simulated::cases;
-use proptest::prelude::{Just, Strategy, any, prop, prop_assert_eq, prop_oneof, proptest};
+use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop, prop_assert_eq, prop_oneof, proptest};
 use simulated::{BOARDS, Event, SimulatedNetworks};
 
 fn events() -> impl Strategy<Value = Vec<Event>> {
@@ -29,7 +28,7 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
 }
 
 proptest! {
-    #![proptest_config(cases::config(128))]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
     fn nobody_has_anothers_address_and_nothing_leaks(events in events(), size in 27..=29u32, short_lived in any::<bool>()) {

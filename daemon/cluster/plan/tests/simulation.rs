@@ -4,7 +4,7 @@
 //! `BRAMBLE_DAYS=365 BRAMBLE_SEEDS=20 cargo test -p bramble-plan simulation:: -- --nocapture` lives longer than CI
 //! has time for; a life that goes wrong names its seed, and `BRAMBLE_SEED=n` lives that one again.
 
-use crate::simulated::{self, SimulatedCluster, cases, laws, spec};
+use crate::simulated::{self, SimulatedCluster, laws, spec};
 use jiff::SignedDuration;
 use model::{Ailment, Availability, NodeState, TaskState};
 use proptest::prelude::*;
@@ -139,7 +139,7 @@ fn rest(simulated: &mut SimulatedCluster) {
 }
 
 proptest! {
-    #![proptest_config(cases::config(64))]
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     /// Whatever happened: once it stops, the service is what its user wants.
     #[test]

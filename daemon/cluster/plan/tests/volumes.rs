@@ -1,9 +1,9 @@
 //! Whatever happens to boards, managers and the connections between them: never may two boards write a volume, and nobody opens a copy
 //! that lacks something that was acknowledged. `simulated::volumes` looks at both after every step.
 //!
-//! `BRAMBLE_CASES=n cargo test -p bramble-plan volumes::` tries n cases that are new each time.
+//! `PROPTEST_CASES=n PROPTEST_RNG_SEED=$RANDOM cargo test -p bramble-plan volumes::` tries n new cases.
 
-use crate::simulated::{self, SimulatedCluster, assigned, cases, node_id, spec, volumes};
+use crate::simulated::{self, SimulatedCluster, assigned, node_id, spec, volumes};
 use jiff::SignedDuration;
 use model::{Availability, CopyState, NodeId, NodeState, TaskState};
 use proptest::prelude::*;
@@ -239,7 +239,7 @@ fn a_person_moves_volumes_that_are_used_together() {
 }
 
 proptest! {
-    #![proptest_config(cases::config(128))]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
     fn one_board_writes_and_nothing_is_lost(events in events(), seed in any::<u64>()) {

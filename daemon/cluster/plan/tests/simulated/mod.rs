@@ -5,7 +5,6 @@
 //! 10, `slow:90` takes 90 to stop, `missing` can't be pulled, `stuck` is pulled for ever.
 
 pub mod assigned;
-pub mod cases;
 pub mod devices;
 pub mod disks;
 pub mod laws;
