@@ -138,6 +138,19 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("clients", &["lab-library"]),
     ("cross", &[]),
     ("bench", &["lab-library", "model", "exec", "nftables", "netstate"]),
+    (
+        "fuzz",
+        &[
+            "backup",
+            "card",
+            "discovery",
+            "dns",
+            "exec",
+            "model",
+            "resolver",
+            "spec",
+        ],
+    ),
 ];
 
 /// Crates that no part of the product may depend on.
