@@ -70,10 +70,15 @@ pub(crate) fn lenient(original: &str) -> Lenient {
     all
 }
 
+/// True if a line begins a table. The first line may have a byte-order mark.
+fn is_header(line: &str) -> bool {
+    line.trim_start_matches('\u{feff}').trim_start().starts_with('[')
+}
+
 /// True if the invalid lines may have been Wi-Fi settings.
 fn is_about_wifi(text: &str, lines: &Range<usize>) -> bool {
-    let head = |line: &&str| line.trim_start().starts_with('[');
-    let table = text[..lines.start].lines().rev().find(head).unwrap_or_default();
+    let mut before = text[..lines.start].lines().rev();
+    let table = before.find(|line| is_header(line)).unwrap_or_default();
     let lines = text[lines.clone()].to_ascii_lowercase();
     let words = ["wifi", "wi-fi", "ssid", "passphrase"];
     words[..2]
@@ -91,7 +96,7 @@ fn hit(text: &str, at: usize) -> Range<usize> {
     if text[line.clone()].trim().is_empty() {
         return 0..0;
     }
-    if text[line.clone()].trim_start().starts_with('[') {
+    if is_header(&text[line.clone()]) {
         let next = text[line.end..]
             .match_indices("\n[")
             .next()
@@ -118,7 +123,7 @@ fn line_at(text: &str, at: usize) -> Range<usize> {
 fn problem(source: &str, lines: &Range<usize>, at: usize, message: &str) -> Problem {
     let inside = if lines.contains(&at) { at } else { lines.end };
     let (line, column) = position(source, inside);
-    let head = source[lines.clone()].trim_start().starts_with('[');
+    let head = is_header(&source[lines.clone()]);
     let hint = if source[lines.clone()].contains(['“', '”', '„', '‘', '’']) {
         "; quotes must be straight: \""
     } else {

@@ -3,13 +3,15 @@
 use crate::encoding::{decode, document};
 use crate::kinds::Card;
 use crate::lenient::{Lenient, lenient};
-use crate::problem::Problem;
+use crate::problem::{Problem, plain};
 use crate::settings::Settings;
 
 /// Largest settings file, in bytes.
 pub const MAX_SIZE: usize = 64 * 1024;
 /// The most problems that are reported of one card.
 const MAX_PROBLEMS: usize = 32;
+/// The longest text of a problem, in characters.
+const MAX_PROBLEM: usize = 400;
 
 /// A card's settings, and its mistakes.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -75,6 +77,10 @@ fn read_decoded(text: &str, guessed: &[usize]) -> Reading {
     } = Settings::of(&parsed, guessed);
     problems.sort_by_key(|problem| (problem.line, problem.column));
     shorten(&mut problems, &parsed);
+    // Each becomes one line of a console or a file, and may quote a name from the card.
+    for problem in &mut problems {
+        problem.text = plain(&problem.text, MAX_PROBLEM);
+    }
     Reading {
         card,
         problems,

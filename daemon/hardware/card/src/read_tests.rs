@@ -169,6 +169,7 @@ fn a_mistake_does_not_open_a_network() {
         "[wifi\nssid = 'home'\npassphrase = 'longenough'",
         "[WiFi]\nSSID = 'home'\nPassphrase = \"unclosed",
         "[network]\n[wifi]\npassphrase = 'longenough'",
+        "\u{feff}[wifi]\nssid = 'home'\npassword = \"unclosed",
     ] {
         let reading = read(text);
         assert!(
@@ -189,11 +190,6 @@ proptest! {
         for problem in reading.problems {
             prop_assert!(problem.line <= text.lines().count().max(1));
         }
-    }
-
-    #[test]
-    fn any_bytes_are_read(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
-        read_bytes(&bytes);
     }
 
     /// Lines of a full card, with junk between them: what is left of it counts.

@@ -1,7 +1,7 @@
 //! Extracts the settings from parsed TOML, validating each value with its key's row.
 
 use crate::keys::{KEYS, Key, LABEL, LABELS, TABLES, Take, means};
-use crate::kinds::Card;
+use crate::kinds::{Card, Network};
 use crate::lenient::Lenient;
 use crate::problem::{Problem, likeliest, position, shown};
 use crate::typing::plain_spaces;
@@ -243,6 +243,9 @@ impl Reader<'_> {
                 self.wrong(at, &wrong, "network");
             }
         }
+        self.card
+            .network
+            .take_if(|network| *network == Network::default());
         let unnamed = self.card.wifi.as_ref().is_some_and(|wifi| wifi.ssid.is_empty());
         if unnamed && !self.wifi_trouble {
             let at = self.source.find("wifi").unwrap_or_default();

@@ -80,12 +80,10 @@ fn quoted(rest: &str) -> Option<(String, &str)> {
     let family = if DOUBLE.contains(opening) { DOUBLE } else { SINGLE };
     // An apostrophe is no end: what follows it belongs to the text.
     let ends = |(at, letter): &(usize, char)| {
-        let after = plain_spaces(&inside[at + letter.len_utf8()..]);
+        let mut after = inside[at + letter.len_utf8()..].chars();
         family.contains(*letter)
             && after
-                .trim_start()
-                .chars()
-                .next()
+                .find(|next| !next.is_whitespace() && !is_invisible(*next))
                 .is_none_or(|next| ",]}#=".contains(next))
     };
     let (at, closing) = inside.char_indices().find(ends)?;
@@ -193,6 +191,12 @@ mod tests {
         ] {
             assert_eq!(corrected(line), None, "{line}");
         }
+    }
+
+    /// With quadratic time, this would take hours.
+    #[test]
+    fn a_long_line_with_an_open_quote_is_scanned_once() {
+        assert_eq!(corrected(&format!("a = “{}", "x".repeat(1 << 20))), None);
     }
 
     proptest! {
