@@ -91,7 +91,7 @@ impl RusticProgress for Counter {
     fn set_title(&self, _: &str) {}
 
     fn inc(&self, more: u64) {
-        let done = self.done.fetch_add(more, Ordering::Relaxed) + more;
+        let done = self.done.fetch_add(more, Ordering::Relaxed).saturating_add(more);
         let (all, reported) = (
             self.all.load(Ordering::Relaxed),
             self.reported.load(Ordering::Relaxed),

@@ -60,9 +60,10 @@ impl Known {
         self.add(key, file.stamp, before.blocks(file).collect())
     }
 
-    /// Sorts the added files, so that [`Self::get`] finds them.
+    /// Sorts the added files, so that [`Self::get`] finds them. A key counts once: its hashes would be listed for each repetition.
     pub(super) fn sort(&mut self) {
         self.files.sort_unstable_by_key(|file| file.key);
+        self.files.dedup_by_key(|file| file.key);
     }
 
     /// For the side that sends.

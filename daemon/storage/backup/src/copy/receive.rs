@@ -38,10 +38,20 @@ pub fn receive(
     input: &mut impl Read,
     report: &Report,
 ) -> Result<Received, Error> {
+    let received = receive_all(folder, known, input, report);
+    known.sort();
+    received
+}
+
+fn receive_all(
+    folder: &Path,
+    known: &mut Known,
+    input: &mut impl Read,
+    report: &Report,
+) -> Result<Received, Error> {
     let failed = |error: io::Error| Error::Failed(format!("writing {}: {error}", folder.display()));
     let root = Root::at(folder).map_err(failed)?;
-    let mut before = std::mem::take(known);
-    before.sort();
+    let before = std::mem::take(known);
     let mut receiver = Receiver {
         folder,
         root,
