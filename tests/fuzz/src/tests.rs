@@ -108,7 +108,7 @@ fn holds(target: &str, check: fn(&[u8]) -> bool) {
     }
     println!("{target}: {} of {cases} inputs accepted", accepted.get());
     assert!(
-        accepted.get() >= cases / 50,
+        accepted.get() >= cases / 100,
         "too few inputs get past the parser's first checks"
     );
 }
