@@ -149,10 +149,11 @@ fn at_rest(board: &Board) -> Result<bool> {
         Some("running") => state(task) == "running" || stuck(task),
         // An update's new task that has no board waits beside the old one.
         Some("ready") => stuck(task) && task["BrambleOrigin"]["Handover"].is_object(),
-        Some("accepted") => false,
+        // A task that is to be removed would vanish between two requests of a command.
+        Some("accepted" | "remove") => false,
         _ => matches!(
             state(task).as_str(),
-            "complete" | "shutdown" | "failed" | "rejected" | "orphaned" | "remove"
+            "complete" | "shutdown" | "failed" | "rejected" | "orphaned"
         ),
     };
     let tasks = tasks.as_array().context("the answer is no list of tasks")?;
