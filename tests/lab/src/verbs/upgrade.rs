@@ -132,7 +132,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
     story.step("a follower is updated; an old leader leads it", &log, || {
         update(lab, second)?;
         lead(lab, &[first, last])?;
-        image_names::move_between_versions(lab)?;
+        image_names::move_between_versions(lab, Some(second))?;
         mixed::work(lab, "old-leads", 8091)
     })?;
     story.step(
@@ -141,7 +141,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         || {
             update(lab, first)?;
             lead(lab, &[first, second])?;
-            image_names::move_between_versions(lab)?;
+            image_names::move_between_versions(lab, None)?;
             mixed::work(lab, "new-leads", 8092)
         },
     )?;
