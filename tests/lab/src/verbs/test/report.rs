@@ -170,15 +170,16 @@ impl Report {
         lines.join("\n")
     }
 
-    /// Prints the table.
-    ///
-    /// # Errors
-    /// When a part failed.
+    /// Prints the table, and returns [`Report::result`].
     pub fn end(self) -> Result<()> {
-        let seconds = self.now();
         println!("\n{}", self.table());
-        let rows = self.rows.into_inner().unwrap_or_else(PoisonError::into_inner);
-        println!("{seconds:.0} s in all; {}", Used::now().since(self.used));
+        println!("{:.0} s in all; {}", self.now(), Used::now().since(self.used));
+        self.result()
+    }
+
+    /// An error if a part failed. Tests call this: in their output, the table's lines would count as their own notes.
+    pub fn result(&self) -> Result<()> {
+        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         let failed = rows.values().filter(|row| !row.failures.is_empty()).count();
         if failed > 0 {
             bail!("{failed} of {} parts failed", rows.len());
@@ -238,7 +239,7 @@ mod tests {
             report.test(Part::Vm, 0.0, "all", &ran(0, in_machine));
             report.fail_skipped();
             assert!(report.table().contains("test drbd skipped: no module"));
-            report.end().is_ok()
+            report.result().is_ok()
         };
         assert!(passes("test drbd ... ok"));
         assert!(!passes("test other ... ok"));
@@ -263,7 +264,7 @@ mod tests {
         );
         report.part(Part::Verify, || bail!("not formatted"));
         assert!(line(Part::Verify).ends_with("FAILED: not formatted"));
-        assert_eq!(report.end().unwrap_err().to_string(), "2 of 2 parts failed");
+        assert_eq!(report.result().unwrap_err().to_string(), "2 of 2 parts failed");
     }
 
     #[test]

@@ -26,7 +26,7 @@ fn run_in_ci(name: &str) -> (String, bool) {
         .suite(Part::E2e, suite.with_environment([marker]), &filter)
         .unwrap();
     runner.retry_timeouts();
-    (report.table(), report.end().is_ok())
+    (report.table(), report.result().is_ok())
 }
 
 #[test]
