@@ -149,7 +149,7 @@ fn at_rest(board: &Board) -> Result<bool> {
         Some("running") => state(task) == "running" || stuck(task),
         // An update's new task that has no board waits beside the old one.
         Some("ready") => stuck(task) && task["BrambleOrigin"]["Handover"].is_object(),
-        // A task that is to be removed would vanish between two requests of a command.
+        // The task reaper could delete a "remove" task between two requests of one command.
         Some("accepted" | "remove") => false,
         _ => matches!(
             state(task).as_str(),

@@ -121,7 +121,7 @@ pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
         return Ok(installed);
     }
     let folder = once(&format!("conda-{name}"), name, |folder| {
-        // It refuses a folder that it has not made.
+        // micromamba refuses an existing folder that is not an environment.
         fs::remove_dir(folder)?;
         let mut create = Command::new("micromamba");
         create.args([

@@ -66,10 +66,10 @@ enum Part {
 /// The script that starts those machines.
 const VM: &str = "tests/vm/run";
 
-/// The filter of nextest for all tests that CI runs.
-const ALL: &str = "default()";
+/// The `default-filter` of `.config/nextest.toml`: all tests but the child processes of other tests.
+const DEFAULT_FILTER: &str = "default()";
 /// The option of cargo for the programs that `cargo test` runs.
-const UNIT: &str = "--tests";
+const UNIT_TARGETS: &str = "--tests";
 /// Time limits are so many times longer than for a test that has the machine to itself (`LAB_PATIENCE`).
 const TIME_FACTOR: &str = "3";
 
@@ -128,15 +128,7 @@ impl Test {
             if e2e.is_some() {
                 scope.spawn(fetch_clients);
             }
-            scope.spawn(|| {
-                if let Some(suite) = e2e {
-                    let _turn = runner.turn();
-                    report.part(Part::E2e, || runner.suite(Part::E2e, suite, ALL));
-                }
-                if self.wants(Part::Chaos) {
-                    runner.script(Script::of_lab(Part::Chaos, &chaos::IN_CI));
-                }
-            });
+            scope.spawn(|| self.test_clusters(e2e, report, runner));
             // Two builds at a time: each leaves a processor idle at times, and they share no files.
             scope.spawn(|| self.test_for_boards(aside, report, runner));
             if self.wants(Part::Upgrade) {
@@ -177,6 +169,17 @@ impl Test {
         images::make().map(drop)
     }
 
+    /// Runs the tests that need root, and then chaos. Side by side, they would overload two cores.
+    fn test_clusters(&self, e2e: Option<Suite>, report: &Report, runner: &Runner<'_>) {
+        if let Some(suite) = e2e {
+            let _guard = runner.block_scripts();
+            report.part(Part::E2e, || runner.suite(Part::E2e, suite, DEFAULT_FILTER));
+        }
+        if self.wants(Part::Chaos) {
+            runner.script(Script::of_lab(Part::Chaos, &chaos::IN_CI));
+        }
+    }
+
     /// Compiles the aarch64 binary, and tests it in an image and by itself.
     fn test_for_boards(&self, aside: Aside, report: &Report, runner: &Runner<'_>) {
         thread::scope(|scope| {
@@ -206,8 +209,8 @@ impl Test {
         }
         if self.wants(Part::Unit) {
             report.part(Part::Unit, || {
-                compile(&[UNIT.to_owned()], aside)?;
-                runner.suite(Part::Unit, suite(Part::Unit)?, ALL)
+                compile(&[UNIT_TARGETS.to_owned()], aside)?;
+                runner.suite(Part::Unit, suite(Part::Unit)?, DEFAULT_FILTER)
             });
         }
     }
@@ -234,7 +237,7 @@ fn lint(aside: Aside) -> Result<()> {
 fn suite(part: Part) -> Result<Suite> {
     let suite = match part {
         Part::E2e => Suite::list("e2e", &targets::needing_root()?, &SETTINGS)?,
-        _ => Suite::list("default", &[UNIT.to_owned()], &SETTINGS)?,
+        _ => Suite::list("default", &[UNIT_TARGETS.to_owned()], &SETTINGS)?,
     };
     Ok(suite.with_environment(environment(part)))
 }
@@ -242,9 +245,9 @@ fn suite(part: Part) -> Result<Suite> {
 /// The variables that a part's tests get.
 fn environment(part: Part) -> Vec<(&'static str, String)> {
     let mut variables = match part {
-        // They ask cargo for programs that are compiled already.
+        // These tests call cargo, which would rebuild the workspace with other settings.
         Part::Unit | Part::Vm => SETTINGS.to_vec(),
-        // They need not wait for the cargo that compiles beside them: all that they would build is built.
+        // The programs are built already, and a real cargo would wait for the lock of the build beside these tests.
         Part::E2e => vec![("CARGO", "true")],
         _ => ONCE.to_vec(),
     };

@@ -92,6 +92,7 @@ impl Suite {
     fn command(&self) -> Command {
         let file = |name| self.folder.path().join(name).display().to_string();
         let mut command = building(&self.nextest);
+        // The caller's filter replaces the default filter, so that the runner's own tests can select child tests.
         command
             .args([
                 "nextest",

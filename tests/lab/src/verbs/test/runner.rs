@@ -14,7 +14,7 @@ use super::{Part, nextest::Suite, outcome::Outcome, report::Report, script::Scri
 pub struct Runner<'r> {
     report: &'r Report,
     timed_out: Mutex<Vec<TimedOut>>,
-    turn: Mutex<()>,
+    script_lock: Mutex<()>,
 }
 
 /// A test whose first run timed out.
@@ -30,7 +30,7 @@ impl<'r> Runner<'r> {
         Runner {
             report,
             timed_out: Mutex::default(),
-            turn: Mutex::default(),
+            script_lock: Mutex::default(),
         }
     }
 
@@ -47,14 +47,14 @@ impl<'r> Runner<'r> {
         Ok(())
     }
 
-    /// Keeps scripts waiting while the guard exists. Most put a cluster under load, which leaves too little for other clusters.
-    pub fn turn(&self) -> MutexGuard<'_, ()> {
-        lock(&self.turn)
+    /// Blocks scripts while the guard exists. Most scripts put a cluster under load, which would starve other clusters.
+    pub fn block_scripts(&self) -> MutexGuard<'_, ()> {
+        lock(&self.script_lock)
     }
 
-    /// Runs a script in its turn.
+    /// Runs a script, one at a time.
     pub fn script(&self, script: Script) {
-        let _turn = self.turn();
+        let _guard = self.block_scripts();
         let began = self.report.now();
         let first = self.report.during(&script.title, || run_and_print(&script));
         self.first_run(script.part, began, script.title.clone(), first, move || {
