@@ -25,6 +25,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("netstate", &["exec", "model", "nftables"]),
     ("nftables", &["model"]),
     ("resolver", &[]),
+    ("sources", &[]),
     // storage
     ("backup", &["fsutil", "resolver"]),
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
