@@ -18,7 +18,7 @@ use nix::{
 };
 
 use crate::{
-    Timeout,
+    Options, Timeout,
     cgroups::Group,
     clock::{patience, wait_for},
     command::{CommandOutput, run},
@@ -44,11 +44,12 @@ pub struct Board {
     lab: Name,
     number: usize,
     daemon: PathBuf,
+    routed: bool,
     sandbox: Sandbox,
 }
 
 impl Board {
-    pub(crate) fn new(lab: &Name, number: usize, daemon: &Path) -> Result<Self> {
+    pub(crate) fn new(lab: &Name, number: usize, options: &Options) -> Result<Self> {
         let name = format!("board-{number}");
         let sandbox = Sandbox {
             netns: lab.board(number),
@@ -64,7 +65,8 @@ impl Board {
         Ok(Board {
             lab: lab.clone(),
             number,
-            daemon: daemon.to_owned(),
+            daemon: options.daemon.clone(),
+            routed: options.routed,
             sandbox,
         })
     }
@@ -78,7 +80,11 @@ impl Board {
     pub fn address(&self) -> std::net::Ipv4Addr {
         let given = fs::read_to_string(self.lab.address_file(self.number)).ok();
         let given = given.and_then(|text| text.parse().ok());
-        given.unwrap_or_else(|| net::address(self.number))
+        given.unwrap_or_else(|| net::address(self.number, self.routed))
+    }
+
+    pub(crate) fn is_routed(&self) -> bool {
+        self.routed
     }
 
     pub(crate) fn lab(&self) -> &Name {
@@ -107,6 +113,15 @@ impl Board {
     /// Its configuration file, which may be edited while the daemon is not running.
     pub fn config(&self) -> PathBuf {
         self.lab.board_dir(self.number).join("bramble.toml")
+    }
+
+    /// Appends lines to its configuration file.
+    ///
+    /// # Errors
+    /// When the file can't be read or written.
+    pub fn add_to_card(&self, lines: &str) -> Result<()> {
+        let card = fs::read_to_string(self.config())?;
+        Ok(fs::write(self.config(), format!("{card}{}\n", lines.trim_end()))?)
     }
 
     /// The daemon's state directory.

@@ -26,8 +26,7 @@ impl Lab {
     /// # Errors
     /// As for [`Lab::up`].
     pub fn prepare(name: &str, boards: usize) -> Result<Self> {
-        prerequisites::install()?;
-        Lab::owned(name, Options::new(boards))
+        Lab::prepare_with(name, Options::new(boards))
     }
 
     /// Boards, switched off, that will wait for `docker swarm init` or `join`.
@@ -35,14 +34,32 @@ impl Lab {
     /// # Errors
     /// As for [`Lab::up`].
     pub fn prepare_by_hand(name: &str, boards: usize) -> Result<Self> {
+        let options = Options {
+            by_hand: true,
+            ..Options::new(boards)
+        };
+        Lab::prepare_with(name, options)
+    }
+
+    /// Boards, switched off, in a subnet each: board N has 10.9.N.(10+N)/24. mDNS does not reach from one to another.
+    ///
+    /// # Errors
+    /// As for [`Lab::up`].
+    pub fn prepare_routed(name: &str, boards: usize) -> Result<Self> {
+        let options = Options {
+            routed: true,
+            ..Options::new(boards)
+        };
+        Lab::prepare_with(name, options)
+    }
+
+    /// Boards, switched off, with any options.
+    ///
+    /// # Errors
+    /// As for [`Lab::up`].
+    pub fn prepare_with(name: &str, options: Options) -> Result<Self> {
         prerequisites::install()?;
-        Lab::owned(
-            name,
-            Options {
-                by_hand: true,
-                ..Options::new(boards)
-            },
-        )
+        Lab::owned(name, options)
     }
 
     /// A lab that ends with this value, or with this process, in place of one of that name. All boards are switched off.
@@ -129,7 +146,7 @@ fn boards(name: &Name, options: &Options) -> Result<Vec<Board>> {
         options.boards
     );
     (1..=options.boards)
-        .map(|number| Board::new(name, number, &options.daemon))
+        .map(|number| Board::new(name, number, options))
         .collect()
 }
 
@@ -157,7 +174,7 @@ fn create(lab: &Lab) -> Result<()> {
 /// Makes a board's network, folders and card.
 fn create_board(lab: &Lab, number: usize, key: &str) -> Result<()> {
     let (name, board) = (lab.name(), lab.board(number));
-    net::make_board(name, number)?;
+    net::make_board(name, number, lab.options().routed)?;
     let (socket, state_dir) = (name.real_socket(number), board.state_dir());
     fs::create_dir_all(&state_dir)?;
     if socket != name.socket(number) {

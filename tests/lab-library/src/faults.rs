@@ -7,4 +7,5 @@ mod clock;
 pub(crate) mod disk;
 pub mod hang;
 pub mod one_way;
+pub mod router;
 pub mod slow_registry;

@@ -40,6 +40,9 @@ pub struct Options {
     pub daemon: PathBuf,
     /// True if the boards wait for `docker swarm init` and `join` instead of forming a cluster by themselves.
     pub by_hand: bool,
+    /// True if each board has its own subnet and link, with the switch as router: no multicast or broadcast passes.
+    #[serde(default)]
+    pub routed: bool,
 }
 
 impl Options {
@@ -49,6 +52,7 @@ impl Options {
             boards,
             daemon: daemon_binary(),
             by_hand: false,
+            routed: false,
         }
     }
 }
@@ -98,6 +102,14 @@ impl Lab {
     /// All boards in order.
     pub fn boards(&self) -> &[Board] {
         &self.boards
+    }
+
+    /// Appends lines to every board's card. A daemon reads its card when it starts.
+    ///
+    /// # Errors
+    /// When a card can't be written.
+    pub fn add_to_cards(&self, lines: &str) -> Result<()> {
+        self.boards.iter().try_for_each(|board| board.add_to_card(lines))
     }
 
     /// Starts all boards that are not running, at the same time.

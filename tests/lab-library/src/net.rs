@@ -1,4 +1,5 @@
-//! The wires: one bridge in a namespace of its own, and a cable from it to each board.
+//! The wires: one bridge in a namespace of its own, and a cable from it to each board. In a routed lab, the cables end
+//! in that namespace without the bridge, and the namespace routes between them.
 
 use std::{
     fs::File,
@@ -22,15 +23,22 @@ use crate::{
 pub(crate) const SWITCH: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
 /// The registry's address.
 pub(crate) const REGISTRY: &str = "10.9.0.1:5000";
-/// The addresses of all boards.
+/// The subnet of the registry, and of all boards unless the lab is routed.
 pub(crate) const SUBNET: &str = "10.9.0.0/24";
 /// As many boards as the subnet has room for.
 pub const MOST_BOARDS: usize = 200;
 
 /// A board's address; boards are counted from 1.
-pub(crate) fn address(number: usize) -> Ipv4Addr {
+pub(crate) fn address(number: usize, routed: bool) -> Ipv4Addr {
     // Lossless: Lab refuses more than MOST_BOARDS boards.
-    Ipv4Addr::new(10, 9, 0, u8::try_from(10 + number).unwrap_or(u8::MAX))
+    let octet = |number| u8::try_from(number).unwrap_or(u8::MAX);
+    Ipv4Addr::new(10, 9, if routed { octet(number) } else { 0 }, octet(10 + number))
+}
+
+/// The router of an address's /24.
+pub(crate) fn router(address: Ipv4Addr) -> Ipv4Addr {
+    let [a, b, c, _] = address.octets();
+    Ipv4Addr::new(a, b, c, 1)
 }
 
 /// The switch's end of a board's cable.
@@ -54,28 +62,42 @@ pub(crate) fn make_switch(lab: &Name) -> Result<()> {
     )
 }
 
-/// Makes a board's network and plugs it in.
-pub(crate) fn make_board(lab: &Name, number: usize) -> Result<()> {
-    let (switch, board) = (lab.switch(), lab.board(number));
+/// Makes a board's network and plugs it in: into the bridge, or as a link of its own into the router.
+pub(crate) fn make_board(lab: &Name, number: usize, routed: bool) -> Result<()> {
+    let (switch, board, port) = (lab.switch(), lab.board(number), port(number));
+    let address = address(number, routed);
     call("ip", &["netns", "add", &board])?;
-    ip(
-        &switch,
-        &format!(
-            "link add {port} type veth peer name eth0 netns {board}\n\
-         link set {port} master br0 up\n",
-            port = port(number)
-        ),
-    )?;
+    add_cable(&switch, &port, &board, "eth0", routed)?;
+    if routed {
+        add_router(&switch, &port, router(address))?;
+    }
     ip(
         &board,
         &format!(
             "link set lo up\n\
-         addr add {}/24 dev eth0\n\
+         addr add {address}/24 dev eth0\n\
          link set eth0 up\n\
-         route add default via {SWITCH}\n",
-            address(number)
+         route add default via {}\n",
+            router(address)
         ),
     )
+}
+
+/// Connects a board's `link` with a `port` of the switch, which is part of the bridge unless the lab is routed.
+pub(crate) fn add_cable(switch: &str, port: &str, board: &str, link: &str, routed: bool) -> Result<()> {
+    let bridge = if routed { "" } else { "master br0 " };
+    ip(
+        switch,
+        &format!("link add {port} type veth peer name {link} netns {board}\nlink set {port} {bridge}up\n"),
+    )
+}
+
+/// Makes the switch the router of a /24 on one of its links.
+pub(crate) fn add_router(switch: &str, link: &str, router: Ipv4Addr) -> Result<()> {
+    ip(switch, &format!("addr replace {router}/24 dev {link}\n"))?;
+    let forward = "echo 1 >/proc/sys/net/ipv4/ip_forward";
+    call("ip", &["netns", "exec", switch, "sh", "-c", forward])?;
+    Ok(())
 }
 
 /// Pulls a board's cable or plugs it in again.
@@ -139,7 +161,14 @@ pub(crate) fn connect(namespace: &str, to: SocketAddr, usual: Duration) -> Resul
     stream.with_context(|| format!("cannot connect to {to} from {namespace}"))
 }
 
-fn ip(namespace: &str, commands: &str) -> Result<()> {
+/// Runs lines of `ip` commands in a namespace.
+pub(crate) fn ip(namespace: &str, commands: &str) -> Result<()> {
     feed("ip", &["-n", namespace, "-batch", "-"], commands)?;
+    Ok(())
+}
+
+/// Runs an nftables script in a namespace.
+pub(crate) fn nft(namespace: &str, rules: &str) -> Result<()> {
+    feed("ip", &["netns", "exec", namespace, "nft", "-f", "-"], rules)?;
     Ok(())
 }

@@ -9,8 +9,9 @@ use anyhow::{Context, Result, bail};
 
 use crate::{
     Board, Lab,
-    command::{call, feed},
+    command::call,
     load::inside,
+    net::{self, ip},
 };
 
 /// The interface that every board has.
@@ -18,7 +19,8 @@ pub(crate) const CABLE: &str = "eth0";
 
 impl Board {
     /// Gives the board one address on `link`, in place of all that its links have. A link that it doesn't have is plugged into
-    /// the switch first: `wlan0`, say. The switch is the router of every /24, and has its address 1.
+    /// the switch first: `wlan0`, say. The switch is the router of every /24, and has its address 1. In a routed lab,
+    /// the /24 must be neither another board's nor the switch's own.
     ///
     /// # Errors
     /// When the kernel refuses it, or the address is the router's.
@@ -29,6 +31,13 @@ impl Board {
             .map(|link| format!("addr flush dev {link} scope global\n"))
             .collect();
         ip(self.netns(), &flush)?;
+        if self.is_routed() {
+            let flush = |link: &String| format!("addr flush dev {} scope global\n", port(self, link));
+            ip(
+                &self.lab().switch(),
+                &links.iter().map(flush).collect::<Vec<_>>().concat(),
+            )?;
+        }
         self.plug_in(link, address)?;
         let router = router(address)?;
         ip(
@@ -45,16 +54,11 @@ impl Board {
     /// As for [`Board::set_address`].
     pub fn plug_in(&self, link: &str, address: Ipv4Addr) -> Result<()> {
         let (switch, board, router) = (self.lab().switch(), self.netns(), router(address)?);
+        let port = port(self, link);
         if !links(self)?.iter().any(|known| known == link) {
-            let port = format!("port{}{link}", self.number());
-            let plug = format!(
-                "link add {port} type veth peer name {link} netns {board}\nlink set {port} master br0 up\n"
-            );
-            ip(&switch, &plug)?;
+            net::add_cable(&switch, &port, board, link, self.is_routed())?;
         }
-        ip(&switch, &format!("addr replace {router}/24 dev br0\n"))?;
-        let forward = "echo 1 >/proc/sys/net/ipv4/ip_forward";
-        call("ip", &["netns", "exec", &switch, "sh", "-c", forward])?;
+        net::add_router(&switch, if self.is_routed() { &port } else { "br0" }, router)?;
         ip(
             board,
             &format!("link set {link} up\naddr add {address}/24 dev {link}\n"),
@@ -96,11 +100,16 @@ impl Drop for OtherHost {
 }
 
 fn router(address: Ipv4Addr) -> Result<Ipv4Addr> {
-    let [a, b, c, host] = address.octets();
+    let [.., host] = address.octets();
     if host <= 1 || host == 255 {
         bail!("{address} can't be a board's: boards have 2 to 254 of a /24, and the router has 1");
     }
-    Ok(Ipv4Addr::new(a, b, c, 1))
+    Ok(net::router(address))
+}
+
+/// The switch's end of one of a board's links.
+fn port(board: &Board, link: &str) -> String {
+    net::port(board.number()) + if link == CABLE { "" } else { link }
 }
 
 /// The links that connect a board with the switch.
@@ -109,9 +118,4 @@ fn links(board: &Board) -> Result<Vec<String>> {
     let name = |line: &str| Some(line.split(": ").nth(1)?.split('@').next()?.to_owned());
     let ours = |name: &String| name == CABLE || name.starts_with("wlan") || name.starts_with("lan");
     Ok(all.lines().filter_map(name).filter(ours).collect())
-}
-
-fn ip(namespace: &str, commands: &str) -> Result<()> {
-    feed("ip", &["-n", namespace, "-batch", "-"], commands)?;
-    Ok(())
 }

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::{Board, command::feed};
+use crate::{Board, net::nft};
 
 /// The direction in which packets are lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,9 +52,4 @@ pub fn end(board: &Board) -> Result<()> {
 /// The board's end of its cable.
 fn own(board: &Board) -> (String, String) {
     (board.netns().to_owned(), "eth0".to_owned())
-}
-
-fn nft(namespace: &str, rules: &str) -> Result<()> {
-    feed("ip", &["netns", "exec", namespace, "nft", "-f", "-"], rules)?;
-    Ok(())
 }

@@ -28,6 +28,8 @@ impl Demo {
             boards: 3,
             by_hand: false,
             docker: false,
+            routed: false,
+            card: Vec::new(),
             which: self.which,
         }
         .make()?;

@@ -12,6 +12,7 @@ use super::Which;
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  cargo lab up\n  cargo lab up --boards 5 --name five\n  \
+    cargo lab up --routed --card 'discovery = \"nodes://10.9.1.11,10.9.2.12,10.9.3.13\"'\n  \
     eval $(cargo lab up | grep export)     and `docker node ls` asks the first board"
 )]
 pub struct Up {
@@ -24,6 +25,12 @@ pub struct Up {
     /// Run Docker Engine on the boards, for comparison; implies --by-hand
     #[arg(long)]
     pub docker: bool,
+    /// Put each board into a subnet of its own, behind a router; without --card, implies --by-hand
+    #[arg(long)]
+    pub routed: bool,
+    /// Append this line to every board's bramble.toml; may be repeated
+    #[arg(long, value_name = "LINE")]
+    pub card: Vec<String>,
     #[command(flatten)]
     pub which: Which,
 }
@@ -53,7 +60,8 @@ impl Up {
         );
         let options = Options {
             daemon,
-            by_hand: self.by_hand || self.docker,
+            by_hand: self.by_hand || self.docker || (self.routed && self.card.is_empty()),
+            routed: self.routed,
             ..Options::new(self.boards)
         };
         let since = Stopwatch::now();
@@ -63,6 +71,7 @@ impl Up {
             since.seconds(),
             self.boards
         );
+        self.card.iter().try_for_each(|line| lab.add_to_cards(line))?;
         lab.start_all()?;
         if !lab.by_hand() {
             let mut display = Display::new(since, self.boards);

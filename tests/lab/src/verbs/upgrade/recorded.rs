@@ -38,9 +38,9 @@ fn prepare(daemon: PathBuf) -> Result<Lab> {
     let lab = Lab::owned(
         "recorded",
         Options {
-            boards: 1,
             daemon,
             by_hand: true,
+            ..Options::new(1)
         },
     )?;
     let config = lab.board(1).config();
