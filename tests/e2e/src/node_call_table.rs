@@ -13,7 +13,7 @@ pub const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-pub const TABLE: [(&str, &str, &str); 21] = [
+pub const TABLE: [(&str, &str, &str); 22] = [
     ("Raft/Call", "+DDDRU", "-DD-RU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -23,6 +23,7 @@ pub const TABLE: [(&str, &str, &str); 21] = [
     ("Membership/Renew", "++++RU", "----RU"),
     ("Membership/Compare", "DDDDRU", "DDDDRU"),
     ("Membership/Version", "++++++", "++++++"),
+    ("Discovery/Introduce", "++++R+", "++++R+"),
     ("Door/Pass", "++DDRU", "+---RU"),
     ("Door/Ready", "++DDRU", "----RU"),
     ("Containers/CreateOnce", "++DDRU", "+---RU"),

@@ -36,6 +36,8 @@ pub enum Source {
     JoinKey,
     /// Boards that can't join.
     KeptOut,
+    /// The discovery sources on the card.
+    Discovery,
     /// Merging with another cluster.
     Merging,
     /// Containers that the store does not list.

@@ -86,6 +86,10 @@ kinds! {
     JoinKeyOnCard = "join-key-on-card", Warning;
     /// Boards with another join key want to join.
     JoinKeyMismatch = "join-key-mismatch", Warning;
+    /// A discovery source can't be read.
+    DiscoveryDown = "discovery-down", Warning;
+    /// A discovery source has invalid entries, or addresses at which no board of the cluster answers.
+    DiscoveryEntries = "discovery-entries", Warning;
     /// Two clusters have the same name and join key.
     TwoClusters = "two-clusters", Warning;
     /// The LAN has the addresses of a network of the cluster.
