@@ -3,13 +3,23 @@
 use model::errdefs::{self, Reason};
 use tonic::{Code, Status};
 
+/// What runc and containerd's shim say of a process that has just ended. These errors have no code.
+const ENDED: [&str; 4] = [
+    "container not running",
+    "a stopped container",
+    "a stopped state",
+    "a deleted process",
+];
+
 /// Converts containerd's error for a process that may have ended.
 pub(crate) fn not_running(id: &str) -> impl Fn(Status) -> errdefs::Error + '_ {
-    move |status| match status.code() {
-        Code::NotFound | Code::FailedPrecondition => {
-            errdefs::Error::Conflict(format!("container {id} is not running"))
+    move |status| {
+        let has_ended = matches!(status.code(), Code::NotFound | Code::FailedPrecondition)
+            || ENDED.iter().any(|words| status.message().contains(words));
+        match has_ended {
+            true => errdefs::Error::Conflict(format!("container {id} is not running")),
+            false => errdefs::Error::Internal(status.message().to_owned()),
         }
-        _ => errdefs::Error::Internal(status.message().to_owned()),
     }
 }
 
@@ -35,6 +45,23 @@ pub(crate) fn shell_exit_code(reason: Option<Reason>) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_process_that_has_just_ended_is_a_conflict() {
+        for (message, has_ended) in [
+            ("OCI runtime pause failed: container not running: unknown", true),
+            ("cannot pause a stopped container: unknown", true),
+            ("cannot exec in a stopped state: unknown", true),
+            ("OCI runtime pause failed: unable to freeze: unknown", false),
+        ] {
+            let error = not_running("c1")(Status::unknown(message));
+            assert_eq!(
+                matches!(error, errdefs::Error::Conflict(_)),
+                has_ended,
+                "{message}"
+            );
+        }
+    }
 
     #[test]
     fn runcs_message_decides_the_exit_code() {

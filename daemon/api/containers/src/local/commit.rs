@@ -21,19 +21,26 @@ impl LocalContainers {
         let runtime = self.runtime.clone();
         // Done to its end, also if whoever asked goes away: the container would stay paused.
         let made = tokio::spawn(async move {
-            if pauses {
-                runtime.act(&container, Action::Pause).await?;
-            }
+            let is_paused = pauses && took_effect(runtime.act(&container, Action::Pause).await)?;
             let made = runtime.commit(&container, commit).await;
-            if pauses {
+            if is_paused {
                 let paused = LocalContainer {
                     state: LocalState::Paused,
                     ..container
                 };
-                runtime.act(&paused, Action::Unpause).await?;
+                took_effect(runtime.act(&paused, Action::Unpause).await)?;
             }
             made
         });
         made.await.map_err(Error::internal)?
+    }
+}
+
+/// False if the container's process has ended meanwhile, which is no reason for a commit to fail.
+fn took_effect(action: Result<(), Error>) -> Result<bool, Error> {
+    match action {
+        Ok(()) => Ok(true),
+        Err(Error::Conflict(_)) => Ok(false),
+        Err(error) => Err(error),
     }
 }

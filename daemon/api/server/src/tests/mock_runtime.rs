@@ -35,6 +35,8 @@ pub(crate) struct MockRuntime {
     pub lacks_quorum: AtomicBool,
     /// True of a board whose containerd does not answer.
     pub containerd_hangs: AtomicBool,
+    /// True if the container's process has ended, and its state does not show that yet.
+    pub has_just_ended: AtomicBool,
     /// Counts the restarts of the container. Each restart changes its PID.
     pub restarts: AtomicU32,
     /// The restarts that containerd has seen. It lags one call behind.
@@ -86,6 +88,10 @@ impl ContainerProcesses for MockRuntime {
     async fn act(&self, container: &LocalContainer, act: Action) -> Result<(), Error> {
         // As the runtime, which does not check the container.
         match act {
+            _ if self.has_just_ended.load(Ordering::Relaxed) => Err(Error::Conflict(format!(
+                "container {} is not running",
+                container.id
+            ))),
             Action::Unpause if container.state != LocalState::Paused => Err(Error::Conflict(format!(
                 "container {} is not paused",
                 container.id

@@ -62,6 +62,14 @@ async fn a_board_whose_containerd_hangs_answers() {
 }
 
 #[tokio::test]
+async fn a_container_whose_process_ends_before_the_pause_is_committed() {
+    let mock_backend = Arc::new(MockBackend::default());
+    mock_backend.runtime.has_just_ended.store(true, Ordering::Relaxed);
+    let (status, body) = asked(mock_backend, "POST", "/commit?container=c12").await;
+    assert_eq!(status, 201, "{body}");
+}
+
+#[tokio::test]
 async fn past_events_are_shown_as_far_as_they_fit() {
     for (query, seconds) in [
         ("until=400", vec![100, 200, 250, 300]),
