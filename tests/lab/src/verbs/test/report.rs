@@ -17,6 +17,8 @@ use super::{Part, outcome, processors::Used};
 
 /// The time between two lines about the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(180);
+/// The lines of a failed test's error that are repeated at the end: a CI service may show only the end of a log.
+const ERROR_LINES: usize = 12;
 
 /// Results so far.
 #[derive(Debug)]
@@ -38,6 +40,8 @@ struct Row {
     ended: f64,
     passed: usize,
     failures: Vec<String>,
+    /// The failed tests, each with its error.
+    errors: Vec<String>,
     /// Tests that passed only when retried, with the output of their first run.
     flaky: Vec<(String, String)>,
     skipped: Vec<Note>,
@@ -114,6 +118,7 @@ impl Report {
         self.note(part, began, |row| {
             if !ran.success() {
                 row.failures.push(title.to_owned());
+                row.errors.push(format!("failed: {title}\n{}", error_of(ran)));
             } else if skipped.iter().all(|note| !title.ends_with(&note.test)) {
                 row.passed += 1;
             }
@@ -153,7 +158,7 @@ impl Report {
         result(row);
     }
 
-    /// The first output of flaky tests, the skipped tests, and a line for each part.
+    /// The first output of flaky tests, the skipped tests, the errors of failed tests, and a line for each part.
     pub fn table(&self) -> String {
         let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         let flaky = rows.values().flat_map(|row| &row.flaky);
@@ -164,9 +169,15 @@ impl Report {
             true => format!("{note}; it passed in QEMU"),
             false => note.to_string(),
         });
+        let errors = rows.values().flat_map(|row| row.errors.iter().cloned());
         let parts = rows.iter().map(|(part, row)| row.line(*part));
         let heading = "\npart       from      to".to_owned();
-        let lines: Vec<String> = flaky.chain(skipped).chain([heading]).chain(parts).collect();
+        let lines: Vec<String> = flaky
+            .chain(skipped)
+            .chain(errors)
+            .chain([heading])
+            .chain(parts)
+            .collect();
         lines.join("\n")
     }
 
@@ -186,6 +197,15 @@ impl Report {
         }
         Ok(())
     }
+}
+
+/// The last lines of a run's output, before a backtrace.
+fn error_of(ran: &CommandOutput) -> String {
+    let lines = ran.stdout.lines().chain(ran.stderr.lines());
+    let lines = lines.filter(|line| !line.is_empty());
+    let lines = lines.take_while(|line| !line.eq_ignore_ascii_case("stack backtrace:"));
+    let lines: Vec<&str> = lines.collect();
+    lines[lines.len().saturating_sub(ERROR_LINES)..].join("\n")
 }
 
 impl Row {
@@ -265,6 +285,19 @@ mod tests {
         report.part(Part::Verify, || bail!("not formatted"));
         assert!(line(Part::Verify).ends_with("FAILED: not formatted"));
         assert_eq!(report.result().unwrap_err().to_string(), "2 of 2 parts failed");
+    }
+
+    #[test]
+    fn the_table_repeats_the_error_of_a_failed_test() {
+        let (report, mut failed) = (Report::begin(), ran(1, ""));
+        failed.stderr = format!(
+            "{}error: c1-17 is lost\n\nStack backtrace:\n   0: main\n",
+            "progress\n".repeat(100)
+        );
+        report.test(Part::Chaos, 0.0, "chaos", &failed);
+        let table = report.table();
+        assert!(table.contains("error: c1-17 is lost\n\npart"), "{table}");
+        assert!(table.lines().count() < 2 * ERROR_LINES, "{table}");
     }
 
     #[test]
