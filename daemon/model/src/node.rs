@@ -204,6 +204,7 @@ impl Platform {
             .as_str()
         {
             "x86_64" => "amd64".to_owned(),
+            "i386" | "i486" | "i586" | "i686" => "386".to_owned(),
             "aarch64" => "arm64".to_owned(),
             // `armv7l` is the kernel's word; `armv7` is how a registry's answer can name it to the docker command, which
             // takes a plain `arm` for "any".

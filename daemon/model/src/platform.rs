@@ -74,6 +74,15 @@ impl Platform {
             .or(usual);
         own == wanted.normal() && (wanted.variant.is_none() || variant == wanted.variant.as_deref())
     }
+
+    /// The 32-bit architecture whose programs this 64-bit platform runs too, in Go's words.
+    pub fn compat_architecture(&self) -> Option<&'static str> {
+        match self.normal().1.as_str() {
+            "amd64" => Some("386"),
+            "arm64" => Some("arm"),
+            _ => None,
+        }
+    }
 }
 
 impl fmt::Display for Platform {
