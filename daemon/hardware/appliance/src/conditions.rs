@@ -44,6 +44,8 @@ pub enum Source {
     Unlisted,
     /// The routes to the LAN and to the cluster's networks.
     Routes,
+    /// The paths to boards behind routers.
+    Paths,
     /// The card's systems, and what the state folder keeps.
     Files,
 }

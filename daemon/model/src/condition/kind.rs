@@ -94,6 +94,10 @@ kinds! {
     TwoClusters = "two-clusters", Warning;
     /// The LAN has the addresses of a network of the cluster.
     SubnetConflict = "subnet-conflict", Warning;
+    /// A firewall blocks a port between two boards in different subnets.
+    PortBlocked = "port-blocked", Warning;
+    /// Other boards are behind a router, which mDNS names don't cross.
+    LocalNames = "local-names", Hint;
     /// The board's release is too old for the cluster's ranges of published ports.
     RangesUnserved = "ranges-unserved", Warning;
     /// The board has containers that the store does not list.
