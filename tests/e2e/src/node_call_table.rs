@@ -13,7 +13,7 @@ pub const CALLERS: [&str; 6] = [
 /// The answers to an empty message, of the leader and of a worker.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
-pub const TABLE: [(&str, &str, &str); 22] = [
+pub const TABLE: [(&str, &str, &str); 23] = [
     ("Raft/Call", "+DDDRU", "-DD-RU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
@@ -35,6 +35,7 @@ pub const TABLE: [(&str, &str, &str); 22] = [
     ("Images/Turn", "++++RU", "++++RU"),
     ("Images/Boards", "++++RU", "----RU"),
     ("Images/Needed", "++++RU", "----RU"),
+    ("Paths/SendProbes", "++++RU", "++++RU"),
     // Last: it demotes its caller.
     ("Membership/StepOut", "++++RU", "----RU"),
 ];
