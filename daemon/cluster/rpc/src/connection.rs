@@ -77,7 +77,7 @@ pub(crate) async fn connect(
     own: Option<OwnAddresses>,
 ) -> Result<Dialed, DialError> {
     let io = |error| DialError::Io(address, error);
-    let stream = TcpStream::connect(address).await.map_err(io)?;
+    let stream = crate::segments::connect(address).await.map_err(io)?;
     prepare(&stream).map_err(io)?;
     let from = stream.local_addr().map_err(io)?.ip().to_canonical();
     // Nodes are identified by their keys: the server name is ignored.

@@ -20,6 +20,7 @@ mod pool;
 mod probe;
 mod protocol;
 mod refusal;
+mod segments;
 mod server;
 
 use bytes::Bytes;
