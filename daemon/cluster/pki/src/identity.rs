@@ -112,7 +112,7 @@ impl Identity {
     /// # Errors
     /// As [`Ca::found`].
     pub fn provisional(board: &str, now: Timestamp) -> Result<Self, Error> {
-        let ca = Ca::found("provisional", now)?;
+        let ca = Ca::found(crate::tls::PROVISIONAL, now)?;
         Self::issue(&ca, board, Role::Worker, DEFAULT_VALIDITY, now)
     }
 

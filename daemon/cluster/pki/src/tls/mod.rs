@@ -29,6 +29,9 @@ use crate::clock::Clock;
 use crate::names::{Names, Role};
 use crate::{Digest, Error, Identity};
 
+/// The cluster id in the certificate of a board that is in no cluster. Other releases read it.
+pub(crate) const PROVISIONAL: &str = "provisional";
+
 /// Returns whether a node is barred: removed from the cluster, but still holding a certificate.
 pub type Barred = Arc<dyn Fn(&str) -> bool + Send + Sync>;
 
@@ -88,6 +91,14 @@ pub struct Peer {
     pub role: Role,
     /// Its cluster, which is ours.
     pub cluster_id: String,
+}
+
+impl Peer {
+    /// True of the certificate of a board that is in no cluster ([`Identity::provisional`]).
+    #[must_use]
+    pub fn is_provisional(&self) -> bool {
+        self.cluster_id == PROVISIONAL
+    }
 }
 
 /// A member's certificate as presented on its connection. Connections last for months, so expiry is checked on every request.
