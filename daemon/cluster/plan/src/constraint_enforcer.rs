@@ -3,6 +3,7 @@
 use crate::draft;
 use crate::draft::Draft;
 use crate::orchestrator::handover;
+use crate::platforms;
 use crate::scheduler::generic_resources::GenericResources;
 use model::{Availability, Node, NodeId, NodeState, Service, Task, TaskId, TaskState};
 use spec::fits;
@@ -55,9 +56,10 @@ pub(crate) fn with_current_placement(draft: &Draft<'_>, task: &Task) -> Task {
 
 /// True if a global service's task may stay on the board.
 pub(crate) fn may_stay(draft: &Draft<'_>, service: &Service, node: &Node) -> bool {
+    let may_run = || platforms::allow(draft, service, node) || platforms::is_trying(draft, service, node);
     node.status.state != NodeState::Down
         && node.spec.availability != Availability::Drain
-        && (node.spec.availability == Availability::Pause || can_hold(draft, service, node))
+        && (node.spec.availability == Availability::Pause || meets_spec(draft, service, node) && may_run())
 }
 
 /// True if a global service may come to the board.
@@ -67,6 +69,11 @@ pub(crate) fn may_come(draft: &Draft<'_>, service: &Service, node: &Node) -> boo
 
 /// True if tasks of the service can be on the board.
 pub(crate) fn can_hold(draft: &Draft<'_>, service: &Service, node: &Node) -> bool {
+    meets_spec(draft, service, node) && platforms::allow(draft, service, node)
+}
+
+/// True if the board meets the service's constraints, and has its devices and what its networks need.
+fn meets_spec(draft: &Draft<'_>, service: &Service, node: &Node) -> bool {
     fits(&service.spec.task_template, &service.spec.labels, node)
         && encrypts(asks_for_encryption(draft, service), node)
 }

@@ -36,6 +36,7 @@ mod lost_nodes;
 mod new_task;
 mod operations;
 mod orchestrator;
+mod platforms;
 mod quorum;
 mod scheduler;
 mod slots;

@@ -4,7 +4,7 @@
 use crate::draft::{Draft, HostState};
 use crate::orchestrator::restart::policy::MAX_COUNTED;
 use crate::slots::{self, Slot, slots};
-use crate::{Reason, local_volumes};
+use crate::{Reason, local_volumes, platforms};
 use model::{Service, Task, TaskState};
 use std::sync::Arc;
 
@@ -65,6 +65,7 @@ fn trim(draft: &mut Draft<'_>, slot: &Slot, limit: usize) {
         .iter()
         // The last one says why its place is empty, even where no history is wanted.
         .filter(|task| is_history(task) && Some(&task.id) != newest.as_ref())
+        .filter(|task| !platforms::is_evidence(draft, task))
         .enumerate()
         // Its container would make `docker volume rm` refuse the volume.
         .filter(|(index, task)| *index < surplus || local_volumes::mounts_superseded_copy(draft, task))

@@ -22,6 +22,8 @@ pub enum Cause {
     NodeDrained,
     /// Its board no longer meets its constraints.
     Misfit,
+    /// Its board can't run its image, and another one may.
+    Platform,
     /// Its board no longer has what it reserves.
     NoRoom,
     /// Its board can't open one of its volumes, and another one can.
@@ -131,6 +133,7 @@ impl fmt::Display for Cause {
             Self::Misfit => {
                 out.write_str("leaves its board, which no longer meets its constraints or has lost a device")
             }
+            Self::Platform => out.write_str("leaves its board, which can't run its image"),
             Self::NoRoom => out.write_str("leaves its board, which no longer has the reserved resources"),
             Self::VolumeUnavailable => out.write_str("leaves its board, where the volume's copy is unusable"),
             Self::VolumeMoves => out.write_str("follows its volume to another board"),

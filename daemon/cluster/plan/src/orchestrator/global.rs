@@ -5,7 +5,7 @@ use super::remove_slot;
 use crate::draft::Draft;
 use crate::new_task::{StartConditions, create};
 use crate::slots::{Slot, SlotKey, Slots, slots};
-use crate::{Cause, Reason, constraint_enforcer};
+use crate::{Cause, Reason, constraint_enforcer, platforms};
 use model::{Node, NodeId, NodeState, Service, TaskState};
 
 pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service) {
@@ -58,6 +58,7 @@ pub(super) fn fill(
 fn leave(draft: &mut Draft<'_>, service: &Service, node: &Node, slot: &Slot) {
     let cause = match node.status.state {
         NodeState::Down => Cause::NodeDown,
+        _ if !platforms::allow(draft, service, node) => Cause::Platform,
         _ if !constraint_enforcer::can_hold(draft, service, node) => Cause::Misfit,
         _ => Cause::NodeDrained,
     };

@@ -178,7 +178,9 @@ fn begin(
     let all = slots(draft, service);
     let found = candidates(&all).into_iter().find(|(_, task)| {
         let task = constraint_enforcer::with_current_placement(draft, task);
-        rebalancer.better_node(&task, label_options, open).is_some()
+        rebalancer
+            .better_node(draft, &task, label_options, open)
+            .is_some()
     });
     let Some((slot_key, task)) = found else {
         return;

@@ -25,12 +25,13 @@ impl Rebalancer {
     /// preferred, or has at least two tasks of the service less. Of `open` boards only.
     pub(crate) fn better_node(
         &mut self,
+        draft: &Draft<'_>,
         task: &Task,
         label_options: &LabelOptions,
         open: &BTreeSet<NodeId>,
     ) -> Option<NodeId> {
         let here = self.node_set.position(task.node_id.as_ref()?)?;
-        let requirements = Requirements::of(task);
+        let requirements = Requirements::to_move(draft, task);
         self.node_set.list[here].take_out(task);
         let ranking = Ranking::over(&self.node_set, task, label_options);
         let list = &self.node_set.list;

@@ -5,6 +5,7 @@ use super::requirements::Requirements;
 use super::volumes::{MountedVolume, Unavailable};
 use crate::constraint_enforcer;
 use crate::local_volumes::Anchor;
+use crate::platforms::ImagePlatform;
 use model::errdefs::Reason;
 use model::{Ailment, Protocol};
 use std::collections::BTreeMap;
@@ -46,10 +47,9 @@ pub(crate) enum Rejection {
 pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requirements) -> Option<Rejection> {
     let constraints = requirements.constraints.as_ref();
     let meets = constraints.is_some_and(|all| all.iter().all(|constraint| constraint.holds(&node_info.node)));
-    let platform = &node_info.node.description.platform;
-    let runs = requirements.platforms.is_empty()
-        || requirements.platforms.iter().any(|wanted| wanted.fits(platform));
     let (binding, id) = (&requirements.binding, &node_info.node.id);
+    let runs = ImagePlatform::any_fits(&requirements.platforms, &node_info.node)
+        && !requirements.rejecting.contains(id);
     // A board that is hot or short of power still runs tasks, and no other board has this task's data.
     let is_tolerated = |ailment: &Ailment| {
         !binding.required.is_empty() && matches!(ailment, Ailment::Hot | Ailment::UnderVoltage)

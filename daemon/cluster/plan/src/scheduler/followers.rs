@@ -158,7 +158,7 @@ pub(crate) fn check_fit(draft: &Draft<'_>, tasks: &[Task], target: &NodeId) -> R
         .ok_or_else(|| format!("{board} is not in the cluster"))?;
     let node_info = &mut node_set.list[at];
     for task in tasks {
-        let requirements = Requirements::of(task);
+        let requirements = Requirements::to_move(draft, task);
         let permanent = permanent_rejection(node_info, &requirements);
         if let Some(rejection) = rejection(node_info, &requirements, permanent) {
             let (name, why) = (slots::name(draft, task), words(rejection, 1, &requirements));

@@ -2,7 +2,7 @@
 //! of a second while something moves, and jumps to where the plan or a container has something to do when nothing does.
 //!
 //! The name of an image tells what its container does: `ok` runs, `crash:3` fails after 3 seconds, `done:10` ends well after
-//! 10, `slow:90` takes 90 to stop, `missing` can't be pulled, `stuck` is pulled for ever.
+//! 10, `slow:90` takes 90 to stop, `missing` can't be pulled, `stuck` is pulled for ever, `only:amd64` is rejected by other architectures.
 
 pub mod assigned;
 pub mod devices;
@@ -357,7 +357,7 @@ impl SimulatedCluster {
                 .clone()
                 .filter(|_| task.status.state >= TaskState::Assigned);
             // A board that is cut off goes on with what it knew.
-            let Some(_) = placed.filter(|node| self.is_up(node)) else {
+            let Some(node) = placed.filter(|node| self.is_up(node)) else {
                 continue;
             };
             let mut status = seen.clone();
@@ -368,7 +368,11 @@ impl SimulatedCluster {
             if prepares && disks::is_held(self, task) {
                 continue;
             }
-            let due = advance(&mut status, task, self.now);
+            let architecture = self
+                .view
+                .node(&node)
+                .map(|node| node.description.platform.normal().1);
+            let due = advance(&mut status, task, &architecture.unwrap_or_default(), self.now);
             if let Some(due) = due {
                 next = Some(next.map_or(due, |next| next.min(due)));
             }
@@ -399,7 +403,7 @@ impl SimulatedCluster {
 }
 
 /// One step of an agent (exec's task machine, without containers), if it is due; when the next is.
-fn advance(status: &mut TaskStatus, task: &Task, now: Timestamp) -> Option<Timestamp> {
+fn advance(status: &mut TaskStatus, task: &Task, architecture: &str, now: Timestamp) -> Option<Timestamp> {
     use TaskState::*;
     let desired = task.desired_state;
     let image = task
@@ -410,6 +414,9 @@ fn advance(status: &mut TaskStatus, task: &Task, now: Timestamp) -> Option<Times
         .unwrap_or("ok");
     let (kind, seconds) = image.split_once(':').unwrap_or((image, "0"));
     let lasts = SignedDuration::from_secs(seconds.parse().unwrap_or(0));
+    let is_foreign = image
+        .strip_prefix("only:")
+        .is_some_and(|only| only != architecture);
     let (state, due, err) = match status.state {
         state if state.is_final() => return None,
         // It was told so when the store changed it last.
@@ -423,6 +430,7 @@ fn advance(status: &mut TaskStatus, task: &Task, now: Timestamp) -> Option<Times
             status.timestamp + SECOND,
             Some("No such image: missing"),
         ),
+        Preparing if is_foreign => (Rejected, status.timestamp + SECOND, Some("unsupported platform")),
         Preparing => (Ready, status.timestamp + SECOND, None),
         Ready if desired >= Running => (Starting, status.timestamp + SECOND, None),
         Starting => (Running, status.timestamp + SECOND, None),
@@ -436,5 +444,6 @@ fn advance(status: &mut TaskStatus, task: &Task, now: Timestamp) -> Option<Times
     status.state = state;
     status.timestamp = now;
     status.err = err.map(str::to_owned);
+    status.reason = (is_foreign && state == Rejected).then_some(errdefs::Reason::UnsupportedPlatform);
     Some(now + SECOND)
 }

@@ -66,6 +66,10 @@ pub fn write(spec: &mut ServiceSpec, words: &[&str]) {
             "restart-delay" => template.restart_policy.get_or_insert_default().delay = nanos(value),
             "attempts" => template.restart_policy.get_or_insert_default().max_attempts = Some(number()),
             "window" => template.restart_policy.get_or_insert_default().window = nanos(value),
+            "platform" => {
+                template.placement.get_or_insert_default().platforms =
+                    Some(vec![Platform::read(value).expect("a platform")])
+            }
             "max" => template.placement.get_or_insert_default().max_replicas = Some(number()),
             "constraint" => {
                 template.placement.get_or_insert_default().constraints = Some(vec![value.replace('_', " ")])

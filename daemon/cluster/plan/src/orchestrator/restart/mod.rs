@@ -13,7 +13,7 @@ use crate::new_task::{StartConditions, create};
 use crate::operations::automatic;
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey, slots};
-use crate::{Cause, Reason, constraint_enforcer, local_volumes, scheduler, volumes};
+use crate::{Cause, Reason, constraint_enforcer, local_volumes, platforms, scheduler, volumes};
 use jiff::SignedDuration;
 use model::{Service, Task, TaskId, TaskState, Timestamp};
 use std::collections::BTreeSet;
@@ -79,8 +79,11 @@ fn replace(
     cause: Cause,
 ) -> bool {
     let name = slots::name(draft, task);
-    // A task that a move has stopped did not end by itself.
-    let is_restarted = cause == Cause::VolumeMoves || policy::should_restart(task, &slot.0);
+    let mut attempts = slot.0.clone();
+    attempts.retain(|other| !platforms::is_misplaced(draft, other));
+    // A task that a move has stopped did not end by itself, and a misplaced task has never run.
+    let is_restarted =
+        matches!(cause, Cause::VolumeMoves | Cause::Platform) || policy::should_restart(task, &attempts);
     if !is_restarted || !is_kept(draft, service, slot_key, task) {
         draft.add_reason(Reason::Stopped { task: name, cause });
         return false;
@@ -140,6 +143,9 @@ fn note_run(draft: &mut Draft<'_>, task: &Task) {
 fn cause(draft: &Draft<'_>, task: &Task, displaced: &Displaced) -> Option<Cause> {
     if !task.is_wanted() {
         return None;
+    }
+    if platforms::is_misplaced(draft, task) {
+        return Some(Cause::Platform);
     }
     if task.status.state.is_final() {
         let done = task.is_job() && task.status.state == TaskState::Complete;

@@ -12,6 +12,7 @@ use crate::draft::Draft;
 use crate::draft::time::{SKEW, after, wait};
 use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
+use crate::platforms;
 use crate::slots::Slot;
 use model::{Service, Task, TaskId, TaskState, Timestamp};
 use std::sync::Arc;
@@ -37,7 +38,7 @@ impl Stage {
         let mut new: Vec<&Arc<Task>> = slot
             .0
             .iter()
-            .filter(|task| task.origin.spec_version == version)
+            .filter(|task| task.origin.spec_version == version && !platforms::is_misplaced(draft, task))
             .collect();
         // It had its turn when the update ran before: what happened to it since says nothing about this run.
         if new
