@@ -171,12 +171,25 @@ async fn with_folder<T>(
     chain: &str,
     work: impl AsyncFnOnce(PathBuf) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let key = format!("restore-{}-{chain}", jiff::Timestamp::now().as_nanosecond());
-    let mounts = snapshot::view(client, &key, chain).await?;
-    let done = match own_folder(&mounts) {
+    with_folders(client, chain, async |folders| match folders.into_iter().next() {
         Some(folder) => work(folder).await,
         None => Err(Error::Fatal("a layer has no snapshot folder".to_owned())),
-    };
+    })
+    .await
+}
+
+/// Does some work with the folders of a layer and of all layers below it, topmost first.
+///
+/// # Errors
+/// Those of the work; others if the layer is gone, or containerd can't be asked.
+pub(crate) async fn with_folders<T>(
+    client: &Client,
+    chain: &str,
+    work: impl AsyncFnOnce(Vec<PathBuf>) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let key = format!("restore-{}-{chain}", jiff::Timestamp::now().as_nanosecond());
+    let mounts = snapshot::view(client, &key, chain).await?;
+    let done = work(folders(&mounts)).await;
     snapshot::remove(client, key).await;
     done
 }
@@ -198,17 +211,18 @@ pub(crate) fn assemble(
     }
 }
 
-/// The folder of the topmost layer alone, on the board.
-fn own_folder(mounts: &[Mount]) -> Option<PathBuf> {
-    let mount = mounts.first()?;
+/// The folders of a view's layers on the board, topmost first.
+fn folders(mounts: &[Mount]) -> Vec<PathBuf> {
+    let Some(mount) = mounts.first() else {
+        return Vec::new();
+    };
     let lower = mount
         .options
         .iter()
         .find_map(|option| option.strip_prefix("lowerdir="));
-    let own = lower.map_or(mount.source.as_str(), |all| {
-        all.split(':').next().unwrap_or_default()
-    });
-    Some(own).filter(|own| own.starts_with('/')).map(PathBuf::from)
+    let all = lower.map_or_else(|| vec![mount.source.as_str()], |all| all.split(':').collect());
+    let absolute = all.into_iter().take_while(|folder| folder.starts_with('/'));
+    absolute.map(PathBuf::from).collect()
 }
 
 #[cfg(test)]
@@ -218,6 +232,7 @@ mod tests {
 
     #[test]
     fn the_topmost_layer_comes_first() {
+        let own_folder = |mounts: &[Mount]| folders(mounts).into_iter().next();
         let mount = |source: &str, options: &[&str]| Mount {
             source: source.to_owned(),
             options: options.iter().map(|option| (*option).to_owned()).collect(),

@@ -24,6 +24,16 @@ impl Images {
         name: &str,
         credentials: impl Future<Output = Result<Option<Credentials>, Error>> + Send,
     ) -> Result<Image, Error> {
+        let image = Box::pin(self.by_services_name(name, credentials)).await?;
+        self.runnable(name, image).await
+    }
+
+    /// The image that a service's name means, whatever its platform.
+    async fn by_services_name(
+        &self,
+        name: &str,
+        credentials: impl Future<Output = Result<Option<Credentials>, Error>> + Send,
+    ) -> Result<Image, Error> {
         let reference = Reference::parse(name).map_err(Error::Fatal)?;
         let id = match is_digest(name) {
             true => Some(name.to_owned()),
@@ -167,7 +177,7 @@ impl Images {
         credentials: impl Future<Output = Result<Option<Credentials>, Error>> + Send,
     ) -> Result<Image, Error> {
         let platform = self.other_platform(platform);
-        let suits = |found: &NamedImage| found.suits(platform.as_ref());
+        let mut foreign = None;
         let (reference, record) = match resolved {
             None => {
                 let reference = Reference::parse(name).map_err(Error::Fatal)?;
@@ -177,7 +187,12 @@ impl Images {
                 if !resolved.id.is_empty()
                     && let Some(image) = self.find_by_id(name, &resolved.id).await?
                 {
-                    return Ok(image);
+                    // This board may have another board's image only to save or push it. The digest then leads to the image for this board.
+                    let has_choice = platform.is_none() && resolved.repo_digest.is_some();
+                    if !has_choice || self.supports_platform_of(&image).await {
+                        return Ok(image);
+                    }
+                    foreign = Some(image.id);
                 }
                 let Some(pinned) = &resolved.repo_digest else {
                     return Box::pin(self.copy_by_id(name, &resolved.id)).await;
@@ -187,6 +202,8 @@ impl Images {
                 (pinned, record)
             }
         };
+        let suits =
+            |found: &NamedImage| found.suits(platform.as_ref()) && foreign.as_ref() != Some(&found.image.id);
         if let Some(found) = self.find(&reference, suits).await? {
             return Ok(found.image);
         }

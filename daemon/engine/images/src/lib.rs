@@ -1,7 +1,7 @@
 //! The images of a board: pulled from other boards and registries, loaded from archives, stored by containerd, and sent to other boards.
 //!
 //! ```text
-//!  Images ─┬─ get (for containers) ─┬─ find (what is here)
+//!  Images ─┬─ get (for containers) ─┬─ find (what is here), runnable (on this board)
 //!          ├─ pull, distribution ───┼─ meaning (of a name, in the cluster)
 //!          │                        └─ fetch ── neighbours (other boards), `registry`
 //!          ├─ share (what others ask of this board), turns
@@ -45,6 +45,7 @@ mod push;
 mod records;
 mod retry;
 mod room;
+mod runnable;
 mod save;
 mod share;
 mod tar_split;

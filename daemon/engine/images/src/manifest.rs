@@ -201,6 +201,9 @@ mod tests {
         let mut old = usual();
         old.remove(2);
         assert_eq!(ends(&index(&old), &here("aarch64", None)), "76");
+        old.insert(0, entry('3', Some("linux/386")));
+        assert_eq!(ends(&index(&old), &here("x86_64", None)), "a3");
+        assert_eq!(ends(&index(&old), &here("i686", None)), "3");
     }
 
     #[test]

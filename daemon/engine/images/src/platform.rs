@@ -12,8 +12,8 @@ pub(crate) fn rank(image: &Platform, wanted: &Platform) -> Option<u32> {
             .as_deref()
             .and_then(|text| text.strip_prefix('v')?.parse::<u32>().ok())
     };
-    if image_os == os && (image_architecture.as_str(), architecture.as_str()) == ("arm", "arm64") {
-        // A 64-bit board of this family runs what was built for its elders, if there is nothing better.
+    if image_os == os && wanted.compat_architecture() == Some(image_architecture.as_str()) {
+        // A 64-bit board runs the 32-bit image of its family, if there is nothing better.
         return Some(u32::MAX - number(&image.variant).unwrap_or(0).min(8));
     }
     if image_os != os || image_architecture != architecture {
