@@ -6,8 +6,9 @@ use crate::state::ApiState;
 use crate::{Error, registry_auth};
 use axum::Json;
 use axum::extract::{Path, Request, State};
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, header};
 use base64::prelude::{BASE64_URL_SAFE, Engine as _};
+use model::Platform;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -44,5 +45,45 @@ pub(crate) async fn distribution(
         }
         Err(_) => notes.note(name, None, None),
     }
-    Ok(Json(found?))
+    let mut found = found?;
+    let client = headers.get(header::USER_AGENT);
+    if client.is_some_and(|client| client.as_bytes().starts_with(b"Docker-Client/")) {
+        found.platforms.iter_mut().for_each(name_arm_variant);
+    }
+    Ok(Json(found))
+}
+
+/// Renames the architecture `arm` to `armv7` or its like. The docker command copies platforms into a service's placement, and erases `arm`
+/// on the way, so that an image for Pis would seem to run on PCs too.
+fn name_arm_variant(platform: &mut Platform) {
+    if platform.architecture.as_deref() == Some("arm") {
+        let variant = platform
+            .variant
+            .as_deref()
+            .filter(|variant| variant.starts_with('v'));
+        // Every Pi runs `v6`.
+        platform.architecture = Some(format!("arm{}", variant.unwrap_or("v6")));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arm_gets_a_name_that_the_docker_command_keeps() {
+        for (text, named) in [
+            ("linux/arm/v7", "armv7"),
+            ("linux/arm/5", "armv6"),
+            ("linux/arm64", "arm64"),
+        ] {
+            let mut platform = Platform::read(text).unwrap();
+            let before = platform.normal();
+            name_arm_variant(&mut platform);
+            assert_eq!(
+                (platform.architecture.as_deref(), platform.normal()),
+                (Some(named), before)
+            );
+        }
+    }
 }

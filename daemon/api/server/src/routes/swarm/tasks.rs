@@ -8,6 +8,7 @@ use crate::routes::swarm::unfolded::Unfolded;
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, State};
+use model::errdefs::Reason;
 use model::{Node, NodeId, Service, ServiceId, Task, TaskState};
 use spec::Filters;
 use std::collections::HashMap;
@@ -72,7 +73,12 @@ impl<'a> TaskFilter<'a> {
         let is_up_to_date = || {
             service.is_some_and(|service| {
                 let job = service.job_status.as_ref();
-                !spec::is_dirty(service, task, node.copied())
+                // The command would wait for ever for a global service's task on a node that can't run the image.
+                let is_given_up = task.slot.is_none()
+                    && !task.is_wanted()
+                    && task.status.reason == Some(Reason::UnsupportedPlatform);
+                !is_given_up
+                    && !spec::is_dirty(service, task, node.copied())
                     && job.is_none_or(|job| Some(job.job_iteration) == task.job_iteration)
             })
         };
