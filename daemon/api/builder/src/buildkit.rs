@@ -123,7 +123,7 @@ impl BuildKit {
         if let Some(connection) = self.connected() {
             return Some(connection);
         }
-        match container::is_running(self.engine.get()?).await {
+        match container::is_running(self.engine.get()?, &self.excluded().await.ok()?).await {
             true => self.connect().await.ok(),
             false => None,
         }
@@ -146,14 +146,18 @@ impl BuildKit {
         engine.ask(Method::POST, &path, None).await.map(drop)
     }
 
+    async fn excluded(&self) -> Result<Excluded, Error> {
+        match &self.cluster {
+            Some(cluster) => Excluded::read(&**cluster).await,
+            None => Ok(Excluded::default()),
+        }
+    }
+
     async fn start(&self) -> Result<Connection, Error> {
         let engine = self.engine.get().cloned();
         let engine = engine.ok_or_else(|| Error::Unavailable("this board is starting".to_owned()))?;
         let (image, registries) = (self.image.clone(), self.registries.clone());
-        let excluded = match &self.cluster {
-            Some(cluster) => Excluded::read(&**cluster).await?,
-            None => Excluded::default(),
-        };
+        let excluded = self.excluded().await?;
         let under_way = Arc::new(());
         self.last.lock().start = Arc::downgrade(&under_way);
         // The start continues if the client gives up, so that the next client benefits from the download.
@@ -178,9 +182,9 @@ async fn start(
     loop {
         let error = match open(engine, &container).await {
             Ok(connection) => {
-                let engine = engine.clone();
+                let (engine, kept) = (engine.clone(), excluded.of_other_architectures.clone());
                 // No build waits for that.
-                tokio::spawn(async move { container::remove_substitutes(&engine, &container).await });
+                tokio::spawn(async move { container::remove_substitutes(&engine, &container, &kept).await });
                 return Ok(connection);
             }
             Err(error) => error,

@@ -69,8 +69,8 @@ pub fn gateway() -> Ipv4Addr {
 }
 
 /// True if BuildKit runs, in the container that the next build would use.
-pub async fn is_running(engine: &Engine) -> bool {
-    for name in names() {
+pub async fn is_running(engine: &Engine, excluded: &Excluded) -> bool {
+    for name in names().filter(|name| !excluded.names.contains(name)) {
         let found = engine.get::<Inspected>(&format!("/containers/{name}/json")).await;
         // If its board does not answer, another one may have taken over.
         if !matches!(found, Err(Error::Unavailable(_))) {
@@ -97,11 +97,13 @@ async fn caches(engine: &Engine) -> Vec<String> {
 }
 
 /// Removes the containers that have taken over from this one, and their caches: no build uses them any more. One that still runs stays until
-/// BuildKit is started again.
-pub async fn remove_substitutes(engine: &Engine, name: &str) {
+/// BuildKit is started again. `kept`: names that are no substitutes.
+pub async fn remove_substitutes(engine: &Engine, name: &str, kept: &[String]) {
     let caches = caches(engine).await;
     let later = names().skip_while(|one| one != name).skip(1);
-    let substitutes: Vec<String> = later.filter(|one| caches.contains(one)).collect();
+    let substitutes: Vec<String> = later
+        .filter(|one| caches.contains(one) && !kept.contains(one))
+        .collect();
     for substitute in substitutes {
         if let Err(error) = remove(engine, &substitute).await {
             tracing::info!(%error, container = substitute, "removing a substitute BuildKit container failed");
@@ -154,8 +156,8 @@ pub async fn start(
     }
     Err(failure.unwrap_or_else(|| {
         Error::Unavailable(format!(
-            "BuildKit can't be started: all its names are taken by containers or volumes on untrusted workers. Remove one pair: \
-             docker rm -f {NAME}; docker volume rm {NAME}"
+            "BuildKit can't be started: all its names are taken by containers or volumes on untrusted workers or other \
+             architectures. Remove one pair: docker rm -f {NAME}; docker volume rm {NAME}"
         ))
     }))
 }
@@ -354,7 +356,7 @@ mod tests {
                 )
             });
             let routes = Router::new().route("/containers/{name}/json", inspect);
-            is_running(&Engine::new(routes, AccessRole::Admin)).await
+            is_running(&Engine::new(routes, AccessRole::Admin), &Excluded::default()).await
         };
         assert!(is_running_if(StatusCode::SERVICE_UNAVAILABLE).await);
         // The next build starts the first one.
@@ -383,9 +385,10 @@ mod tests {
             .route("/containers/{name}", remove.clone())
             .route("/volumes/{name}", remove);
         let engine = Engine::new(routes, AccessRole::Admin);
-        remove_substitutes(&engine, third).await;
+        remove_substitutes(&engine, third, &[]).await;
+        remove_substitutes(&engine, second, &[third.to_owned()]).await;
         assert!(asked.lock().unwrap().is_empty());
-        remove_substitutes(&engine, NAME).await;
+        remove_substitutes(&engine, NAME, &[]).await;
         let expected = [
             format!("/containers/{second}"),
             format!("/volumes/{second}"),
