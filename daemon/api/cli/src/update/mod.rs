@@ -33,6 +33,7 @@ requests.
 Boards are updated one at a time: first workers, then managers, the leader last. Each board is drained,
 installs the bundle next to its running system, and reboots into the new system. It runs services again once
 it has rejoined the cluster and is healthy. Otherwise it rolls back to its old system automatically.
+Machines that do not run Bramble's image are named and skipped.
 
 The first failure stops the update; boards that are already updated keep the new system. To resume after a
 failure or an interruption, run the same command again. A board that was drained before stays drained.";
@@ -86,7 +87,7 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
              takes no tasks."
         );
     }
-    for warning in &plan.warnings {
+    for warning in plan.warnings.iter().chain(&plan.skipped) {
         println!("{warning}");
     }
     if arguments.dry_run {
@@ -96,7 +97,11 @@ pub(crate) async fn run(arguments: &Update) -> anyhow::Result<()> {
         return Ok(());
     }
     rollout.finish(&api_client, &mut ShowUpdate::new()).await?;
-    println!("all boards run {}", plan.version);
+    let other = if plan.skipped.is_empty() { "" } else { "other " };
+    for sentence in &plan.skipped {
+        println!("{sentence}");
+    }
+    println!("all {other}boards run {}", plan.version);
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use super::cluster_info;
 use super::manifest::Manifest;
 use super::source::Source;
 use super::step::{
-    Cluster, ClusterNode, Progress, Step, blockers, explain_stop, next_step, protocol_blocker,
+    Cluster, ClusterNode, Progress, Step, blockers, explain_stop, next_step, protocol_blocker, skipped,
 };
 use anyhow::bail;
 use client::ApiClient;
@@ -41,6 +41,8 @@ pub struct Plan {
     pub boards: Vec<(String, String)>,
     /// Warnings to show before the update starts.
     pub warnings: Vec<String>,
+    /// A sentence for each machine that does not run Bramble's image, and is left alone.
+    pub skipped: Vec<String>,
 }
 
 /// A board during an update.
@@ -86,12 +88,13 @@ impl Rollout {
             bail!("the update was not started:\n  {}", blockers.join("\n  "));
         }
         let boards = cluster.in_update_order().into_iter();
-        let boards = boards.filter(|board| !board.is_at(&manifest.version));
+        let boards = boards.filter(|board| board.is_due(&manifest.version));
         let plan = Plan {
             version: manifest.version.clone(),
             compatible: manifest.compatible.clone(),
             boards: boards.map(|board| (board.name.clone(), version(board))).collect(),
             warnings: warnings(api_client, &cluster).await?,
+            skipped: skipped(&cluster),
         };
         let rollout = Self {
             source,
@@ -173,6 +176,7 @@ fn version(board: &ClusterNode) -> String {
 /// The state of a board that is not being updated right now.
 fn rest(board: &ClusterNode, wanted: &str) -> String {
     let mut words = match (board.is_at(wanted), board.ready) {
+        _ if board.version.is_none() => "skipped, does not run Bramble's image".to_owned(),
         (true, _) => "up to date".to_owned(),
         (false, true) => "pending".to_owned(),
         (false, false) => "offline".to_owned(),

@@ -111,7 +111,7 @@ pub(crate) enum Step {
     AwaitWhole,
     /// End: a board could not be updated.
     Stop(String),
-    /// End: every board runs the wanted version.
+    /// End: every board with Bramble's image runs the wanted version.
     Done,
 }
 
@@ -119,6 +119,11 @@ impl ClusterNode {
     /// True if the board runs this version and has confirmed it.
     pub fn is_at(&self, wanted: &str) -> bool {
         self.ready && !self.trial && self.version.as_deref() == Some(wanted)
+    }
+
+    /// True if the update has to bring the board to this version. Machines with a system of their own are skipped.
+    pub fn is_due(&self, wanted: &str) -> bool {
+        self.version.is_some() && !self.is_at(wanted)
     }
 
     /// Workers, managers, the leader; by name.
@@ -161,19 +166,18 @@ impl Cluster {
 
 /// Reasons why the update must not begin; empty if it may.
 pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
+    if cluster.boards.iter().all(|board| board.version.is_none()) {
+        return skipped(cluster);
+    }
     let mut all = Vec::new();
     for board in cluster.in_update_order() {
-        if board.is_at(wanted) || board.mark.is_some() {
+        if !board.is_due(wanted) || board.mark.is_some() {
             continue;
         }
         let name = &board.name;
         if !board.ready {
             all.push(format!(
                 "{name} does not answer: bring it back, or remove it (docker node rm --force {name})"
-            ));
-        } else if board.version.is_none() {
-            all.push(format!(
-                "{name} does not run Bramble's image, so bramble update cannot update it"
             ));
         } else if let Some(why) = &board.impossible {
             all.push(format!("{name}: {why}"));
@@ -187,7 +191,7 @@ pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
     let stale = cluster
         .boards
         .iter()
-        .any(|board| board.manager && !board.is_at(wanted));
+        .any(|board| board.manager && board.is_due(wanted));
     if managers == 2 && stale {
         all.push(
             "with two managers the cluster has no quorum while one restarts: demote one, or promote a third (docker node demote, promote)"
@@ -203,6 +207,21 @@ pub(crate) fn blockers(cluster: &Cluster, wanted: &str) -> Vec<String> {
         );
     }
     all
+}
+
+/// A sentence for each machine that the update leaves alone.
+pub(crate) fn skipped(cluster: &Cluster) -> Vec<String> {
+    let others = cluster
+        .in_update_order()
+        .into_iter()
+        .filter(|board| board.version.is_none());
+    let sentence = |board: &ClusterNode| {
+        format!(
+            "{} does not run Bramble's image, so bramble update cannot update it: install the new package or daemon there.",
+            board.name
+        )
+    };
+    others.map(sentence).collect()
 }
 
 /// Explains why updated boards could not work beside the others. A bundle without a protocol version counts as version 1.
@@ -261,14 +280,11 @@ pub(crate) fn next_step(cluster: &Cluster, progress: &Progress, wanted: &str) ->
     if !cluster.lacking.is_empty() && !progress.sent.is_empty() {
         return Step::AwaitWhole;
     }
-    let Some(board) = boards.iter().find(|board| !board.is_at(wanted)) else {
+    let Some(board) = boards.iter().find(|board| board.is_due(wanted)) else {
         return Step::Done;
     };
     if !board.ready {
         return Step::AwaitAnswer(board.id.clone());
-    }
-    if board.version.is_none() {
-        return Step::Stop(format!("{} does not run Bramble's image", board.name));
     }
     if board.trial {
         return Step::AwaitReturn(board.id.clone());

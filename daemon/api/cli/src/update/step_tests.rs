@@ -125,7 +125,7 @@ impl PlayedCluster {
                 !board.manager || all == 1 || there > all / 2,
                 "no quorum without {id}"
             );
-            let stale = |other: &&ClusterNode| !other.is_at(NEW) && other.id != *id;
+            let stale = |other: &&ClusterNode| other.is_due(NEW) && other.id != *id;
             let others: Vec<&ClusterNode> = self.cluster.boards.iter().filter(stale).collect();
             assert!(
                 board.mark.is_some() || !board.leader || others.is_empty(),
@@ -225,11 +225,11 @@ fn a_manager_waits_for_the_others() {
 fn boards_that_can_not_be_updated_are_named_first() {
     let mut cluster = cluster(2);
     assert_eq!(blockers(&cluster, NEW), Vec::<String>::new());
-    cluster.boards[3].version = None;
+    cluster.boards[3].trial = true;
     cluster.boards[4].ready = false;
     let said = blockers(&cluster, NEW);
     assert!(
-        said.len() == 2 && said[0].contains("w0 does not run") && said[1].contains("w1 does not answer"),
+        said.len() == 2 && said[0].contains("w0 has a new system") && said[1].contains("w1 does not answer"),
         "{said:?}"
     );
     cluster.boards[2].impossible = Some("its kernel can't".to_owned());
@@ -246,6 +246,28 @@ fn boards_that_can_not_be_updated_are_named_first() {
     assert!(blockers(&cluster, NEW)[0].contains("two managers"));
     cluster.boards[1].manager = false;
     assert_eq!(blockers(&cluster, NEW), Vec::<String>::new());
+}
+
+#[test]
+fn machines_with_a_system_of_their_own_are_named_and_skipped() {
+    let mut cluster = cluster(2);
+    cluster.boards[0].version = None;
+    (cluster.boards[3].version, cluster.boards[3].ready) = (None, false);
+    assert_eq!(blockers(&cluster, NEW), Vec::<String>::new());
+    let named = skipped(&cluster);
+    assert!(
+        named.len() == 2 && named[0].starts_with("w0 ") && named[1].starts_with("a "),
+        "{named:?}"
+    );
+    let mut played = PlayedCluster {
+        cluster,
+        bad: None,
+        order: Vec::new(),
+    };
+    assert_eq!(played.run(100), Some(Step::Done));
+    assert_eq!(played.order, ["id-w1", "id-b", "id-c"]);
+    played.cluster.boards.truncate(1);
+    assert_eq!(blockers(&played.cluster, NEW), named[1..]);
 }
 
 #[test]

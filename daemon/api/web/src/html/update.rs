@@ -46,8 +46,10 @@ fn form() -> Markup {
 
 /// The effects of an update.
 pub(crate) fn plan(plan: &Plan) -> Markup {
+    let skipped = html! { @for sentence in &plan.skipped { p.note { (sentence) } } };
     if plan.boards.is_empty() {
-        return html! { p { "All boards run version " (plan.version) " already." } };
+        let other = if plan.skipped.is_empty() { "" } else { "other " };
+        return html! { (skipped) p { "All " (other) "boards run version " (plan.version) " already." } };
     }
     html! {
         h3 { "Version " (plan.version) ", one board after the other" }
@@ -57,6 +59,7 @@ pub(crate) fn plan(plan: &Plan) -> Markup {
             }
         }
         @for warning in &plan.warnings { p.note { (warning) } }
+        (skipped)
         p.quiet {
             "While a board restarts, its services run on other boards if possible. If a board fails, it \
              rolls back to its old system, and the other boards are left as they are."
