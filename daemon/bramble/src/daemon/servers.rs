@@ -156,10 +156,31 @@ fn listen_api(path: &Path) -> anyhow::Result<UnixListener> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder).with_context(|| format!("creating {}", folder.display()))?;
     }
+    anyhow::ensure!(
+        std::os::unix::net::UnixStream::connect(path).is_err(),
+        "another program, probably Docker Engine, listens on {}: stop that program, or choose another socket in bramble.toml, such as \
+         api = \"/run/bramble.sock\"",
+        path.display()
+    );
     // Remove a stale socket left by a crashed daemon.
     atomicfile::remove(path).with_context(|| format!("removing the old {}", path.display()))?;
     let listener = UnixListener::bind(path).with_context(|| format!("listening on {}", path.display()))?;
     // The socket gives full control of the cluster, so only root and its group may use it, as with Docker.
     std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o660))?;
     Ok(listener)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_socket_in_use_is_left_alone_and_a_stale_socket_is_replaced() -> anyhow::Result<()> {
+        let folder = tempfile::tempdir()?;
+        let (used, stale) = (folder.path().join("used.sock"), folder.path().join("stale.sock"));
+        let _docker = UnixListener::bind(&used)?;
+        assert!(listen_api(&used).is_err_and(|error| error.to_string().contains("Docker Engine")));
+        std::fs::write(&stale, "")?;
+        listen_api(&stale).map(drop)
+    }
 }
