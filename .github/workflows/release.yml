@@ -1,6 +1,6 @@
 # Publishes a release when its tag is pushed. image/README.md#releases has the steps before and after.
 #
-# There are three jobs so that the libraries' build scripts never see the signing key, and only gh may write to the repository.
+# The jobs are separate so that the libraries' build scripts never see the signing key, and only gh may write to the repository.
 name: release
 
 on:
@@ -28,8 +28,27 @@ jobs:
           path: target/cross/build/aarch64-unknown-linux-gnu/release/bramble
           if-no-files-found: error
 
+  amd64:
+    runs-on: ubuntu-24.04
+    # The package needs the C library that it is built with, or a newer one: Debian 12's.
+    container: rust:1-bookworm
+    timeout-minutes: 90
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: apt-get update && apt-get install --yes protobuf-compiler libprotobuf-dev
+      - run: cargo build --release --locked --package bramble
+      - uses: actions/upload-artifact@v6
+        with:
+          name: amd64
+          path: target/release/bramble
+          if-no-files-found: error
+
   files:
-    needs: daemon
+    needs: [daemon, amd64]
     runs-on: ubuntu-24.04
     container: rust:1-bookworm
     timeout-minutes: 60
@@ -44,6 +63,10 @@ jobs:
         with:
           name: daemon
           path: target/daemon
+      - uses: actions/download-artifact@v7
+        with:
+          name: amd64
+          path: target/amd64
       - run: image/build --install-tools
       - name: Run image/release
         env:
@@ -53,7 +76,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           (umask 077 && printf %s "$RELEASE_KEY" >"$RUNNER_TEMP/release.key")
           unset RELEASE_KEY
-          image/release --tag "$GITHUB_REF_NAME" --key "$RUNNER_TEMP/release.key" --daemon target/daemon/bramble \
+          image/release --tag "$GITHUB_REF_NAME" --key "$RUNNER_TEMP/release.key" --daemon target/daemon/bramble --amd64 target/amd64/bramble \
             --publish "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" --output target/files
       - uses: actions/upload-artifact@v6
         with:

@@ -33,11 +33,14 @@ class Release(unittest.TestCase):
     def setUp(self):
         self.place = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="bramble release ")))
         self.clone = self.place / "clone"
-        shutil.copytree(REPOSITORY / "image/lib", self.clone / "image/lib")
-        for name in ("release", "bramble.svg"):
+        for name in ("lib", "debian", "files/usr/lib"):
+            shutil.copytree(REPOSITORY / "image" / name, self.clone / "image" / name)
+        for name, machine in {"daemon": 183, "amd64": 62}.items():
+            (self.place / name).write_bytes(b"\x7fELF" + bytes(14) + bytes([machine, 0]) + b"1.2.0 (node protocol 2)")
+        for name in ("release", "package", "bramble.svg"):
             shutil.copy(REPOSITORY / "image" / name, self.clone / "image")
         for name, text in {"image/build": BUILD, "image/test": '#!/bin/sh\n[ -z "$BAD_IMAGE" ]\n', "image/lib/tools.sh": "need_tools() { :; }\n",
-                           "Cargo.toml": 'version = "1.2.0"\n', ".gitignore": "/target\n*.key\n", "../daemon": "1.2.0 (node protocol 2)"}.items():
+                           "LICENSE": "", "Cargo.toml": 'version = "1.2.0"\n', ".gitignore": "/target\n*.key\n"}.items():
             (self.clone / name).write_text(text)
             (self.clone / name).chmod(0o755)
         self.key_pair("../release.key", "image/release.pem")
@@ -59,7 +62,8 @@ class Release(unittest.TestCase):
 
     def release(self, *changed, **variables):
         """Runs image/release with valid options, followed by the changed ones."""
-        return self.call(["image/release", "--tag", "v1.2.0", "--publish", URL, "--key", "../release.key", "--daemon", "../daemon", *changed], **variables)
+        return self.call(["image/release", "--tag", "v1.2.0", "--publish", URL, "--key", "../release.key", "--daemon", "../daemon", "--amd64", "../amd64", *changed],
+                         **variables)
 
     def assert_refused(self, reason, *changed):
         """In one line, and before anything is built."""
@@ -76,10 +80,19 @@ class Release(unittest.TestCase):
         sums = dict(line.split()[::-1] for line in files.pop("SHA256SUMS").decode().splitlines())
         self.assertEqual(sums, {name: hashlib.sha256(content).hexdigest() for name, content in files.items()})
         self.assertEqual(sorted(files), ["bramble-1.2.0-aarch64", "bramble-1.2.0.img.xz", "bramble-1.2.0.packages.txt", "bramble-1.2.0.raucb",
-                                         "bramble.rpi-imager-manifest", "bramble.service", "bramble.svg", "update.pem"])
+                                         "bramble.rpi-imager-manifest", "bramble.service", "bramble.svg", "bramble_1.2.0_amd64.deb",
+                                         "bramble_1.2.0_arm64.deb", "update.pem"])
         listed = json.loads(files["bramble.rpi-imager-manifest"])["os_list"][0]
         self.assertEqual([listed[field] for field in ("name", "url", "icon", "image_download_sha256")],
                          ["Bramble 1.2.0", f"{URL}/bramble-1.2.0.img.xz", f"{URL}/bramble.svg", sums["bramble-1.2.0.img.xz"]])
+
+    def test_a_development_package_is_older_than_its_release_and_leaves_the_kernel_alone(self):
+        """The image's settings for panics and swap would be wrong on a PC."""
+        self.shell("sed -i s/1.2.0/1.2.0-dev/ Cargo.toml ../amd64 && image/package --daemon ../amd64")
+        package = "target/package/bramble_1.2.0-dev_amd64.deb"
+        self.shell(f"dpkg --compare-versions $(dpkg-deb --field {package} Version) lt 1.2.0 && dpkg-deb --extract {package} ../files")
+        settings = (self.place / "files/usr/lib/sysctl.d/60-bramble.conf").read_text().splitlines()
+        self.assertEqual([line.split()[0] for line in settings], ["vm.max_map_count", "net.ipv4.ip_forward", "fs.inotify.max_user_instances"])
 
     def test_an_image_that_fails_its_checks_is_not_collected(self):
         """image/test looks for secrets, among other things."""
@@ -118,6 +131,8 @@ class Release(unittest.TestCase):
         """Also the daemon of another version, and a folder whose files would be published too."""
         (self.place / "old").write_text("1.2.0-dev (node protocol 2)")
         self.assert_refused("../old is not Bramble 1.2.0", "--daemon", "../old")
+        self.assert_refused("../old is not Bramble 1.2.0", "--amd64", "../old")
+        self.assert_refused("../daemon is not a program for amd64", "--amd64", "../daemon")
         self.assert_refused("no such file", "--daemon", "missing")
         self.assert_refused("is not an empty folder", "--output", "..")
         self.assert_refused("must be an address", "--publish", "example.org")

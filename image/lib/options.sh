@@ -110,6 +110,20 @@ check_url() {
 
 cargo_version() { sed -n 's/^version = "\(.*\)"/\1/p' "$repository/Cargo.toml" | head -n 1; }
 
+# check_daemon FILE: the daemon may be for another processor, so its `--version` is read from the file.
+check_daemon() {
+    [[ -f $1 ]] || die "$1: no such file"
+    grep -qaF "$version (node protocol " "$1" || die "$1 is not Bramble $version: build the daemon of this commit"
+}
+
+# architecture_of FILE: amd64 or arm64, from the program's ELF header; empty for any other file.
+architecture_of() {
+    case $(od --address-radix n --format x1 --read-bytes 20 "$1" | tr -d ' \n') in
+    7f454c46*3e00) echo amd64 ;;
+    7f454c46*b700) echo arm64 ;;
+    esac
+}
+
 # Which tree the image is made from.
 read_base() {
     case $base in
