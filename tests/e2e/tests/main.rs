@@ -33,6 +33,7 @@ mod leftovers;
 mod limits;
 mod logs;
 mod lost_card;
+mod machines;
 mod mesh;
 mod names;
 mod networks;

@@ -107,7 +107,7 @@ fn image(dir: &Path, base: &Layer, recipe: &Recipe) -> Result<Image> {
     if let Some(port) = recipe.port {
         inside["ExposedPorts"] = json!({ (port): {} });
     }
-    described(recipe.repository, recipe.tag, layers, &inside)
+    described(recipe.repository, recipe.tag, architecture(), layers, &inside)
 }
 
 /// Makes an image of busybox and one more layer, which no registry has yet. `inside` are the defaults of its containers.
@@ -121,7 +121,13 @@ pub(crate) fn with_layer(
     let lock = fs::File::create(dir.join("lock"))?;
     lock.lock()?;
     let base = layer(&dir, |root| tree::base(root, &tree::busybox()?))?;
-    described(repository, tag, vec![base, layer(&dir, fill)?], inside)
+    described(
+        repository,
+        tag,
+        architecture(),
+        vec![base, layer(&dir, fill)?],
+        inside,
+    )
 }
 
 /// Makes an image of busybox and a static program, which no registry has yet. `source` needs only Rust's standard library.
@@ -144,14 +150,49 @@ pub(crate) fn large(repository: &str, megabytes: usize) -> Result<Image> {
         };
         layers.push(layer(&dir, noise)?);
     }
-    described(repository, "1", layers, &json!({ "Cmd": ["sleep", "100000"] }))
+    described(
+        repository,
+        "1",
+        architecture(),
+        layers,
+        &json!({ "Cmd": ["sleep", "100000"] }),
+    )
+}
+
+/// Makes an image for each architecture, with that name in its file `/architecture`. The last one's index has them all. Their programs are this
+/// machine's.
+pub(crate) fn for_architectures(repository: &str, architectures: &[&str]) -> Result<Vec<Image>> {
+    let dir = labs().join("images");
+    let lock = fs::File::create(dir.join("lock"))?;
+    lock.lock()?;
+    let base = layer(&dir, |root| tree::base(root, &tree::busybox()?))?;
+    let (mut images, mut entries) = (Vec::new(), Vec::new());
+    for architecture in architectures {
+        let own = layer(&dir, |root| {
+            tree::files(root, &[("architecture", 0o644, architecture)])
+        })?;
+        let inside = json!({ "Cmd": ["sleep", "100000"] });
+        let mut image = described(repository, "1", architecture, vec![base.clone(), own], &inside)?;
+        let mut index: Value = serde_json::from_str(&image.index)?;
+        entries.push(index["manifests"][0].take());
+        index["manifests"] = entries.clone().into();
+        image.index = index.to_string();
+        images.push(image);
+    }
+    Ok(images)
 }
 
 /// The image of these layers, whose containers have the defaults `inside`.
-fn described(repository: &str, tag: &str, layers: Vec<Layer>, inside: &Value) -> Result<Image> {
+fn described(
+    repository: &str,
+    tag: &str,
+    architecture: &str,
+    layers: Vec<Layer>,
+    inside: &Value,
+) -> Result<Image> {
     let config = json!({
         "created": "2000-01-01T00:00:00Z",
-        "architecture": architecture(),
+        "architecture": architecture,
         "os": "linux",
         "config": inside,
         "rootfs": { "type": "layers", "diff_ids": layers.iter().map(|one| &one.diff_id).collect::<Vec<_>>() },
@@ -179,7 +220,7 @@ fn described(repository: &str, tag: &str, layers: Vec<Layer>, inside: &Value) ->
             "mediaType": "application/vnd.oci.image.manifest.v1+json",
             "digest": manifest_digest,
             "size": manifest.len(),
-            "platform": { "architecture": architecture(), "os": "linux" },
+            "platform": { "architecture": architecture, "os": "linux" },
         }],
     });
     Ok(Image {

@@ -247,6 +247,17 @@ impl Lab {
         registry::add(&self.name, &images::large(repository, megabytes)?)
     }
 
+    /// Puts an image for these architectures into the lab's registry, as `NAME:1`. Each has its architecture in the file `/architecture`.
+    ///
+    /// # Errors
+    /// When the registry does not take it.
+    pub fn add_image_for(&self, name: &str, architectures: &[&str]) -> Result<()> {
+        let images = images::for_architectures(&format!("library/{name}"), architectures)?;
+        images
+            .iter()
+            .try_for_each(|image| registry::add(&self.name, image))
+    }
+
     /// Puts an image into the lab's registry that has a program, `/bin/NAME`, from its source in Rust. Its tag is `1`.
     ///
     /// # Errors
