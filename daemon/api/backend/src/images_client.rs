@@ -21,6 +21,8 @@ use tonic::{Code, Status};
 
 /// For the leader to say which boards are up.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+/// A board without a heartbeat for this long is not in contact with the leader.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The cluster's other boards as sources of images. It does not keep the daemon from ending, which has it itself.
 pub struct ClusterImages(pub Weak<Backend>);
@@ -56,19 +58,25 @@ fn shared(reply: FindImageReply) -> Option<SharedImage> {
 }
 
 impl Backend {
-    /// The boards that may be asked for images: the leader knows which are up.
-    async fn image_boards(&self) -> Vec<Board> {
+    /// The boards that are up, as the leader lists them; none if no leader answers.
+    pub async fn boards_that_are_up(&self) -> Option<Vec<Board>> {
         let manager = self.node.manager.borrow().clone();
-        if let Some(manager) = manager.as_ref().filter(|manager| manager.leads()) {
-            return boards_of(manager);
+        if let Some(manager) = manager.filter(Manager::leads) {
+            return Some(boards_of(&manager));
         }
         let boards = async {
             let mut leader = self.images_of(&self.image_leader()?).await.ok()?;
             Some(leader.boards(BoardsCall {}).await.ok()?.into_inner().boards)
         };
-        if let Ok(Some(boards)) = tokio::time::timeout(LEADER_TIMEOUT, boards).await {
+        tokio::time::timeout(LEADER_TIMEOUT, boards).await.ok()?
+    }
+
+    /// The boards that may be asked for images.
+    async fn image_boards(&self) -> Vec<Board> {
+        if let Some(boards) = self.boards_that_are_up().await {
             return self.with_trust(boards).await;
         }
+        let manager = self.node.manager.borrow().clone();
         match &manager {
             Some(manager) => boards_of(manager),
             None => self.boards_on_lan(),
@@ -115,8 +123,8 @@ impl Backend {
                 None => boards.push(Board {
                     hostname: manager.clone(),
                     node: manager,
-                    address: String::new(),
                     trusted: Some(true),
+                    ..Board::default()
                 }),
             }
         }
@@ -150,7 +158,9 @@ pub(super) fn boards_of(manager: &Manager) -> Vec<Board> {
     let seen = manager.seen();
     let nodes = seen.view.nodes().map(|node| seen.node(node));
     let up = nodes.filter(|node| node.status.state != NodeState::Down);
+    let silent = manager.silent_nodes(CONTACT_TIMEOUT);
     up.map(|node| Board {
+        in_contact: Some(!silent.contains(&node.id)),
         node: node.id.to_string(),
         trusted: Some(node.is_trusted()),
         address: node

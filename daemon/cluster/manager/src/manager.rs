@@ -65,6 +65,11 @@ impl Manager {
         self.inner.reported.ahead_ms(node)
     }
 
+    /// The nodes that have no session with this manager, or have sent nothing for so long.
+    pub fn silent_nodes(&self, time: std::time::Duration) -> Vec<NodeId> {
+        self.inner.reported.silent(&self.inner.store.view(), time)
+    }
+
     /// Ends everything, the store last.
     pub async fn close(&self) {
         self.inner.new_epoch();
