@@ -28,6 +28,8 @@ pub(crate) enum Take {
     Text(fn(&mut Card, &str) -> bool),
     /// A list of texts, each validated separately.
     Texts(fn(&mut Card, &str) -> bool),
+    /// A list of discovery sources, whose parser describes the mistakes itself.
+    Sources,
     /// A whole number.
     Number(fn(&mut Card, i64) -> bool),
     /// Yes or no.
@@ -41,8 +43,11 @@ pub(crate) const LABELS: &str = "labels";
 /// The form of a label.
 pub(crate) const LABEL: &str = "a text in quotes, such as ssd = \"true\"";
 
+/// The key of the discovery sources.
+pub(crate) const DISCOVERY: &str = "discovery";
+
 /// Every key but labels.
-pub(crate) const KEYS: [Key; 36] = [
+pub(crate) const KEYS: [Key; 37] = [
     text(
         "",
         "cluster",
@@ -68,6 +73,15 @@ pub(crate) const KEYS: [Key; 36] = [
             put(&mut card.boards, (1..=1000).contains(&boards), || boards)
         }),
     ),
+    Key {
+        secret: true,
+        ..key(
+            "",
+            DISCOVERY,
+            "a URL in quotes or a list of them, such as [\"mdns\", \"nodes://10.0.1.5,10.0.2.5\"]",
+            Take::Sources,
+        )
+    },
     text(
         "",
         "hostname",

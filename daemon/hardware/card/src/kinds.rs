@@ -1,5 +1,6 @@
 //! The keys of a card, as values.
 
+use crate::discovery::SourceUrl;
 use ipnet::IpNet;
 use model::Hidden;
 use serde::Serialize;
@@ -21,6 +22,8 @@ pub struct Card {
     pub join_key: Option<Hidden<String>>,
     /// The number of boards that found the cluster together.
     pub boards: Option<usize>,
+    /// Where to look for other boards. Empty if the card has the key, but no usable source.
+    pub discovery: Option<Vec<SourceUrl>>,
     /// A pattern for the host name: [`crate::host_name`] fills it in.
     pub hostname: Option<String>,
     /// Keys that may log in, in the form of `authorized_keys`.
@@ -168,6 +171,7 @@ impl Card {
             cluster: over.cluster.or(self.cluster),
             join_key: over.join_key.or(self.join_key),
             boards: over.boards.or(self.boards),
+            discovery: over.discovery.or(self.discovery),
             hostname: over.hostname.or(self.hostname),
             ssh_keys: over.ssh_keys.or(self.ssh_keys),
             timezone: over.timezone.or(self.timezone),

@@ -15,11 +15,13 @@
 //! - an unknown key, or a value that is not allowed, is left out alone; of a list only the entry;
 //! - a `[wifi]` whose passphrase may be what the mistake has hit is not taken for an open network: the board stays with what it
 //!   kept of the last good card ([`Reading::wifi_spoiled`]);
+//! - a `discovery` that a mistake has hit is not taken for the default, mDNS: the board would found a cluster of its own;
 //! - a text with so many mistakes that it is something else counts as no card ([`Reading::whole`]): the board stays with what
 //!   it kept.
 
 #![deny(missing_docs)]
 
+pub mod discovery;
 mod encoding;
 mod files;
 mod fill_in;

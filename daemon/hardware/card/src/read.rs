@@ -31,7 +31,9 @@ pub struct Reading {
 impl Reading {
     /// True if the saved settings are used instead: the file is not a settings file, or has errors and no valid setting.
     pub fn is_unusable(&self) -> bool {
-        !self.whole || (self.card == Card::default() && !self.problems.is_empty())
+        let mut valid = self.card.clone();
+        valid.discovery.take_if(|sources| sources.is_empty());
+        !self.whole || (valid == Card::default() && !self.problems.is_empty())
     }
 }
 

@@ -1,6 +1,7 @@
 //! Extracts the settings from parsed TOML, validating each value with its key's row.
 
-use crate::keys::{KEYS, Key, LABEL, LABELS, TABLES, Take, means};
+use crate::discovery;
+use crate::keys::{DISCOVERY, KEYS, Key, LABEL, LABELS, TABLES, Take, means};
 use crate::kinds::{Card, Network};
 use crate::lenient::Lenient;
 use crate::problem::{Problem, likeliest, position, shown};
@@ -29,6 +30,7 @@ impl Settings {
             guesses: false,
             card: Card::default(),
             problems: parsed.problems.clone(),
+            rejected: Vec::new(),
             wifi_trouble: parsed.wifi_hit,
         };
         // Unreadable text was blanked, so this parses.
@@ -36,6 +38,9 @@ impl Settings {
             reader.table("", table.get_ref());
         }
         let wifi_spoiled = reader.settle();
+        if parsed.whole && has_lost_discovery(parsed, &reader.rejected) {
+            reader.card.discovery.get_or_insert_default();
+        }
         Self {
             card: reader.card,
             problems: reader.problems,
@@ -53,6 +58,8 @@ struct Reader<'t> {
     guesses: bool,
     card: Card,
     problems: Vec<Problem>,
+    /// Lines that are valid TOML, but whose key or value is not used.
+    rejected: Vec<usize>,
     /// True if an error may have affected the Wi-Fi settings.
     wifi_trouble: bool,
 }
@@ -93,8 +100,11 @@ impl Reader<'_> {
     }
 
     fn value(&mut self, key: &Key, value: &Spanned<DeValue<'_>>) {
+        if matches!(key.take, Take::Sources) {
+            self.card.discovery.get_or_insert_default();
+        }
         match (&key.take, value.get_ref()) {
-            (Take::Texts(_), DeValue::Array(list)) => {
+            (Take::Texts(_) | Take::Sources, DeValue::Array(list)) => {
                 for entry in list.iter() {
                     self.entry(key, entry);
                 }
@@ -109,6 +119,14 @@ impl Reader<'_> {
         let card = &mut self.card;
         let right = match (&key.take, value.get_ref()) {
             (Take::Text(take) | Take::Texts(take), _) => text.is_some_and(|text| take(card, text)),
+            (Take::Sources, _) => {
+                let sources = card.discovery.get_or_insert_default();
+                let mistakes = text.map(|text| discovery::add(sources, text));
+                for mistake in mistakes.into_iter().flatten() {
+                    self.wrong(value.span().start, &format!("{}: {mistake}", key.name), key.table);
+                }
+                text.is_some()
+            }
             (Take::Number(take), DeValue::Integer(number)) => {
                 i64::from_str_radix(number.as_str(), number.radix()).is_ok_and(|number| take(card, number))
             }
@@ -214,6 +232,7 @@ impl Reader<'_> {
     fn wrong(&mut self, at: usize, text: &str, table: &str) {
         self.wifi_trouble |= table == "wifi" || text.starts_with("wifi");
         let (line, _) = position(self.source, at);
+        self.rejected.push(line);
         self.problems.push(Problem {
             line,
             column: None,
@@ -258,6 +277,17 @@ impl Reader<'_> {
         }
         spoiled
     }
+}
+
+/// True if a line that was meant to set `discovery` is not used: it is no TOML, misspelled, or in a table.
+fn has_lost_discovery(parsed: &Lenient, rejected: &[usize]) -> bool {
+    let lines = parsed.source.lines().zip(parsed.text.lines());
+    lines.zip(1..).any(|((line, kept), number)| {
+        let is_lost = kept.trim().is_empty() || rejected.contains(&number);
+        let line = line.trim_start_matches('\u{feff}');
+        let name = line.split(['=', ':']).next().unwrap_or_default();
+        is_lost && likeliest(name.trim(), [DISCOVERY].into_iter()).is_some()
+    })
 }
 
 fn yes_or_no(text: &str) -> Option<bool> {
