@@ -12,6 +12,8 @@ pub struct Config {
     pub join_key: Option<model::Hidden<String>>,
     /// The number of boards that found the cluster together.
     pub boards: Option<usize>,
+    /// Where to look for other boards. Empty if the card names only unusable sources.
+    pub discovery: Vec<sources::SourceUrl>,
     /// Host name shown in `docker node ls`.
     pub hostname: String,
     /// Files that last.

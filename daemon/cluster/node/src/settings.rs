@@ -14,6 +14,7 @@ use crate::statedir::join_key::KeptJoinKey;
 use anyhow::{Context as _, bail};
 use appliance::card_file::{self, CARD, KEPT_CARD, named};
 use appliance::serial;
+use card::discovery::SourceUrl;
 use card::{Card, Reading};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -186,7 +187,7 @@ impl Lenient {
                 .unwrap_or_default(),
             None => reading.card,
         };
-        self.card = std::mem::take(&mut self.card).overlaid(card);
+        self.card = std::mem::take(&mut self.card).overlaid(with_files_beside(path, card));
     }
 }
 
@@ -204,7 +205,15 @@ fn strictly(path: &Path) -> anyhow::Result<Card> {
             path.display()
         );
     }
-    Ok(reading.card)
+    Ok(with_files_beside(path, reading.card))
+}
+
+/// Looks for the files of discovery sources beside the settings file: the card's owner can only write to that partition.
+fn with_files_beside(path: &Path, mut card: Card) -> Card {
+    for source in card.discovery.iter_mut().flatten() {
+        source.locate_files(path.parent().unwrap_or(path));
+    }
+    card
 }
 
 /// Reads the problems that `bramble setup` noted, a line each.
@@ -230,6 +239,7 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
             cluster: said.cluster.filter(|name| !name.is_empty()),
             join_key: said.join_key,
             boards: said.boards,
+            discovery: said.discovery.unwrap_or_else(|| vec![SourceUrl::mdns()]),
             hostname: match said.hostname {
                 Some(pattern) => card::host_name(Some(&pattern), serial),
                 None => kernels.to_owned(),

@@ -98,3 +98,18 @@ fn advertise_is_an_address_or_an_interface() {
         Some(Advertise::Interface("eth0".into()))
     );
 }
+
+#[test]
+fn discovery_is_mdns_unless_the_card_has_the_key() {
+    assert_eq!(filled("").node.discovery, [SourceUrl::mdns()]);
+    assert_eq!(filled("discovery = 'etdc://a'").node.discovery, []);
+}
+
+#[test]
+fn files_of_discovery_sources_are_beside_the_card() {
+    let node = with_files(Some("discovery = 'file://nodes.txt'"), &[])
+        .unwrap()
+        .node;
+    let beside = node.card.unwrap().with_file_name("nodes.txt");
+    assert_eq!(node.discovery[0].kind, sources::Kind::File(beside));
+}
