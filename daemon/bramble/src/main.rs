@@ -2,6 +2,7 @@
 
 mod daemon;
 mod free_memory;
+mod list_sources;
 mod password;
 mod restore;
 mod restore_cluster;
@@ -55,6 +56,8 @@ Keys of the card and of settings files, all optional:
                                    has joined, the key moves from the card to the state folder;
                                    bramble swarm join-key --rotate replaces it on all boards
   boards = 3                       number of boards that create the cluster together
+  discovery = \"mdns\"               where to look for other boards: one source or a list, such as
+                                   [\"mdns\", \"nodes://10.0.1.5,10.0.2.5\"]; see bramble discovery --help
   hostname = \"kitchen-{serial}\"    name in docker node ls; {serial}: six digits of the board's serial number
   api = \"/run/docker.sock\"         socket of the Engine API
   api-tls = \"0.0.0.0:2376\"         address for clients with a certificate (bramble context), or \"off\"
@@ -111,6 +114,9 @@ A card has more keys, for SSH, time zone and network: see bramble setup --help."
     /// Apply the card's settings for hostname, network, Wi-Fi, SSH and time zone.
     #[command(after_help = setup::EXAMPLES)]
     Setup(setup::Arguments),
+    /// List the addresses of boards that each discovery source sees.
+    #[command(after_help = list_sources::EXAMPLES)]
+    Discovery(list_sources::Arguments),
     /// Show or change the password of the web page.
     #[command(after_help = password::EXAMPLES)]
     Password(password::Arguments),
@@ -136,6 +142,7 @@ fn main() -> ExitCode {
         Command::Slot(arguments) => done(slot::run(&arguments)),
         Command::Confirm(arguments) => done(confirm::run(&arguments, socket)),
         Command::Setup(arguments) => done(log("info").and_then(|()| setup::run(&arguments))),
+        Command::Discovery(arguments) => done(list_sources::run(arguments)),
         Command::Password(arguments) => done(password::run(&arguments)),
         Command::Restore(arguments) => done(restore::run(&arguments)),
         Command::Names => done(dns::run().context("bramble names is internal: the daemon starts it")),

@@ -6,6 +6,7 @@
 mod backups;
 mod cluster_store;
 mod conditions;
+mod discovery;
 mod facts;
 mod hardware;
 mod image_names;
@@ -41,7 +42,7 @@ use model::{Event, LogLine, LogOptions, LogSelector, Timestamp};
 use node::Node;
 use runtime::Runtime;
 use server::Error;
-use server::backend::{ContextRequest, Distribution, Facts, RegistryAuth, Stream};
+use server::backend::{ContextRequest, DiscoverySource, Distribution, Facts, RegistryAuth, Stream};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -142,6 +143,14 @@ impl server::Backend for Backend {
         let node = self.node.clone();
         let report = tokio::task::spawn_blocking(move || node::report::gather(&node));
         report.await.unwrap_or_default()
+    }
+
+    fn discovery(&self) -> Vec<DiscoverySource> {
+        self.node
+            .discovery()
+            .into_iter()
+            .map(discovery::convert)
+            .collect()
     }
 
     async fn conditions(&self) -> Vec<model::Condition> {

@@ -165,6 +165,7 @@ const VIEW: &[&str] = &[
     "/events",
     "/bramble/board",
     "/bramble/conditions",
+    "/bramble/discovery",
     "/bramble/nodes/*/board",
     "/bramble/operations",
     "/bramble/operations/*",

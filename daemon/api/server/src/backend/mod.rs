@@ -1,6 +1,7 @@
 //! The rest of the daemon, as the Engine API needs it.
 
 pub mod backups;
+mod discovery;
 mod distribution;
 mod facts;
 pub mod hardware;
@@ -10,6 +11,7 @@ pub mod updates;
 pub mod volumes;
 
 pub use containers::Stream;
+pub use discovery::{DISCOVERY_ROUTE, DiscoveryEntry, DiscoverySource};
 pub use distribution::{Distribution, Fallback};
 pub use facts::{Facts, KernelLimits};
 pub use requests::{ContextRequest, InitRequest, JoinRequest, Swarm, UnlockRequest};
@@ -39,6 +41,8 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     async fn facts(&self) -> Facts;
     /// The report that this board's console shows.
     async fn board(&self) -> BoardReport;
+    /// What each of this board's discovery sources sees.
+    fn discovery(&self) -> Vec<DiscoverySource>;
     /// The conditions of this board and, as far as a leader answers, of the whole cluster; the most serious first.
     async fn conditions(&self) -> Vec<Condition>;
     /// Metrics of this board, its daemon and the cluster, in OpenMetrics format.

@@ -124,6 +124,7 @@ fn board() -> Router<ApiState> {
         .route("/events", get(events::follow))
         .route("/bramble/board", get(system::board))
         .route(model::CONDITIONS_ROUTE, get(system::conditions))
+        .route(crate::backend::DISCOVERY_ROUTE, get(system::discovery))
         .route("/bramble/images/{*name}", get(images::on_this_board))
         .route("/metrics", get(system::metrics))
         .route("/auth", post(registry::auth))

@@ -1,5 +1,6 @@
 //! `/_ping`, `/version` and `/metrics`, and what people see of a board.
 
+use crate::backend::DiscoverySource;
 use crate::http::HttpError;
 use crate::routes::version::{API_VERSION, ENGINE_VERSION, MIN_API_VERSION, RELEASE, text};
 use crate::state::ApiState;
@@ -77,6 +78,11 @@ pub(crate) async fn board(State(state): State<ApiState>) -> Json<BoardReport> {
 /// `GET /bramble/conditions`: what is wrong with boards, services, volumes and backups. Every board answers, also without a leader.
 pub(crate) async fn conditions(State(state): State<ApiState>) -> Json<Vec<Condition>> {
     Json(state.backend.conditions().await)
+}
+
+/// `GET /bramble/discovery`: what this board's discovery sources see, member or not.
+pub(crate) async fn discovery(State(state): State<ApiState>) -> Json<Vec<DiscoverySource>> {
+    Json(state.backend.discovery())
 }
 
 /// `GET /metrics`: for Prometheus. Docker's engine has it at an address of its own; here a client certificate that may look is

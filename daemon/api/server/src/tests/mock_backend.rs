@@ -104,6 +104,9 @@ impl Backend for MockBackend {
             ..BoardReport::default()
         }
     }
+    fn discovery(&self) -> Vec<crate::backend::DiscoverySource> {
+        Vec::new()
+    }
     async fn conditions(&self) -> Vec<model::Condition> {
         Vec::new()
     }
