@@ -16,6 +16,10 @@ The cluster
   --boards N            number of boards that create it together (default: as on its first card, or --series)
   --join-key-file FILE  join key of a cluster whose first card was written elsewhere (default: generated)
   --number N            number of a card to rewrite (default: the next number)
+  --discovery URL       where to look for other boards, if multicast does not reach them: mdns, nodes://,
+                        dns://, file://, etcd://, consul:// or zk://; can be repeated (default: mdns)
+  --copy FILE           file to put beside bramble.toml, such as a list of boards or a certificate for
+                        --discovery; can be repeated
 
 The board
   --hostname PATTERN    host name; %n is the card's number, {serial} the end of the board's serial number
@@ -48,6 +52,7 @@ Examples:
   sudo hardware/flash bramble.img.xz --series 3 --unmount --cluster home --hostname home-%n
   sudo hardware/flash bramble.img.xz /dev/sdb --unmount --cluster home --hostname home-%n
   sudo hardware/flash bramble.img.xz --series 3 --unmount --cluster home --ssid Attic --country DE
+  sudo hardware/flash bramble.img.xz --series 3 --unmount --cluster home --discovery 'nodes://10.0.[1:3].5'
 END
 }
 
@@ -62,7 +67,7 @@ options() {
     opt_image='' opt_target='' opt_series='' opt_unmount='' opt_fixed_disk='' opt_yes='' opt_no_ssh='' opt_list=''
     set_cluster='' set_join_key='' set_boards='' set_number='' set_hostname='' set_timezone=''
     set_ssid='' set_passphrase='' set_country='' set_hidden='' set_open='' set_address='' set_gateway='' set_interface=''
-    set_labels=() set_ssh_keys=() set_dns=()
+    set_labels=() set_ssh_keys=() set_dns=() set_discovery=() set_copies=()
     while (($#)); do
         case $1 in
         --help | -h)
@@ -109,6 +114,8 @@ option() {
     --join-key-file) set_join_key=$(first_line "$2" "$1") ;;
     --boards) set_boards=$2 ;;
     --number) set_number=$2 ;;
+    --discovery) set_discovery[${#set_discovery[@]}]=$2 ;;
+    --copy) set_copies[${#set_copies[@]}]=$2 ;;
     --hostname) set_hostname=$2 ;;
     --label) set_labels[${#set_labels[@]}]=$2 ;;
     --timezone) set_timezone=$2 ;;

@@ -146,6 +146,16 @@ quoted() { printf '"%s"' "$(printf '%s' "$1" | sed 's/[\\"]/\\&/g')"; }
 # entry KEY TEXT: a line, unless TEXT is empty.
 entry() { [ -z "$2" ] || printf '%s = %s\n' "$1" "$(quoted "$2")"; }
 
+# list_entry KEY TEXT...: a list with one text a line, unless there is none.
+list_entry() {
+    local one
+    (($# > 1)) || return 0
+    printf '%s = [\n' "$1"
+    shift
+    for one in "$@"; do printf '    %s,\n' "$(quoted "$one")"; done
+    printf ']\n'
+}
+
 # card_text NUMBER: all of bramble.toml.
 card_text() {
     local one
@@ -154,12 +164,9 @@ card_text() {
     entry cluster "$set_cluster"
     entry join-key "$set_join_key"
     [ -z "$set_boards" ] || printf 'boards = %d\n' "$((10#$set_boards))"
+    list_entry discovery ${set_discovery[@]+"${set_discovery[@]}"}
     entry hostname "$(numbered "$set_hostname" "$1")"
-    if ((${#set_ssh_keys[@]})); then
-        printf 'ssh-keys = [\n'
-        for one in "${set_ssh_keys[@]}"; do printf '    %s,\n' "$(quoted "$one")"; done
-        printf ']\n'
-    fi
+    list_entry ssh-keys ${set_ssh_keys[@]+"${set_ssh_keys[@]}"}
     entry timezone "$set_timezone"
     if ((${#set_labels[@]})); then
         printf '\n[labels]\n'

@@ -118,10 +118,10 @@ class Place:
         """Something to be seen of what was made."""
         self.seen += f"# {what}\n{terminal.normal(text, self.folder, self.keys).rstrip()}\n\n"
 
-    def card(self, name):
-        """bramble.toml on a card."""
+    def card(self, name, file="bramble.toml"):
+        """A file on a card."""
         path = self.folder / name
-        return sh("mtype", "-i", f"{path}@@4M", "::/bramble.toml", env=os.environ | {"MTOOLS_SKIP_CHECK": "1"}).decode()
+        return sh("mtype", "-i", f"{path}@@4M", f"::/{file}", env=os.environ | {"MTOOLS_SKIP_CHECK": "1"}).decode()
 
     def config(self):
         """The config folder: rights, names, contents."""

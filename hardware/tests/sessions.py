@@ -54,6 +54,25 @@ def second_card(folder):
 
 
 @session
+def discovery(folder):
+    """boards behind routers: sources with their files, after mistakes that write nothing"""
+    place = Place(folder)
+    (folder / "keys").mkdir()
+    (folder / "keys/ca.pem").write_text("the authority\n")
+    (folder / "nodes.txt").write_text("10.0.1.5\n")
+    for more in (
+            "--discovery etdc://ann:sesame@store", "--discovery zk://", "--discovery nodes://a[1:2],pi[1:1000000]",
+            "--discovery etcd://store?kv.certfile=/etc/client.pem", "--discovery file://nodes.txt",
+            "--discovery consul://store?kv.cacertfile=keys/ca.pem --copy keys/ca.pem", "--copy keys", "--copy nodes.txt --copy ./nodes.txt"):
+        place.run(f"bramble.img card.img {PLAIN} {more}", tty=False)
+    place.run("bramble.img card.img --cluster home --discovery mdns --discovery 10.0.[1:3].5,[fd00::1]:2377 --discovery file://nodes.txt"
+              f" --discovery etcd://ann:pa\"ss@store/home?ttl=5m&kv.cacertfile=ca.pem --copy nodes.txt --copy keys/ca.pem {PLAIN}")
+    place.show("bramble.toml on the card", place.card("card.img"))
+    place.show("the files beside it", place.card("card.img", "nodes.txt") + place.card("card.img", "ca.pem"))
+    return place
+
+
+@session
 def wrong_disk(folder):
     """disks that are not taken"""
     place = Place(folder)
@@ -273,8 +292,10 @@ def macos(folder):
     place.run(f"bramble.img /dev/disk4 {PLAIN}")
     place.unwish("root")
     place.unwish("private")
-    place.run(f"bramble.img /dev/disk4 --cluster home --hostname home-%n {PLAIN}", [("Type disk4", "disk4\n")])
+    (folder / "nodes.txt").write_text("10.0.1.5\n")
+    place.run(f"bramble.img /dev/disk4 --cluster home --hostname home-%n --copy nodes.txt {PLAIN}", [("Type disk4", "disk4\n")])
     place.show("bramble.toml on the card", place.card("dev/disk4"))
+    place.show("nodes.txt on the card", place.card("dev/disk4", "nodes.txt"))
     (folder / "Volumes/BRAMBLE").mkdir(parents=True)
     place.run(f"bramble.img /dev/disk4 --cluster home --hostname home-%n {PLAIN}")
     place.run(f"bramble.img /dev/disk4 --cluster home --hostname home-%n --unmount --yes {PLAIN}")
