@@ -88,6 +88,17 @@ impl Announcement {
             .into()
     }
 
+    /// Without the node id and the trouble, for a receiver that is not known to belong to the cluster.
+    #[must_use]
+    pub fn brief(&self) -> Self {
+        Self {
+            node: String::new(),
+            trouble: String::new(),
+            condition: String::new(),
+            ..self.clone()
+        }
+    }
+
     /// From the texts of a DNS record; none if this version can't read them.
     pub fn read(port: u16, text: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let text = |key: &str| text(key).filter(|value| value.len() <= MAX_VALUE);
