@@ -1,6 +1,7 @@
 //! Election of the board that founds a cluster: every board makes the same decision from what it sees, and promises make it safe.
 //!
 //! - A cluster in sight is joined, whatever else is there.
+//! - No board founds while its discovery sources may hide a cluster ([`crate::coverage`]).
 //! - Else the board with the lowest key is the candidate; all others wait for it. Boards whose cards have another join key don't count:
 //!   they can't come together, and one of them would keep all others from founding.
 //! - The candidate asks the others for their promises (over an authenticated channel, not over mDNS). A board gives one
@@ -9,9 +10,11 @@
 //!   listens longer: the others may still start, or wait for their network.
 //! - A promise is forgotten when its founder has not made a cluster of it in [`PROMISE_LIFETIME`].
 
+use crate::coverage::{Coverage, Gap};
 use crate::{Announcement, Role};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How long a candidate waits after the last new board appeared, unless all expected boards are present.
 pub const SETTLE_TIME: Duration = Duration::from_secs(3);
@@ -35,6 +38,10 @@ pub struct Situation<'a> {
     pub quiet_for: Duration,
     /// To whom this board has promised itself, if that still holds.
     pub promised: Option<&'a str>,
+    /// The state of its discovery sources.
+    pub coverage: &'a Coverage,
+    /// The current time.
+    pub now: Instant,
 }
 
 /// The next step.
@@ -76,6 +83,8 @@ pub enum WaitReason {
     OtherKey(String),
     /// This board has promised itself to another.
     Promised(String),
+    /// The discovery sources may hide a cluster.
+    Sources(Gap),
 }
 
 impl std::fmt::Display for WaitReason {
@@ -95,20 +104,14 @@ impl std::fmt::Display for WaitReason {
                  or change one card's cluster name"
             ),
             Self::Promised(board) => write!(out, "waiting for board {board} to found the cluster, as agreed"),
+            Self::Sources(gap) => write!(out, "{gap}"),
         }
     }
 }
 
 /// Decides what to do next.
 pub fn decide(situation: &Situation<'_>) -> Step {
-    let Situation {
-        me,
-        others,
-        strangers,
-        expected,
-        quiet_for,
-        promised,
-    } = situation;
+    let Situation { me, others, .. } = situation;
     let ours = || {
         others
             .iter()
@@ -117,25 +120,42 @@ pub fn decide(situation: &Situation<'_>) -> Step {
     let mut members: Vec<_> = ours()
         .filter(|announcement| announcement.role.is_member())
         .collect();
-    if !members.is_empty() {
-        members.sort_by_key(|announcement| (announcement.role != Role::Manager, announcement.board.clone()));
-        return Step::Join(
-            members
-                .into_iter()
-                .map(|announcement| announcement.board.clone())
-                .collect(),
-        );
+    if members.is_empty() {
+        return elect(situation, ours());
     }
-    let (new, with_other_key): (Vec<_>, Vec<_>) = ours()
+    members.sort_by_key(|announcement| (announcement.role != Role::Manager, announcement.board.clone()));
+    Step::Join(
+        members
+            .into_iter()
+            .map(|announcement| announcement.board.clone())
+            .collect(),
+    )
+}
+
+/// The next step of a board that sees no member. `ours`: the other boards with the same cluster name.
+fn elect<'a>(situation: &Situation<'_>, ours: impl Iterator<Item = &'a Announcement>) -> Step {
+    let Situation {
+        me,
+        strangers,
+        expected,
+        promised,
+        coverage,
+        ..
+    } = situation;
+    let (new, with_other_key): (Vec<_>, Vec<_>) = ours
         .filter(|announcement| announcement.role == Role::New && announcement.board != me.board)
         .partition(|announcement| !strangers.contains(&announcement.board));
+    let seen = new.len() + 1;
+    let all_here = expected.is_some_and(|expected| seen >= expected);
+    if let Some((wait, gap)) = coverage.gap(all_here, situation.now) {
+        return Step::Wait(wait, WaitReason::Sources(gap));
+    }
     if let Some(other) = with_other_key.first()
         && new.is_empty()
         && *expected != Some(1)
     {
         return Step::Wait(SETTLE_TIME, WaitReason::OtherKey(other.hostname.clone()));
     }
-    let seen = new.len() + 1;
     let needed = expected.map_or(seen, |expected| expected / 2 + 1);
     if seen < needed {
         return Step::Wait(SETTLE_TIME, WaitReason::TooFew { seen, needed });
@@ -151,13 +171,14 @@ pub fn decide(situation: &Situation<'_>) -> Step {
         let (board, name) = (candidate.board.clone(), candidate.hostname.clone());
         return Step::Wait(SETTLE_TIME, WaitReason::Candidate { board, name });
     }
-    let all_here = expected.is_some_and(|expected| seen >= expected);
     let quiet = match expected {
         None if new.is_empty() => ALONE_TIMEOUT,
         _ => SETTLE_TIME,
     };
-    if !all_here && *quiet_for < quiet {
-        return Step::Wait(quiet - *quiet_for, WaitReason::Listening);
+    let up_for = coverage.up_for(situation.now).unwrap_or(Duration::MAX);
+    let quiet_for = situation.quiet_for.min(up_for);
+    if !all_here && quiet_for < quiet {
+        return Step::Wait(quiet - quiet_for, WaitReason::Listening);
     }
     Step::Ask {
         boards: new

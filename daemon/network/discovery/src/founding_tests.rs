@@ -27,6 +27,8 @@ fn step(
         expected,
         quiet_for: Duration::from_secs(quiet),
         promised,
+        coverage: &Coverage::default(),
+        now: Instant::now(),
     })
 }
 
@@ -145,6 +147,8 @@ fn a_board_with_another_join_key_keeps_nobody_waiting() {
             expected,
             quiet_for: Duration::from_secs(60),
             promised: None,
+            coverage: &Coverage::default(),
+            now: Instant::now(),
         })
     };
     for expected in [None, Some(3)] {
@@ -221,6 +225,7 @@ proptest! {
                 let situation = Situation {
                     me: &me, others: &others, strangers: &BTreeSet::new(), expected: Some(count),
                     quiet_for: Duration::from_secs(quiet), promised: promised.as_deref(),
+                    coverage: &Coverage::default(), now: Instant::now(),
                 };
                 match decide(&situation) {
                     Step::Wait(..) => {}

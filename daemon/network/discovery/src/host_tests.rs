@@ -1,5 +1,5 @@
 use super::*;
-use crate::{Announcement, ClusterName, Discovery, Peer, Role};
+use crate::{Announcement, ClusterName, Discovery, Peer, Role, Scope};
 use mdns_sd::{HostnameResolutionEvent, IfKind};
 use std::collections::BTreeSet;
 
@@ -37,7 +37,11 @@ fn a_host_name_becomes_one_of_dns() {
 
 /// A board on this machine's loopback, at an address of its own there.
 fn board(key: &str, hostname: &str, address: &str) -> Discovery {
-    let board = Discovery::start(|name, _| name == "lo", key.into()).unwrap();
+    board_with(Scope::NamesAndBoards, key, hostname, address)
+}
+
+fn board_with(scope: Scope, key: &str, hostname: &str, address: &str) -> Discovery {
+    let board = Discovery::start(|name, _| name == "lo", key.into(), scope).unwrap();
     let announcement = Announcement {
         board: key.into(),
         hostname: hostname.into(),
@@ -93,6 +97,19 @@ async fn answers(name: &str, address: &str) {
         }
     }
     panic!("nobody answers to {name}");
+}
+
+#[tokio::test]
+async fn a_board_without_mdns_discovery_only_answers_to_its_name() {
+    let run = std::process::id();
+    let (hidden, shown) = (format!("hidden{run}"), format!("shown{run}"));
+    let first = board_with(Scope::Names, &hidden, &hidden, "127.0.0.1");
+    answers(&format!("{hidden}.local."), "127.0.0.1").await;
+    let second = board(&shown, &shown, "127.0.0.2");
+    answers(&format!("{shown}.local."), "127.0.0.2").await;
+    assert!(first.peers().borrow().is_empty());
+    let seen = second.peers().borrow().clone();
+    assert!(seen.iter().all(|peer| peer.announcement.board != hidden));
 }
 
 /// Two boards whose cards name them alike: each has a name of its own, none the next number's, and they know each other.

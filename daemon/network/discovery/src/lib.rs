@@ -1,4 +1,4 @@
-//! mDNS: boards announce `_bramble._tcp` on the LAN and find each other.
+//! How boards find each other: they announce `_bramble._tcp` by mDNS, and call the addresses in their [`contacts`].
 //!
 //! Another board is a [`Peer`]: an address to try, which this crate must not trust. [`founding`] decides whether a board joins a cluster,
 //! waits or founds one, [`merging`] which cluster stays where several were founded; both are pure. Boards also announce their host
@@ -7,6 +7,9 @@
 mod addresses;
 mod announcement;
 mod cluster_name;
+mod combined;
+pub mod contacts;
+pub mod coverage;
 pub mod founding;
 mod host;
 mod mdns;
@@ -17,6 +20,7 @@ mod responder;
 
 pub use announcement::{Announcement, Role};
 pub use cluster_name::ClusterName;
+pub use combined::combine;
 pub use host::label;
-pub use mdns::{Discovery, DiscoveryError, DuplicateAddresses};
+pub use mdns::{Discovery, DiscoveryError, DuplicateAddresses, Scope};
 pub use peers::Peer;

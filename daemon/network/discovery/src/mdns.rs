@@ -29,6 +29,15 @@ pub struct Discovery {
 /// Addresses of boards with this board's own key: of it itself, and of one whose card is a copy of the one here.
 pub type DuplicateAddresses = BTreeSet<IpAddr>;
 
+/// The uses of mDNS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// Only the host name and the cluster's name, which people use: the board neither announces nor browses `_bramble._tcp`.
+    Names,
+    /// Also finding other boards.
+    NamesAndBoards,
+}
+
 impl Discovery {
     /// Starts to listen, where `chosen` says so of an interface's name and address; it is asked again and again.
     ///
@@ -37,13 +46,15 @@ impl Discovery {
     pub fn start(
         chosen: impl Fn(&str, IpAddr) -> bool + Send + Sync + 'static,
         me: String,
+        scope: Scope,
     ) -> Result<Self, DiscoveryError> {
         let interfaces = IfPredicate::new(move |interface| chosen(&interface.name, interface.ip()));
-        let responder = Responder::start(&interfaces)?;
+        let responder = Responder::start(&interfaces, scope)?;
         let (announced, cluster_name) = (watch::Sender::new(None), watch::Sender::new(None));
         let supervisor = Supervisor {
             interfaces,
             me,
+            scope,
             announced: announced.subscribe(),
             cluster_name: cluster_name.subscribe(),
             table: Peers::default(),

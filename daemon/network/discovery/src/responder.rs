@@ -4,7 +4,7 @@
 
 use crate::cluster_name::{self, ClusterName};
 use crate::host::{self, Host};
-use crate::mdns::{DuplicateAddresses, set};
+use crate::mdns::{DuplicateAddresses, Scope, set};
 use crate::peers::{MAX_ADDRESSES, Peer, Peers};
 use crate::query::FreshDaemon;
 use crate::{Announcement, addresses};
@@ -47,16 +47,20 @@ pub(crate) struct Announced {
 pub(crate) struct Responder {
     daemon: FreshDaemon,
     interface_events: Receiver<DaemonEvent>,
-    board_events: Receiver<ServiceEvent>,
+    /// `None` with [`Scope::Names`].
+    board_events: Option<Receiver<ServiceEvent>>,
 }
 
 impl Responder {
-    pub fn start(interfaces: &IfPredicate) -> Result<Self, mdns_sd::Error> {
+    pub fn start(interfaces: &IfPredicate, scope: Scope) -> Result<Self, mdns_sd::Error> {
         let daemon = FreshDaemon::start(interfaces)?;
         daemon.0.set_ip_check_interval(LOOK)?;
         Ok(Self {
             interface_events: daemon.0.monitor()?,
-            board_events: daemon.0.browse(SERVICE)?,
+            board_events: match scope {
+                Scope::Names => None,
+                Scope::NamesAndBoards => Some(daemon.0.browse(SERVICE)?),
+            },
             daemon,
         })
     }
@@ -94,6 +98,7 @@ pub(crate) struct Supervisor {
     pub interfaces: IfPredicate,
     /// This board's key.
     pub me: String,
+    pub scope: Scope,
     pub announced: watch::Receiver<Option<Announced>>,
     pub cluster_name: watch::Receiver<Option<ClusterName>>,
     pub table: Peers,
@@ -122,7 +127,7 @@ impl Supervisor {
             self.table.doubt_all(Instant::now());
             responder = tokio::select! {
                 _ = &mut stop => return,
-                responder = restart(&self.interfaces) => responder,
+                responder = restart(&self.interfaces, self.scope) => responder,
             };
         }
         if let Ok(done) = responder.daemon.0.shutdown() {
@@ -146,9 +151,12 @@ impl Supervisor {
 
     /// Follows other boards' announcements until the table is full.
     async fn browse(&mut self, responder: &Responder) {
+        let Some(board_events) = &responder.board_events else {
+            return std::future::pending().await;
+        };
         while !self.table.is_full() {
             let is_news = tokio::select! {
-                Ok(event) = responder.board_events.recv_async() => self.apply(event),
+                Ok(event) = board_events.recv_async() => self.apply(event),
                 () = sleep(CHECK_INTERVAL), if self.table.has_unconfirmed() => false,
                 else => return,
             };
@@ -182,9 +190,9 @@ impl Supervisor {
     }
 }
 
-async fn restart(interfaces: &IfPredicate) -> Responder {
+async fn restart(interfaces: &IfPredicate, scope: Scope) -> Responder {
     loop {
-        match Responder::start(interfaces) {
+        match Responder::start(interfaces, scope) {
             Ok(responder) => return responder,
             Err(error) => tracing::warn!(%error, "restarting mDNS failed, retrying"),
         }
@@ -205,7 +213,9 @@ async fn announce(
         let announced = wanted.borrow_and_update().clone();
         let mut has_failed = false;
         if let Some(announced) = announced {
-            if let Err(error) = register(&responder.daemon.0, &announced, probe) {
+            if responder.board_events.is_some()
+                && let Err(error) = register(&responder.daemon.0, &announced, probe)
+            {
                 tracing::warn!(%error, "announcing this board by mDNS failed, retrying");
                 has_failed = true;
             }
