@@ -3,7 +3,7 @@
 //! ```text
 //!  sensors ─┐                     ┌─ servers: other boards, the Engine API
 //!  engine ──┼──→ the node's life ─┼─ hardware: LED and watchdog
-//!  mDNS ────┘                     └─ addresses, routes, mDNS
+//!  survey ──┘                     └─ addresses, routes, mDNS, discovery sources
 //! ```
 //! The node's lifecycle decides when the daemon exits. Everything else is in [`Tasks`], and must not end earlier.
 
@@ -24,6 +24,7 @@ use node::daemon_tasks::Tasks;
 use node::life::{Inputs, Next};
 use node::settings::Config;
 use node::statedir::BoardIdentity;
+use node::survey::Survey;
 use node::{Life, neighbours, routes};
 use servers::Sockets;
 use tokio_util::sync::CancellationToken;
@@ -54,12 +55,12 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     let addresses = watcher.addresses();
     let reached = addresses.reached.clone();
     let chosen = move |_: &str, address| reached.borrow().contains(&address);
-    let discovery = Discovery::start(chosen, board.key.clone())?;
+    let discovery = Discovery::start(chosen, board.key.clone(), own.mdns_scope())?;
+    let (survey, sources) = Survey::new(own, &discovery, shutdown.clone());
     let sockets = Sockets::bind(&config, page)?;
     let inputs = Inputs {
         engine: engine.clone(),
-        peers: discovery.peers(),
-        duplicates: discovery.duplicates(),
+        survey,
         hardware: sensors.hardware(),
         conditions,
         installer: appliance::slots::Installer::new(appliance::slots::Paths::below(&own.board_root)),
@@ -78,9 +79,12 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     let routing = routes::follow(node.clone(), network, shutdown.clone());
     tasks.spawn("routes", routing);
     tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(shutdown.clone()));
+    if let Some(sources) = sources {
+        tasks.spawn_optional("discovery sources", sources);
+    }
     tasks.spawn(
-        "mDNS",
-        neighbours::announce(node, discovery, page_port, shutdown.clone()),
+        "discovery",
+        neighbours::follow(node, discovery, page_port, shutdown.clone()),
     );
 
     let lived = run_node(life, &mut tasks, &shutdown).await;

@@ -10,6 +10,7 @@ use node::Node;
 use node::daemon_tasks::Tasks;
 use node::join_requests::JoinRequests;
 use node::settings::Config;
+use node::survey::IntroductionService;
 use rpc::proto::containers_server::ContainersServer;
 use rpc::proto::images_server::ImagesServer;
 use rpc::{Limits, Listeners};
@@ -118,6 +119,7 @@ fn serve_boards(
         Arc::new(JoinRequests(node.clone())),
         Arc::new(backend::ForwardedRequests { router, backend }),
     )
+    .add_service(IntroductionService::server(node.clone()))
     .add_service(containers.max_decoding_message_size(rpc::MAX_MESSAGE))
     .add_service(images.max_decoding_message_size(64 << 10));
     let stop = shutdown.clone();

@@ -10,6 +10,7 @@ use model::Subnet;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::InterfaceFlags;
 use pki::Identity;
+use sources::{Kind, SourceUrl};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -23,6 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const BATCH_DELAY: Duration = Duration::from_millis(50);
 /// The number of other boards sampled to choose the advertised address.
 const SAMPLE: usize = 32;
+/// An address that only the default route leads to (RFC 5737). Nothing is sent there.
+const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));
 
 /// This board's own addresses.
 #[derive(Clone)]
@@ -52,6 +55,8 @@ pub struct Watcher {
     /// The address to listen at by the settings.
     wanted: SocketAddr,
     advertise: Option<Advertise>,
+    /// See [`landmarks`].
+    landmarks: Vec<IpAddr>,
     held: watch::Sender<Arc<BTreeSet<IpAddr>>>,
     reached: watch::Sender<Vec<IpAddr>>,
     address: watch::Sender<SocketAddr>,
@@ -64,10 +69,17 @@ impl Watcher {
         let links = read();
         let reached = reached(&links, config.advertise.as_ref());
         let listen = reached_at(config.listen, &links);
-        let address = address(listen, &reached, &[], None);
+        let landmarks = landmarks(&config.discovery);
+        let address = address(
+            listen,
+            &reached,
+            &sources_towards(landmarks.iter().copied(), listen.port()),
+            None,
+        );
         Self {
             wanted: config.listen,
             advertise: config.advertise.clone(),
+            landmarks,
             held: watch::Sender::new(Arc::new(held(&links))),
             reached: watch::Sender::new(reached),
             address: watch::Sender::new(address),
@@ -123,11 +135,12 @@ impl Watcher {
         let (own, managers): (Vec<_>, Vec<_>) = managers.into_iter().partition(|(id, _)| *id == me);
         let managers = managers.into_iter().map(|(_, address)| address.ip());
         let callers = others.callers.addresses().into_iter();
-        let towards: Vec<IpAddr> = callers
-            .chain(managers)
-            .take(SAMPLE)
-            .filter_map(|other| calls_from(SocketAddr::new(other, self.wanted.port())))
-            .collect();
+        let mut towards = sources_towards(callers.chain(managers), self.wanted.port());
+        // A leader also calls itself.
+        towards.retain(|source| !source.is_loopback());
+        if towards.is_empty() {
+            towards = sources_towards(self.landmarks.iter().copied(), self.wanted.port());
+        }
         let known = own.first().map(|(_, address)| address.ip());
         let known = known.unwrap_or_else(|| self.address.borrow().ip());
         let listen = reached_at(self.wanted, &links);
@@ -140,6 +153,30 @@ impl Watcher {
         set(&self.reached, reached);
         set(&self.held, Arc::new(held(&links)));
     }
+}
+
+/// The source addresses of connections to a sample of `others`.
+fn sources_towards(others: impl Iterator<Item = IpAddr>, port: u16) -> Vec<IpAddr> {
+    let sample = others.take(SAMPLE);
+    sample
+        .filter_map(|other| calls_from(SocketAddr::new(other, port)))
+        .collect()
+}
+
+/// Destinations that stand for other boards while none is known, so that a board with several interfaces registers an address that works
+/// across routers: the servers of its stores, or the default route if they only have names.
+fn landmarks(urls: &[SourceUrl]) -> Vec<IpAddr> {
+    let servers = urls.iter().flat_map(|url| match &url.kind {
+        Kind::Etcd(store) | Kind::Consul(store) | Kind::ZooKeeper(store) => store.endpoints.as_slice(),
+        _ => &[],
+    });
+    let landmark = |host: &str| {
+        host.parse::<IpAddr>()
+            .ok()
+            .filter(|ip| !ip.is_loopback())
+            .unwrap_or(ELSEWHERE)
+    };
+    servers.map(|server| landmark(&server.host)).collect()
 }
 
 fn set<T: PartialEq>(known: &watch::Sender<T>, now: T) -> bool {

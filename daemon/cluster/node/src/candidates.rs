@@ -16,7 +16,7 @@ const MAX_ANNOUNCED: usize = 6;
 struct Known {
     /// The address of its last call, which its key has proven.
     called: Option<SocketAddr>,
-    /// Those that are announced on the LAN.
+    /// Those that discovery has found.
     announced: Vec<SocketAddr>,
     /// The store's word, then the leader's, then what was kept on disk: each as old as the network change before it.
     written: Vec<SocketAddr>,
@@ -52,7 +52,7 @@ pub fn of_node(node: &Node, id: &str) -> Vec<SocketAddr> {
     in_order(known, |address| is_own(node, address))
 }
 
-/// Lists addresses of managers: of those that are known, each one's likeliest first, then of those that only mDNS tells of.
+/// Lists addresses of managers: of those that are known, each one's likeliest first, then of those that only discovery has found.
 pub fn of_managers(node: &Node) -> Vec<SocketAddr> {
     let ids: BTreeSet<String> = managers(node).into_iter().map(|(id, _)| id).collect();
     let known: Vec<_> = ids.iter().map(|id| of_node(node, id)).collect();
@@ -117,7 +117,7 @@ pub(crate) fn addresses_of(managers: &[rpc::proto::Manager]) -> Vec<(String, Soc
 }
 
 /// An address that was another's may be this board's by now.
-fn is_own(node: &Node, address: &SocketAddr) -> bool {
+pub(crate) fn is_own(node: &Node, address: &SocketAddr) -> bool {
     address.port() == node.config.listen.port() && node.own.held.borrow().contains(&address.ip())
 }
 

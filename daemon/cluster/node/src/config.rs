@@ -62,6 +62,14 @@ impl Config {
         spec
     }
 
+    /// What this board uses mDNS for.
+    pub fn mdns_scope(&self) -> discovery::Scope {
+        match self.discovery.iter().any(sources::SourceUrl::is_mdns) {
+            true => discovery::Scope::NamesAndBoards,
+            false => discovery::Scope::Names,
+        }
+    }
+
     /// True if this board is to form or join a cluster by itself.
     pub fn forms(&self) -> bool {
         self.cluster.is_some() && self.join_key.is_some()

@@ -8,7 +8,7 @@
 //!         a manager also asks first whether others lead, and whether they know its node elsewhere ─→ opens its store
 //! ```
 //! Clones that these checks miss are told apart by the leader (`manager::copied_card`). If the node itself is the leader, or there is
-//! none, the two machines find each other by mDNS.
+//! none, the two machines find each other by discovery.
 
 use crate::addresses;
 use crate::node::{Node, changed, subscribe};

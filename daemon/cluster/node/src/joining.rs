@@ -297,17 +297,31 @@ async fn prove_join_key(
     at: SocketAddr,
 ) -> anyhow::Result<(Result<(), String>, Option<Peer>)> {
     let dialed = dial(joiner, None, at).await?;
-    let peer = dialed.peer().cloned();
-    let context = manager::context(cluster, &joiner.board.key);
+    let promise = prove_join_key_on(&dialed, &joiner.board.key, cluster, key, at).await?;
+    Ok((promise, dialed.peer().cloned()))
+}
+
+/// Asks for a promise to `board` on an open connection to `at`; `Ok(Err(reason))` if the other board refuses.
+///
+/// # Errors
+/// [`OtherKey`], or if the call fails.
+pub async fn prove_join_key_on(
+    dialed: &rpc::Dialed,
+    board: &str,
+    cluster: &str,
+    key: &JoinKey,
+    at: SocketAddr,
+) -> anyhow::Result<Result<(), String>> {
+    let context = manager::context(cluster, board);
     let proof = pki::proof(key, &dialed.exporter, Side::Joiner, &context)
         .to_vec()
         .into();
     let call = PromiseCall {
         cluster: cluster.to_owned(),
-        board: joiner.board.key.clone(),
+        board: board.to_owned(),
         proof,
     };
-    let mut client = MembershipClient::new(dialed.channel);
+    let mut client = MembershipClient::new(dialed.channel.clone());
     let answered = tokio::time::timeout(DIAL_TIMEOUT, client.promise(call))
         .await
         .context("no answer")?;
@@ -318,11 +332,10 @@ async fn prove_join_key(
     if !pki::verify(key, &dialed.exporter, Side::Member, &context, &reply.proof) {
         return Err(OtherKey(at).into());
     }
-    let promise = match reply.granted {
+    Ok(match reply.granted {
         true => Ok(()),
         false => Err(reply.promised),
-    };
-    Ok((promise, peer))
+    })
 }
 
 /// Requests a new certificate for a member's assigned role. Works with an expired certificate and no session, as any manager redirects

@@ -8,7 +8,7 @@
 //!     │        └───────┴── credentials ── connections  │
 //!     ├── joining                                      ├── node (all to read) ── addresses, config, …
 //!     └── copied_card, clock, other_cluster ───────────┘
-//!  neighbours (mDNS), routes, report, metrics: tasks and answers of the daemon that read the node
+//!  neighbours (mDNS), survey, routes, report, metrics: tasks and answers of the daemon that read the node
 //!  settings, daemon_tasks: what the daemon begins with, and what it runs until its end
 //! ```
 
@@ -48,6 +48,7 @@ pub mod settings;
 mod standing;
 pub mod statedir;
 mod status;
+pub mod survey;
 pub mod trust;
 mod uplink;
 

@@ -44,12 +44,12 @@ use crate::statedir::BoardIdentity;
 use crate::statedir::membership::Membership;
 use crate::statedir::set_aside::Reason;
 use crate::status::{LocalNodeState, Status};
+use crate::survey::Survey;
 use crate::trust::{LastExpired, trust};
 use crate::uplink::Uplink;
 use anyhow::Context as _;
 use appliance::conditions::{BoardConditions, Source};
 use appliance::sensors::Hardware;
-use discovery::{DuplicateAddresses, Peer};
 use exec::Engine;
 use member::End;
 use model::{Condition, ConditionKind};
@@ -72,10 +72,8 @@ pub enum Next {
 pub struct Inputs {
     /// Runs the node's tasks, and connects them.
     pub engine: Engine,
-    /// Boards that announce themselves on the LAN.
-    pub peers: watch::Receiver<Arc<Vec<Peer>>>,
-    /// Addresses of boards with this board's own key.
-    pub duplicates: watch::Receiver<DuplicateAddresses>,
+    /// The search for other boards.
+    pub survey: Survey,
     /// The board's facts and readings.
     pub hardware: watch::Receiver<Arc<Hardware>>,
     /// The board's own conditions.
@@ -183,8 +181,9 @@ impl Life {
             connections: credentials.connections().clone(),
             unreached: unreached.subscribe(),
             founding_promise: Arc::default(),
-            peers: inputs.peers,
-            duplicates: inputs.duplicates,
+            peers: inputs.survey.peers.subscribe(),
+            duplicates: inputs.survey.duplicates.subscribe(),
+            survey: inputs.survey,
             hardware: inputs.hardware,
             installer: inputs.installer,
             config,

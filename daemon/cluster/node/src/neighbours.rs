@@ -1,8 +1,9 @@
-//! mDNS: announces the node's state whenever that changes, and reads what other boards announce.
+//! Announces the node's state whenever that changes, by mDNS and to the [`survey`], and reads what other boards announce.
 
 use crate::cluster_name;
 use crate::node::{Node, subscribe};
 use crate::status::LocalNodeState;
+use crate::survey::{self, Own};
 use discovery::{Announcement, Discovery, Peer, Role};
 use model::{Condition, ConditionKind, NodeId};
 use std::collections::BTreeSet;
@@ -27,12 +28,24 @@ const ANNOUNCED: [ConditionKind; 7] = [
     ConditionKind::UnlistedContainers,
 ];
 
-/// Announces this board until shutdown. `page`: the address of the web page while it is shown on the LAN.
-pub async fn announce(
+/// Announces this board and looks for others, until shutdown. `page`: the address of the web page while it is shown on the LAN.
+pub async fn follow(
     node: Arc<Node>,
     discovery: Discovery,
-    mut page: watch::Receiver<Option<SocketAddr>>,
+    page: watch::Receiver<Option<SocketAddr>>,
     shutdown: CancellationToken,
+) {
+    tokio::join!(
+        announce(&node, discovery, page, &shutdown),
+        survey::follow(&node, &shutdown)
+    );
+}
+
+async fn announce(
+    node: &Node,
+    discovery: Discovery,
+    mut page: watch::Receiver<Option<SocketAddr>>,
+    shutdown: &CancellationToken,
 ) {
     let (mut state, mut saved, mut managers, mut conditions) = (
         subscribe(&node.state),
@@ -49,8 +62,13 @@ pub async fn announce(
     let mut reached = node.own.reached.clone();
     while !shutdown.is_cancelled() {
         let (addresses, shown) = (reached.borrow_and_update().clone(), *page.borrow_and_update());
-        let announcement = announcement(&node);
-        discovery.answer_to(shown.and_then(|page| cluster_name::wanted(&node, &announcement, page)));
+        let announcement = announcement(node);
+        let own = Own {
+            announcement: announcement.clone(),
+            is_seeking: is_seeking(node),
+        };
+        survey::set(&node.survey.own, Some(own));
+        discovery.answer_to(shown.and_then(|page| cluster_name::wanted(node, &announcement, page)));
         if !addresses.is_empty() {
             discovery.announce(announcement, addresses, node.config.listen.ip());
         }
@@ -66,6 +84,15 @@ pub async fn announce(
         }
     }
     discovery.close().await;
+}
+
+fn is_seeking(node: &Node) -> bool {
+    let (state, has_session) = (*node.state.borrow(), node.session_state.borrow().connected);
+    match state {
+        LocalNodeState::Pending => true,
+        LocalNodeState::Active => !has_session || node.leader().is_none(),
+        LocalNodeState::Locked | LocalNodeState::Inactive | LocalNodeState::Standalone => false,
+    }
 }
 
 fn announcement(node: &Node) -> Announcement {

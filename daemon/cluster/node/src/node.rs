@@ -9,6 +9,7 @@ use crate::connections::Connections;
 use crate::promise::FoundingPromise;
 use crate::statedir::{BoardIdentity, SavedMembership};
 use crate::status::LocalNodeState;
+use crate::survey::Survey;
 use crate::trust::LastExpired;
 use agent::{LoopCounter, SessionState};
 use appliance::conditions::{BoardConditions, Source};
@@ -86,7 +87,9 @@ pub struct Node {
 
     /// The board that this one has promised to let found a cluster.
     pub founding_promise: Arc<FoundingPromise>,
-    /// Boards that announce themselves on the LAN; written by `discovery`, as the next.
+    /// The search for other boards.
+    pub(crate) survey: Survey,
+    /// Boards that mDNS or a discovery source has found; written by [`crate::survey`], as the next.
     pub peers: watch::Receiver<Arc<Vec<Peer>>>,
     /// Addresses of boards with this board's own key.
     pub duplicates: watch::Receiver<DuplicateAddresses>,

@@ -172,7 +172,7 @@ fn tasks(board: &agent::Worker) -> BoardTasks {
     }
 }
 
-/// Other boards on the LAN.
+/// Other boards that discovery has found.
 fn seen(node: &Node) -> Vec<BoardSeen> {
     let said = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     let mut all: Vec<BoardSeen> = node

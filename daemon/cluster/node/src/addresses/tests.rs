@@ -101,3 +101,19 @@ fn a_board_is_known_by_the_address_that_others_see() {
         assert_eq!(chosen, wanted, "{reached:?} {towards:?} {known:?}");
     }
 }
+
+#[test]
+fn a_board_that_knows_no_other_registers_its_address_towards_the_store() {
+    let urls = [
+        "mdns",
+        "nodes://10.0.0.9",
+        "etcd://10.0.7.2,nas.lan",
+        "consul://127.0.0.1",
+    ];
+    let urls = urls.map(|url| url.parse::<SourceUrl>().unwrap());
+    assert_eq!(
+        landmarks(&urls),
+        [IpAddr::from([10, 0, 7, 2]), ELSEWHERE, ELSEWHERE]
+    );
+    assert!(landmarks(&urls[..2]).is_empty());
+}

@@ -5,6 +5,7 @@ use super::Parts;
 use super::transition::Purpose;
 use crate::candidates::reach;
 use crate::joining::{self, JoinCredential, Joined, OtherKey, Rejected};
+use discovery::coverage::Coverage;
 use discovery::founding::{self, Situation, Step, WaitReason};
 use discovery::{Announcement, Peer, Role};
 use futures::future::join_all;
@@ -64,9 +65,12 @@ impl Parts {
     pub(super) async fn form(&self) -> FormationOutcome {
         let (mut peers, mut reached) = (self.node.peers.clone(), self.node.own.reached.clone());
         let (mut started, mut asked) = (Instant::now(), AskedBoards::default());
+        let mut coverage = self.node.survey.coverage.subscribe();
         loop {
+            // The coverage first: it must not be newer than the peers.
+            let covered = coverage.borrow_and_update().clone();
             let seen = peers.borrow_and_update().clone();
-            let wait = match self.form_once(&seen, started, &mut asked).await {
+            let wait = match self.form_once(&seen, &covered, started, &mut asked).await {
                 Ok(Done::Ready(way)) => return way,
                 Ok(Done::Wait(wait)) => wait,
                 Err(error) => {
@@ -78,6 +82,7 @@ impl Parts {
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 _ = peers.changed() => {}
+                _ = coverage.changed() => {}
                 // On a network that has just come up, no board has been found yet.
                 Ok(()) = reached.changed() => started = Instant::now(),
             }
@@ -87,6 +92,7 @@ impl Parts {
     async fn form_once(
         &self,
         seen: &[Peer],
+        coverage: &Coverage,
         started: Instant,
         asked: &mut AskedBoards,
     ) -> anyhow::Result<Done> {
@@ -97,7 +103,7 @@ impl Parts {
         };
         let others: Vec<Announcement> = seen.iter().map(|peer| peer.announcement.clone()).collect();
         let cluster = founding::spelling(cluster, &others).to_owned();
-        match self.decide(&cluster, others, seen, started, &asked.strangers()) {
+        match self.decide(&cluster, others, seen, coverage, started, &asked.strangers()) {
             Step::Wait(wait, because) => {
                 if self
                     .status
@@ -183,6 +189,7 @@ impl Parts {
         cluster: &str,
         mut others: Vec<Announcement>,
         seen: &[Peer],
+        coverage: &Coverage,
         started: Instant,
         strangers: &BTreeSet<String>,
     ) -> Step {
@@ -210,6 +217,8 @@ impl Parts {
             expected: config.boards,
             quiet_for: last.unwrap_or(started).max(started).elapsed(),
             promised: promised.as_ref().map(|promise| promise.board.as_str()),
+            coverage,
+            now: Instant::now(),
         })
     }
 
