@@ -20,6 +20,7 @@ mod data;
 mod database;
 mod default_network;
 mod devices;
+mod discovery;
 mod disks;
 mod encrypted;
 mod faults;
