@@ -62,7 +62,7 @@ pub use http::Response;
 pub use install::install;
 pub use janitor::{Janitor, watch_owner};
 pub use lab::{Lab, Options};
-pub use load::{Load, Style, Tally, fetch, in_turn};
+pub use load::{Load, Style, Tally, fetch, in_turn, inside};
 pub use logs::{kept_logs, tail};
 pub use net::MOST_BOARDS;
 pub use paths::{Name, repository};

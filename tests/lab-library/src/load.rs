@@ -331,7 +331,10 @@ pub fn fetch(from: &Path, target: SocketAddr, bytes: u64) -> Result<Duration> {
 }
 
 /// Does something in a thread that has entered a network namespace.
-pub(crate) fn inside<T: Send + 'static>(
+///
+/// # Errors
+/// Those of the work, or when there is no such namespace.
+pub fn inside<T: Send + 'static>(
     namespace: &Path,
     act: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

@@ -70,6 +70,8 @@ pub(crate) fn make_board(lab: &Name, number: usize, routed: bool) -> Result<()> 
     add_cable(&switch, &port, &board, "eth0", routed)?;
     if routed {
         add_router(&switch, &port, router(address))?;
+        // As on a wire, the router gets single segments and not bursts: its filter can then go by their length.
+        ip(&board, "link set eth0 gso_max_segs 1\n")?;
     }
     ip(
         &board,

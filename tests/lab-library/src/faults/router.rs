@@ -61,13 +61,10 @@ pub fn narrow(board: &Board, mtu: u16, oversized: Oversized) -> Result<()> {
             icmp type destination-unreachable icmp code frag-needed drop; }\n";
     }
     if oversized == Oversized::Dropped {
-        // Filters see a packet before the router fragments it, and a burst of TCP segments as one packet. With "don't fragment"
-        // set, the router itself drops exactly what is too large.
-        let set = "ip frag-off set ip frag-off | 0x4000";
-        let subnet = subnet(board);
+        let drop = format!("meta length > {mtu} drop");
         writeln!(
             chains,
-            "chain sizes {{ type filter hook prerouting priority 0; ip saddr {subnet} {set}; ip daddr {subnet} {set}; }}"
+            "chain sizes {{ type filter hook forward priority 0; iifname {port} {drop}; oifname {port} {drop}; }}"
         )?;
     }
     nft(&switch, &format!("table ip lab-narrow-{port} {{\n{chains}}}\n"))
