@@ -21,6 +21,8 @@
 //! [`PagesNetworking`] makes the web page yield its port to a task that publishes it. [`nftables`] applies packet filters, and [`dns`] resolves
 //! names for tasks.
 //!
+//! [`probes`] show which packets arrive from a board behind a router.
+//!
 //! This crate must not know containers, images or Raft.
 //!
 //! A task on the host's network has nothing here: it runs in the board's own namespace and needs no [`exec::SandboxOptions`].
@@ -39,10 +41,11 @@ mod mdns_limit;
 mod networking;
 mod page_port;
 mod ports;
+pub mod probes;
 
 pub use changes::{Changes, forget_neighbours};
 pub use config::Config;
-pub use controller::Network;
+pub use controller::{Network, RoutedPeer};
 pub use error::Error;
 pub use mdns_limit::limit_mdns;
 pub use page_port::{PagePort, PagesNetworking};

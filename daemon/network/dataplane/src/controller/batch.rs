@@ -46,6 +46,15 @@ pub enum Request {
         /// The networks whose addresses it has.
         reply: oneshot::Sender<Result<Vec<(String, Subnet)>, Error>>,
     },
+    /// Limit the size of packets to another board.
+    SetPathMtu {
+        /// The board's address.
+        to: Ipv4Addr,
+        /// In bytes.
+        mtu: u32,
+        /// The result.
+        reply: Done,
+    },
     /// Detach all but some.
     Retain {
         /// Tasks that may stay.
@@ -73,6 +82,7 @@ impl Request {
             Request::Detach { task, .. } => Some(task),
             Request::Apply { .. }
             | Request::ReconcileLan { .. }
+            | Request::SetPathMtu { .. }
             | Request::Retain { .. }
             | Request::Vacate { .. }
             | Request::Close { .. } => None,
@@ -98,6 +108,7 @@ impl Request {
             Request::ReconcileLan { reply, .. } => drop(reply.send(result.map(|()| Vec::new()))),
             Request::Apply { reply, .. } => drop(reply.send(result.map(|()| Vec::new()))),
             Request::Detach { reply, .. }
+            | Request::SetPathMtu { reply, .. }
             | Request::Retain { reply, .. }
             | Request::Vacate { reply }
             | Request::Close { reply } => drop(reply.send(result)),

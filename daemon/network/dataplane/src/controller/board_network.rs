@@ -17,6 +17,7 @@ use netstate::{
 use nftables::Table;
 use tokio::time::Instant;
 
+use super::paths::Paths;
 use crate::{
     Config,
     kernel::{
@@ -39,6 +40,7 @@ pub struct BoardNetwork {
     pub(super) lan: Lan,
     /// Addresses at which other boards were looked for in vain.
     pub(super) unreached: BTreeSet<Ipv4Addr>,
+    pub(super) paths: Paths,
     /// The bridge's number.
     pub(super) bridge: u32,
     pub(super) desired: DesiredState,

@@ -47,6 +47,10 @@ impl BoardNetwork {
         self.desired.apply(&NetworkMap::default());
         self.prune().await?;
         let links = self.links.all().await?;
-        self.remove_stray_links(&links).await
+        let results = [
+            self.ensure_paths(&links).await,
+            self.remove_stray_links(&links).await,
+        ];
+        Error::all(results.into_iter().filter_map(Result::err).collect())
     }
 }

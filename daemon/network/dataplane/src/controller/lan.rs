@@ -33,8 +33,8 @@ impl BoardNetwork {
             .collect())
     }
 
-    /// Adapts the cluster's networks so that they don't shadow the LAN. Failures are retried at the next check of the LAN.
-    async fn adapt_networks(&mut self) -> Result<(), Error> {
+    /// Adapts the cluster's networks to the LAN and to the paths' MTUs. Failures are retried at the next check of the LAN.
+    pub(super) async fn adapt_networks(&mut self) -> Result<(), Error> {
         // Counts as failed until it succeeds, also if an error returns early.
         let reported = self.routes_failed.get_or_insert_default().clone();
         let (before, draining_before) = (self.desired.addresses(), self.desired.draining());

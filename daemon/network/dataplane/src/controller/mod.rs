@@ -14,6 +14,7 @@ mod endpoints;
 mod lan;
 mod overlays;
 mod packet_filters;
+mod paths;
 mod restore;
 mod run;
 mod saved_state;
@@ -33,6 +34,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::{Config, Error, kernel::bridge, keys::Keys, lan::Lan};
 use batch::Request;
+pub use paths::RoutedPeer;
 
 /// Requests that may wait for a batch; further callers wait for their turn to ask.
 const WAITING: usize = 64;
@@ -43,6 +45,7 @@ const WAITING: usize = 64;
 pub struct Network {
     requests: mpsc::Sender<Request>,
     attached: watch::Receiver<Arc<BTreeMap<TaskId, Sandbox>>>,
+    routed: watch::Receiver<Vec<RoutedPeer>>,
     pub(crate) names: Names,
     /// None if the kernel has no WireGuard.
     keys: Option<Keys>,
@@ -72,10 +75,12 @@ impl Network {
         let lan = board.lan.clone();
         let (requests, waiting) = mpsc::channel(WAITING);
         let (tell, attached) = watch::channel(Arc::new(board.attached()));
-        tokio::spawn(board.run(waiting, tell));
+        let (tell_routed, routed) = watch::channel(board.paths.routed.clone());
+        tokio::spawn(board.run(waiting, tell, tell_routed));
         Ok(Network {
             requests,
             attached,
+            routed,
             names,
             keys,
             ipv6: bridge::has_ipv6().await,
@@ -141,6 +146,20 @@ impl Network {
     pub async fn reconcile_lan(&self, unreached: BTreeSet<Ipv4Addr>) -> Result<Vec<(String, Subnet)>, Error> {
         self.ask(|reply| Request::ReconcileLan { unreached, reply })
             .await?
+    }
+
+    /// Follows the other boards of the cluster's networks that are behind a router.
+    pub fn routed_peers(&self) -> watch::Receiver<Vec<RoutedPeer>> {
+        self.routed.clone()
+    }
+
+    /// Limits all packets to a [`RoutedPeer`] to the MTU of its path, in bytes. The MTU of its link lifts the limit. The limit outlasts the
+    /// daemon, and ends when the peer leaves or gets another address.
+    ///
+    /// # Errors
+    /// If the kernel refuses the packet filter. [`reconcile_lan`](Self::reconcile_lan) retries, and reports routes that were refused.
+    pub async fn set_path_mtu(&self, to: Ipv4Addr, mtu: u32) -> Result<(), Error> {
+        self.ask(|reply| Request::SetPathMtu { to, mtu, reply }).await?
     }
 
     /// The board's public key for encrypted networks, as of now; none if its kernel has no WireGuard.

@@ -1,9 +1,6 @@
 //! The links that overlay networks consist of on this board: bridges, tunnels, and the WireGuard device around encrypted ones.
 
-use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
-    net::Ipv4Addr,
-};
+use std::collections::{BTreeMap, HashSet};
 
 use exec::NetworkFailure;
 use model::network_map::Overlay;
@@ -69,10 +66,15 @@ impl BoardNetwork {
         addresses: &Addresses,
         failures: &mut Vec<NetworkFailure>,
     ) -> bool {
-        let underlay = self.underlay(links).await;
+        if let Err(error) = self.ensure_paths(links).await {
+            // The next check of the LAN retries, and reports the error.
+            tracing::debug!(%error, "limiting the MTU of paths failed");
+        }
+        // A network's MTU follows the links and not the paths: it must be the same on all boards, and IPv6 needs 1280 bytes.
+        let underlay = self.paths.link_mtu;
         let device = self.encrypt(underlay).await;
         self.desired.ingress_path_mtu = self.desired.ingress().and_then(|ingress| {
-            let unfragmented = underlay?.saturating_sub(OVERHEAD);
+            let unfragmented = self.paths.mtu()?.saturating_sub(OVERHEAD);
             Some(
                 ingress
                     .mtu
@@ -159,26 +161,6 @@ impl BoardNetwork {
             address: wireguard::address(&pair.public),
         };
         Ok(Some(Device { within, mtu }))
-    }
-
-    /// The largest packet that all routes to other boards take; none if there are no routes.
-    async fn underlay(&self, links: &[Link]) -> Option<u32> {
-        let peers = self
-            .desired
-            .network_map()
-            .networks
-            .iter()
-            .flat_map(|one| &one.peers);
-        let boards: BTreeSet<Ipv4Addr> = peers.map(|peer| peer.underlay).collect();
-        let mut smallest = None;
-        for board in boards {
-            let Ok(Some(index)) = self.links.route_to(board).await else {
-                continue;
-            };
-            let found = links.iter().find(|link| link.index == index).map(|link| link.mtu);
-            smallest = smallest.into_iter().chain(found).min();
-        }
-        smallest
     }
 
     /// Removes the links of networks that are no more, and of endpoints that are nobody's.

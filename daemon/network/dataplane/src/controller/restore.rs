@@ -16,12 +16,12 @@ use crate::{
 impl BoardNetwork {
     /// Restores the packet filter, forwarding, the bridge, tasks' links to the LAN and routes where they are gone, and goes on after errors.
     pub(super) async fn restore(&mut self) -> Result<(), Error> {
-        let results = [
-            self.restore_filter().await,
-            self.restore_forwarding().await,
-            self.restore_links().await,
-            self.ensure_default_network().await,
-        ];
+        let mut results = vec![self.restore_filter().await, self.restore_forwarding().await];
+        match self.links.all().await {
+            Ok(links) => results.extend([self.restore_links(&links).await, self.ensure_paths(&links).await]),
+            Err(error) => results.push(Err(error)),
+        }
+        results.push(self.ensure_default_network().await);
         Error::all(results.into_iter().filter_map(Result::err).collect())
     }
 
@@ -37,14 +37,13 @@ impl BoardNetwork {
         Ok(())
     }
 
-    async fn restore_links(&mut self) -> Result<(), Error> {
-        let links = self.links.all().await?;
+    async fn restore_links(&mut self, links: &[Link]) -> Result<(), Error> {
         let is_bridge = |link: &Link| link.up && link.index == self.bridge && link.name == self.config.bridge;
         if !links.iter().any(is_bridge) {
             self.bridge = bridge::ensure(&self.links, &self.config.bridge, self.config.subnet).await?;
             tracing::warn!("another program removed the board's bridge or set it down: restored it");
         }
-        let mut broken = self.off_the_bridge(&links);
+        let mut broken = self.off_the_bridge(links);
         broken.extend(self.without_lan_links().await);
         let failed = self.mend_attachments(&broken).await;
         Error::all(failed.into_iter().map(|(_, error)| error).collect())

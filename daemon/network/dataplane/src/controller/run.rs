@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    WAITING,
+    RoutedPeer, WAITING,
     batch::{self, Request},
     board_network::BoardNetwork,
     start,
@@ -30,6 +30,7 @@ impl BoardNetwork {
         mut self,
         mut requests: mpsc::Receiver<Request>,
         tell: watch::Sender<Arc<BTreeMap<TaskId, Sandbox>>>,
+        routed: watch::Sender<Vec<RoutedPeer>>,
     ) {
         while let Some(first) = requests.recv().await {
             let mut waiting = VecDeque::from([first]);
@@ -46,6 +47,7 @@ impl BoardNetwork {
                 match work.pop() {
                     Some(request @ (Request::Close { .. } | Request::Vacate { .. })) => {
                         waiting.push_front(request);
+                        routed.send_replace(Vec::new());
                         match self.give_up(&mut waiting, &mut requests, &tell).await {
                             Some(board) => self = board,
                             None => return,
@@ -60,6 +62,12 @@ impl BoardNetwork {
                         let result = self.reconcile_lan(unreached).await;
                         let _ = reply.send(result);
                     }
+                    Some(Request::SetPathMtu { to, mtu, reply }) => {
+                        let result = self.set_path_mtu(to, mtu).await;
+                        // Before the reply: the caller's next measurement starts from the new MTU.
+                        self.publish_routed(&routed);
+                        let _ = reply.send(result);
+                    }
                     Some(Request::Retain { keep, reply }) => {
                         let result = self.retain(&keep, &tell).await;
                         let _ = reply.send(result);
@@ -70,7 +78,15 @@ impl BoardNetwork {
                     }
                     None => {}
                 }
+                self.publish_routed(&routed);
             }
+        }
+    }
+
+    fn publish_routed(&self, routed: &watch::Sender<Vec<RoutedPeer>>) {
+        let is_new = *routed.borrow() != self.paths.routed;
+        if is_new {
+            routed.send_replace(self.paths.routed.clone());
         }
     }
 

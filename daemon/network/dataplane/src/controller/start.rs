@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::{
     board_network::{BoardNetwork, UnconfirmedTables},
+    paths::Paths,
     saved_state::{read_network_map, read_saved_state},
 };
 use crate::{
@@ -61,6 +62,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
             resolv_conf: config.resolv_conf.clone(),
         },
         unreached: BTreeSet::new(),
+        paths: Paths::recover(&links).await?,
         config,
         links,
         wireguard,

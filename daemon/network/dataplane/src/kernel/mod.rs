@@ -11,6 +11,7 @@ mod namespace;
 pub mod neighbours;
 pub mod overlay;
 mod packets;
+pub mod path_routes;
 pub mod routes;
 pub mod wireguard;
 

@@ -9,7 +9,7 @@ use nix::libc;
 use rtnetlink::{
     IpVersion, RouteMessageBuilder,
     packet_route::{
-        AddressFamily, IpProtocol, RouteNetlinkMessage,
+        AddressFamily, IpProtocol,
         route::{RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteScope},
         rule::{RuleAction, RuleAttribute, RuleMessage, RulePortRange},
     },
@@ -17,7 +17,7 @@ use rtnetlink::{
 
 use super::{
     Links,
-    links::{NO_ANSWER, allow, is, refused},
+    links::{allow, refused},
 };
 use crate::Error;
 
@@ -29,28 +29,6 @@ const BELOW_LAST_PORT: u32 = BOARD + 3;
 const LAST_PORT: u32 = BOARD + 4;
 
 impl Links {
-    /// The link by which an address is reached; none if there is no way to it.
-    pub async fn route_to(&self, address: Ipv4Addr) -> Result<Option<u32>, Error> {
-        let route = RouteMessageBuilder::<Ipv4Addr>::new()
-            .destination_prefix(address, 32)
-            .build();
-        match self.ask(RouteNetlinkMessage::GetRoute(route)).await {
-            Ok(Some(RouteNetlinkMessage::NewRoute(route))) => {
-                Ok(route.attributes.iter().find_map(|one| match one {
-                    RouteAttribute::Oif(index) => Some(*index),
-                    _ => None,
-                }))
-            }
-            Ok(_) => Err(refused(
-                "looking up the route to",
-                &address.to_string(),
-                NO_ANSWER,
-            )),
-            Err(error) if is(&error, libc::ENETUNREACH) => Ok(None),
-            Err(error) => Err(Error::kernel("looking up the route to", address)(error)),
-        }
-    }
-
     /// The gateways of the default routes; none for one that has no gateway.
     pub async fn default_gateways(&self) -> Result<Vec<Option<Ipv4Addr>>, Error> {
         let route = RouteMessageBuilder::<Ipv4Addr>::new().build();
