@@ -18,7 +18,9 @@ use appliance::board::Files;
 use appliance::conditions::BoardConditions;
 use appliance::sensors::Sensors;
 use backend::Backend;
+use dataplane::Network;
 use discovery::Discovery;
+use drbd::Replicated;
 use node::addresses::Watcher;
 use node::daemon_tasks::Tasks;
 use node::life::{Inputs, Next};
@@ -27,6 +29,7 @@ use node::statedir::BoardIdentity;
 use node::survey::Survey;
 use node::{Life, neighbours, routes};
 use servers::Sockets;
+use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use web_page::WebPage;
 
@@ -50,7 +53,8 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     let sensors = Sensors::open(files, data, config.labels.clone(), conditions.clone()).await;
     let page = WebPage::open(&config).await?;
     let page_port = page.shown.subscribe();
-    let (network, engine, runtime) = engine::open(&config, sensors.labels(), &page, &conditions).await?;
+    let (network, engine, runtime, replicated) =
+        engine::open(&config, sensors.labels(), &page, &conditions).await?;
     let watcher = Watcher::new(own);
     let addresses = watcher.addresses();
     let reached = addresses.reached.clone();
@@ -73,6 +77,8 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     backend::upkeep::start(&backend, &mut tasks, &shutdown);
     tasks.spawn_optional("free memory", free_memory::give_back(shutdown.clone()));
     sockets.serve(backend.clone(), &mut tasks, &shutdown, ended.clone());
+    let checking = check_paths(backend.clone(), network.clone(), replicated, shutdown.clone());
+    tasks.spawn("paths", checking);
     hardware::start(&config, backend, &mut tasks, &shutdown);
     tasks.spawn("sensors", sensors.follow(shutdown.clone()));
     tasks.spawn("addresses", watcher.follow(node.others(), shutdown.clone()));
@@ -96,6 +102,17 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
         Next::Stop => *signalled.borrow(),
         next => next,
     })
+}
+
+/// Checks the paths to boards behind routers, until shutdown.
+async fn check_paths(
+    backend: Arc<Backend>,
+    network: Network,
+    replicated: Replicated,
+    shutdown: CancellationToken,
+) {
+    let (boards, copies) = (|| backend.boards_that_are_up(), || replicated.awaited_peers());
+    node::paths::follow(backend.node.clone(), network, boards, copies, shutdown).await;
 }
 
 /// Runs the node until it exits, or shuts it down when one of the daemon's tasks has ended.

@@ -22,7 +22,7 @@ pub async fn open(
     labels: watch::Receiver<Labels>,
     page: &WebPage,
     conditions: &BoardConditions,
-) -> anyhow::Result<(Network, Engine, Runtime)> {
+) -> anyhow::Result<(Network, Engine, Runtime, Replicated)> {
     let network = Network::open(networking(config, page.port_80()))
         .await
         .context("setting up the board's network")?;
@@ -46,9 +46,9 @@ pub async fn open(
     let engine = Engine {
         executor: Arc::new(runtime.clone()),
         networking,
-        replication: Arc::new(replicated),
+        replication: Arc::new(replicated.clone()),
     };
-    Ok((network, engine, runtime))
+    Ok((network, engine, runtime, replicated))
 }
 
 fn networking(config: &Config, port_80: Option<u16>) -> dataplane::Config {

@@ -13,6 +13,7 @@ use node::settings::Config;
 use node::survey::IntroductionService;
 use rpc::proto::containers_server::ContainersServer;
 use rpc::proto::images_server::ImagesServer;
+use rpc::proto::paths_server::PathsServer;
 use rpc::{Limits, Listeners};
 use server::roles::Client;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -120,6 +121,7 @@ fn serve_boards(
         Arc::new(backend::ForwardedRequests { router, backend }),
     )
     .add_service(IntroductionService::server(node.clone()))
+    .add_service(PathsServer::new(node::paths::ProbeService).max_decoding_message_size(4 << 10))
     .add_service(containers.max_decoding_message_size(rpc::MAX_MESSAGE))
     .add_service(images.max_decoding_message_size(64 << 10));
     let stop = shutdown.clone();

@@ -10,6 +10,7 @@ use model::NodeId;
 use pki::Clock;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 use store::Store;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -66,7 +67,7 @@ impl Manager {
     }
 
     /// The nodes that have no session with this manager, or have sent nothing for so long.
-    pub fn silent_nodes(&self, time: std::time::Duration) -> Vec<NodeId> {
+    pub fn silent_nodes(&self, time: Duration) -> Vec<NodeId> {
         self.inner.reported.silent(&self.inner.store.view(), time)
     }
 

@@ -8,7 +8,7 @@
 //!     │        └───────┴── credentials ── connections  │
 //!     ├── joining                                      ├── node (all to read) ── addresses, config, …
 //!     └── copied_card, clock, other_cluster ───────────┘
-//!  neighbours (mDNS), survey, routes, report, metrics: tasks and answers of the daemon that read the node
+//!  neighbours (mDNS), survey, routes, paths, report, metrics: tasks and answers of the daemon that read the node
 //!  settings, daemon_tasks: what the daemon begins with, and what it runs until its end
 //! ```
 
@@ -38,6 +38,7 @@ pub mod names;
 pub mod neighbours;
 pub mod node;
 pub mod other_cluster;
+pub mod paths;
 pub mod promise;
 mod quorum;
 mod renewal;

@@ -33,7 +33,7 @@ use async_trait::async_trait;
 use driver::Driver;
 use exec::{Replication, VolumeLeader, VolumeMounts, VolumeReports};
 use fsutil::threads::run_blocking;
-use model::{GoneVolume, LastMessage, VolumeAssignment};
+use model::{GoneVolume, LastMessage, VolumeAssignment, VolumePeer};
 use shared::Shared;
 use std::path::Path;
 use std::sync::{Arc, Weak};
@@ -83,6 +83,11 @@ impl Replicated {
     /// volumes in their place.
     pub fn problem(&self) -> Option<String> {
         self.problem.clone()
+    }
+
+    /// The copies on other boards that are not connected to this board's copies, or not in step with them.
+    pub fn awaited_peers(&self) -> Vec<VolumePeer> {
+        self.shared.awaited_peers()
     }
 }
 

@@ -4,7 +4,7 @@ use crate::kept;
 use crate::known::{self, Known, KnownCopies};
 use exec::{VolumeLeader, VolumeMount, VolumeMounts, VolumeReports};
 use fsutil::threads::run_blocking;
-use model::{CopyState, GoneVolume, VolumeAssignment, VolumeId, VolumeReport};
+use model::{CopyState, GoneVolume, VolumeAssignment, VolumeId, VolumePeer, VolumeReport};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -121,6 +121,21 @@ impl Shared {
 
     pub fn leader(&self) -> Option<Arc<dyn VolumeLeader>> {
         self.leader.lock().clone()
+    }
+
+    /// The other copies that the leader has assigned, but for those that are connected and in step.
+    pub fn awaited_peers(&self) -> Vec<VolumePeer> {
+        let reports = self.reports.borrow().reports.clone();
+        let is_awaited = |id: &VolumeId| {
+            reports
+                .iter()
+                .any(|report| report.id == *id && !report.peer_in_step)
+        };
+        let peer = |(id, driver): (&VolumeId, &watch::Sender<DesiredCopy>)| match &*driver.borrow() {
+            DesiredCopy::Keep { assignment, .. } if is_awaited(id) => assignment.peer.clone(),
+            _ => None,
+        };
+        self.drivers.lock().iter().filter_map(peer).collect()
     }
 
     /// Applies a leader's list. An unconfirmed list removes nothing, and is ignored where it is older than the current state. `gone`
