@@ -57,6 +57,7 @@ mod quickstart;
 mod reasons;
 mod registry;
 mod roles;
+mod routed;
 mod secrets_configs;
 mod security;
 mod shared;
