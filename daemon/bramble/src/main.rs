@@ -216,8 +216,11 @@ fn run(sources: &Sources) -> anyhow::Result<Next> {
 }
 
 fn log(filter: &str) -> anyhow::Result<()> {
-    // openraft's log is for its developers; the store logs what users need.
-    let directives = format!("{},openraft=off", node::settings::current_log_filter(filter));
+    // These libraries log for their developers; the store and the discovery sources log what users need.
+    let directives = format!(
+        "{},openraft=off,zookeeper_client=off",
+        node::settings::current_log_filter(filter)
+    );
     let filter = tracing_subscriber::EnvFilter::try_new(directives)
         .with_context(|| format!("log = \"{filter}\" is not a valid log filter"))?;
     tracing_subscriber::fmt()

@@ -11,6 +11,7 @@
 
 mod addresses;
 mod consul;
+mod dial;
 mod etcd;
 mod file;
 mod listing;
@@ -18,6 +19,7 @@ mod nodes;
 mod session;
 mod source;
 mod supervisor;
+mod tls;
 mod zookeeper;
 
 pub use card::discovery::{
