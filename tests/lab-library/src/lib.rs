@@ -44,6 +44,7 @@ mod registry;
 mod sandbox;
 pub mod setup;
 mod ssh_server;
+pub mod stores;
 mod timeout;
 
 pub use backups::Repository;

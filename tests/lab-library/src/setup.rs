@@ -87,6 +87,12 @@ const PROXY: [(&str, Sign); 2] = [
     ("tinyproxy-bin", Sign::Program("tinyproxy")),
 ];
 
+/// Packages for ZooKeeper, and for the certificates of the stores.
+const STORES: [(&str, Sign); 2] = [
+    ("default-jre-headless", Sign::Program("java")),
+    ("openssl", Sign::Program("openssl")),
+];
+
 /// Packages for the kernel's NFS server.
 const NFS_SERVER: [(&str, Sign); 1] = [("nfs-kernel-server", Sign::Program("exportfs"))];
 
@@ -139,7 +145,7 @@ pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
 /// When a package cannot be had.
 pub fn tests(tell: impl FnMut(&str)) -> Result<()> {
     install_missing(
-        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY].concat(),
+        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY, &STORES].concat(),
         tell,
     )
     .map(drop)
@@ -175,6 +181,11 @@ pub fn proxy() -> Result<()> {
 /// When its package cannot be had.
 pub fn nfs_server() -> Result<()> {
     install_missing(&NFS_SERVER, |_| ()).map(drop)
+}
+
+/// Installs what the servers of etcd, Consul and ZooKeeper need.
+pub(crate) fn stores() -> Result<()> {
+    install_missing(&STORES, |_| ()).map(drop)
 }
 
 /// Installs what makes a container image of Debian.
@@ -278,6 +289,16 @@ pub(crate) fn unpack_with_libraries(package: &str, folder: &str, file: &Path) ->
         .filter_map(|line| line.trim().strip_prefix("Depends: "));
     let mut missing = needs.filter(|name| name.starts_with("lib") && !installed(name));
     missing.try_for_each(|library| unpack(&[library], folder, file))
+}
+
+/// A folder below the tools with these packages of the machine's release, of which the first has `file`. Nothing is installed.
+pub(crate) fn unpacked(folder: &str, packages: &[&str], file: &str) -> Result<PathBuf> {
+    crate::packages::once(folder, &packages.join(" "), |root| {
+        let file = root.join(file);
+        packages
+            .iter()
+            .try_for_each(|package| unpack(&[*package], folder, &file))
+    })
 }
 
 /// Unpacks the first of the packages that Debian has into a folder of that name below the tools, where `file` must then be.
