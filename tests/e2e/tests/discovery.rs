@@ -196,7 +196,7 @@ fn readdress(lab: &Lab, address: impl Fn(u8) -> Ipv4Addr) -> Result<()> {
 }
 
 /// The texts of the conditions of one kind that a board lists.
-fn conditions(board: &Board, kind: &str) -> Result<String> {
+pub(crate) fn conditions(board: &Board, kind: &str) -> Result<String> {
     let all = board.api("GET", "/bramble/conditions", None)?.json()?;
     let of_kind = all
         .as_array()
@@ -206,13 +206,13 @@ fn conditions(board: &Board, kind: &str) -> Result<String> {
     Ok(of_kind.map(ToString::to_string).collect())
 }
 
-fn has_condition(board: &Board, kind: &str, text: &str) -> Result<()> {
+pub(crate) fn has_condition(board: &Board, kind: &str, text: &str) -> Result<()> {
     let what = format!("the condition {kind} of {}", board.name());
     must_become(&what, TIMEOUT, || contains(&conditions(board, kind)?, text))
 }
 
 /// One task, so that two boards reach it through the router.
-fn publish_a_port(lab: &Lab) -> Result<()> {
+pub(crate) fn publish_a_port(lab: &Lab) -> Result<()> {
     let create = [
         "service",
         "create",
@@ -228,7 +228,7 @@ fn publish_a_port(lab: &Lab) -> Result<()> {
 }
 
 /// Waits until every board is ready at its current address, and answers on the published port.
-fn is_whole(lab: &Lab) -> Result<()> {
+pub(crate) fn is_whole(lab: &Lab) -> Result<()> {
     lab.ready()?;
     for board in lab.boards() {
         let (name, address) = (board.name(), board.address());

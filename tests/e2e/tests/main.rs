@@ -21,6 +21,7 @@ mod database;
 mod default_network;
 mod devices;
 mod discovery;
+mod discovery_stores;
 mod disks;
 mod encrypted;
 mod faults;
