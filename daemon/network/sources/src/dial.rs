@@ -119,9 +119,11 @@ fn innermost(mut error: Cause<'_>) -> Cause<'_> {
 /// Why a connection failed.
 pub(crate) fn cause(error: Cause<'_>) -> String {
     let error = innermost(error);
-    error
+    let text = error
         .downcast_ref()
-        .map_or_else(|| error.to_string(), tls::explain)
+        .map_or_else(|| error.to_string(), tls::explain);
+    // rustls adds a link to its manual, which is for programmers.
+    text.split(": https://").next().unwrap_or_default().to_owned()
 }
 
 /// Why a server that accepted a connection didn't answer the first request. A mismatch of TLS options often looks like a reset.

@@ -9,7 +9,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::RawFd;
 use std::sync::{Arc, OnceLock};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
@@ -77,52 +77,61 @@ fn has_socket(from: SocketAddr, to: SocketAddr) -> io::Result<bool> {
 }
 
 /// Forwards until the library hangs up, or fails with the server's connection.
-async fn forward(library: &mut TcpStream, server: Box<dyn Connection>) -> io::Result<()> {
+async fn forward(library: &mut TcpStream, mut server: Box<dyn Connection>) -> io::Result<()> {
+    timeout(TIMEOUT, handshake(library, &mut server)).await??;
     let (mut from_library, mut to_library) = library.split();
     let (mut from_server, mut to_server) = tokio::io::split(server);
+    let answers = async {
+        loop {
+            let answer = read_answer(&mut from_server).await?;
+            to_library.write_all(&answer).await?;
+        }
+    };
     tokio::select! {
-        // The server's TLS alert says more than the failed write that follows it.
-        biased;
-        error = forward_answers(&mut from_server, &mut to_library) => Err(error),
+        failed = answers => failed,
         copied = tokio::io::copy(&mut from_library, &mut to_server) => copied.map(drop),
     }
 }
 
-async fn forward_answers(
-    server: &mut (impl AsyncRead + Unpin),
-    library: &mut (impl AsyncWrite + Unpin),
-) -> io::Error {
-    loop {
-        let forwarded = match read_answer(server).await {
-            Ok(answer) => library.write_all(&answer).await,
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                Err(io::Error::other("the server closed the connection"))
-            }
-            Err(error) => Err(error),
-        };
-        if let Err(error) = forwarded {
-            return error;
-        }
-    }
+/// Forwards the connect request and its answer, and nothing else. The library sends its credentials right behind that request.
+/// ZooKeeper's Netty server often acknowledges them first, which the library takes for an invalid answer to the connect request.
+async fn handshake(library: &mut TcpStream, server: &mut Box<dyn Connection>) -> io::Result<()> {
+    let request = read_frame(library).await?;
+    server.write_all(&request).await?;
+    server.flush().await?;
+    let answer = read_frame(server).await?;
+    library.write_all(&answer).await
 }
 
-/// One answer with its length prefix.
-async fn read_answer(server: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
-    let invalid = || io::Error::other("the answer is too large, or not in ZooKeeper's protocol");
-    let length = server.read_u32().await?;
+/// One message with its length prefix.
+async fn read_frame(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+    let length = from.read_u32().await.map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => io::Error::other("the server closed the connection"),
+        _ => error,
+    })?;
     if length as usize > MAX_ANSWER {
         return Err(invalid());
     }
-    let mut answer = length.to_be_bytes().to_vec();
-    answer.resize(4 + length as usize, 0);
-    server.read_exact(&mut answer[4..]).await?;
+    let mut frame = length.to_be_bytes().to_vec();
+    frame.resize(4 + length as usize, 0);
+    from.read_exact(&mut frame[4..]).await?;
+    Ok(frame)
+}
+
+/// One message of the server in an open session.
+async fn read_answer(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+    let frame = read_frame(from).await?;
     // The library reserves memory for the count of children before it reads them, and a failed allocation aborts the daemon. Other answers
     // have a small number here too: a length, an event type or an epoch.
-    let count = answer.get(4 + HEADER..).and_then(<[u8]>::first_chunk::<4>);
+    let count = frame.get(4 + HEADER..).and_then(<[u8]>::first_chunk::<4>);
     match count.is_some_and(|count| i32::from_be_bytes(*count) > (MAX_ANSWER / 4) as i32) {
         true => Err(invalid()),
-        false => Ok(answer),
+        false => Ok(frame),
     }
+}
+
+fn invalid() -> io::Error {
+    io::Error::other("the answer is too large, or not in ZooKeeper's protocol")
 }
 
 async fn expire_session(listener: &TcpListener) -> io::Result<()> {
@@ -140,6 +149,8 @@ async fn expire_session(listener: &TcpListener) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
+    use zookeeper_client::{Client, SessionState};
 
     #[tokio::test]
     async fn a_connection_is_own_only_while_this_process_has_its_socket() {
@@ -152,6 +163,41 @@ mod tests {
         assert!(has_socket(from, to).unwrap());
         drop(own);
         assert!(!has_socket(from, to).unwrap());
+    }
+
+    #[tokio::test]
+    async fn credentials_wait_for_the_session_which_expires_with_the_connection() {
+        let (near, mut server) = tokio::io::duplex(4096);
+        let relay = Relay::start(Box::new(near)).await.unwrap();
+        let address = relay.address.to_string();
+        let connector = Client::connector()
+            .with_session_timeout(Duration::from_secs(600))
+            .with_auth("digest", b"user:password");
+        let connecting = tokio::spawn(async move { connector.connect(&address).await });
+
+        let mut first = [0; 4096];
+        let length = server.read(&mut first).await.unwrap();
+        assert_eq!(length, 4 + usize::from(first[3]), "more than the connect request");
+        // Session 1, with a timeout of 655 s.
+        let mut granted = [0; 41];
+        (granted[3], granted[9], granted[19], granted[23]) = (37, 10, 1, 16);
+        server.write_all(&granted).await.unwrap();
+        // The credentials, and a ping. A reply begins with its request's number.
+        for _ in 0..2 {
+            let request = read_frame(&mut server).await.unwrap();
+            let reply = [&[0, 0, 0, 16][..], &request[4..8], &[0; 12]].concat();
+            server.write_all(&reply).await.unwrap();
+        }
+        let client = connecting.await.unwrap().unwrap();
+
+        let mut states = client.state_watcher();
+        drop(server);
+        let ended = async { while states.changed().await != SessionState::Expired {} };
+        timeout(Duration::from_secs(120), ended).await.unwrap();
+        assert_eq!(
+            relay.failure().unwrap().to_string(),
+            "the server closed the connection"
+        );
     }
 
     #[tokio::test]
