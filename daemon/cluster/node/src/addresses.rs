@@ -3,6 +3,7 @@
 //! They can change at any moment, through DHCP or when Wi-Fi takes over from a cable. The kernel reports changes immediately.
 
 use crate::config::{Advertise, Config};
+use crate::node::set;
 use crate::statedir::SavedMembership;
 use dataplane::Changes;
 use manager::Callers;
@@ -177,14 +178,6 @@ fn landmarks(urls: &[SourceUrl]) -> Vec<IpAddr> {
             .unwrap_or(ELSEWHERE)
     };
     servers.map(|server| landmark(&server.host)).collect()
-}
-
-fn set<T: PartialEq>(known: &watch::Sender<T>, now: T) -> bool {
-    known.send_if_modified(|known| {
-        let news = *known != now;
-        *known = now;
-        news
-    })
 }
 
 /// An address of one of the board's links.

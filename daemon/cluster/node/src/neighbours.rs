@@ -1,7 +1,7 @@
 //! Announces the node's state whenever that changes, by mDNS and to the [`survey`], and reads what other boards announce.
 
 use crate::cluster_name;
-use crate::node::{Node, subscribe};
+use crate::node::{Node, set, subscribe};
 use crate::status::LocalNodeState;
 use crate::survey::{self, Own};
 use discovery::{Announcement, Discovery, Peer, Role};
@@ -67,7 +67,7 @@ async fn announce(
             announcement: announcement.clone(),
             is_seeking: is_seeking(node),
         };
-        survey::set(&node.survey.own, Some(own));
+        set(&node.survey.own, Some(own));
         discovery.answer_to(shown.and_then(|page| cluster_name::wanted(node, &announcement, page)));
         if !addresses.is_empty() {
             discovery.announce(announcement, addresses, node.config.listen.ip());

@@ -178,6 +178,11 @@ impl Node {
     }
 }
 
+/// Sets a value, and wakes its readers only if it has changed; true if it has.
+pub(crate) fn set<T: PartialEq>(sender: &watch::Sender<T>, value: T) -> bool {
+    sender.send_if_modified(|known| std::mem::replace(known, value) != *known)
+}
+
 /// Waits until a value changes. One whose writer is gone never does: the daemon ends then.
 pub(crate) async fn changed<T>(value: &mut watch::Receiver<T>) {
     if value.changed().await.is_err() {

@@ -16,7 +16,7 @@ pub use service::IntroductionService;
 
 use crate::candidates::reach;
 use crate::config::Config;
-use crate::node::Node;
+use crate::node::{Node, set};
 use crate::status::LocalNodeState;
 use appliance::conditions::Source;
 use discovery::contacts::{Contacts, Found, Pace};
@@ -167,11 +167,6 @@ fn sources_of(config: &Config, listings: &[Listing]) -> Vec<SourceCoverage> {
         unanswered: Vec::new(),
     };
     listings.iter().map(source).collect()
-}
-
-/// Sets a value, and wakes its readers only if it has changed.
-pub(crate) fn set<T: PartialEq>(sender: &watch::Sender<T>, value: T) {
-    sender.send_if_modified(|known| std::mem::replace(known, value) != *known);
 }
 
 /// Calls the contacts and publishes the results, until shutdown.

@@ -104,6 +104,8 @@ impl Probe<'_> {
         let Some(board) = introduction::read(&reply, self.address.port()) else {
             return Ok(Found::NoBoard);
         };
+        // Also those of a board with another join key: only a manager's refusal tells the user about the key.
+        self.referrals = introduction::referrals(&reply);
         Ok(if !reply.complete {
             Found::OtherCluster(Some(board.hostname))
         } else if board.board == self.own.board {
@@ -111,7 +113,6 @@ impl Probe<'_> {
         } else if !is_fellow && self.has_other_key(&dialed).await {
             Found::OtherKey(board)
         } else {
-            self.referrals = introduction::referrals(&reply);
             Found::Board(board)
         })
     }
