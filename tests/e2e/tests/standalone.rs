@@ -21,6 +21,7 @@ fn board_of(lab: &Lab, container: &str) -> Result<usize> {
 pub fn run_covers_all_boards(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     answers(board)?;
+    kill_waits_for_the_exit(board)?;
     spread(lab)?;
     events(lab)?;
     taken_over(lab)?;
@@ -77,6 +78,21 @@ fn answers(board: &Board) -> Result<()> {
         "docker run --rm --user 1000 busybox sh -c 'httpd -p 80 && cat /proc/sys/net/ipv4/ping_group_range'";
     assert_eq!(words(&script(board, lines)?), ["0", "2147483647"]);
     assert_eq!(docker(board, "ps -aq")?, "");
+    Ok(())
+}
+
+/// Clients remove a container right after they have killed it.
+fn kill_waits_for_the_exit(board: &Board) -> Result<()> {
+    // The kernel takes a while to end so many processes.
+    let lines = "docker run -d --name many busybox sh -c 'for n in $(seq 1000); do sleep 600 & done; echo set; wait'; \
+                 until docker logs many | grep -q set; do sleep 0.1; done";
+    script(board, lines)?;
+    let killed = board.api("POST", "/containers/many/kill", None)?;
+    let removed = board.api("DELETE", "/containers/many", None)?;
+    ensure!(
+        (killed.status, removed.status) == (204, 204),
+        "{killed:?}, {removed:?}"
+    );
     Ok(())
 }
 

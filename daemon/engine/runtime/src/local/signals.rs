@@ -17,7 +17,7 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 const SIGKILL: u32 = 9;
 
 impl Local {
-    /// Sends a signal: a name or a number.
+    /// Sends a signal: a name or a number. After SIGKILL it waits for the exit, as Docker does: clients remove the container next.
     ///
     /// # Errors
     /// [`Error::Invalid`] for an invalid signal, [`Error::Conflict`] if the container is not running.
@@ -42,6 +42,14 @@ impl Local {
         self.send(container, number).await?;
         if ends {
             self.thaw(container).await;
+        }
+        if number == SIGKILL {
+            let ended = self.exit_code(container, WaitCondition::NotRunning);
+            match killed(container, ended).await {
+                // A container that is removed at its exit can't be waited for any more.
+                Err(_) if !self.is_there(&container.id).await? => {}
+                ended => drop(ended?),
+            }
         }
         Ok(())
     }
@@ -132,9 +140,7 @@ impl Local {
             return ended;
         }
         self.ask_to_end(container, SIGKILL).await?;
-        let killed = tokio::time::timeout(KILL_TIMEOUT, ended).await;
-        let name = container.task.name();
-        killed.map_err(|_| Error::Internal(format!("container {name} did not exit after SIGKILL")))?
+        killed(container, ended).await
     }
 
     /// Asks it to end and kills it after a while: the service's grace period unless `grace` says another one.
@@ -238,4 +244,14 @@ impl Local {
         }
         Ok(())
     }
+}
+
+/// Waits for the end of a process that was sent SIGKILL.
+async fn killed<T>(
+    container: &LocalContainer,
+    ended: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let ended = tokio::time::timeout(KILL_TIMEOUT, ended).await;
+    let name = container.task.name();
+    ended.map_err(|_| Error::Internal(format!("container {name} did not exit after SIGKILL")))?
 }
