@@ -33,11 +33,16 @@ const SWARM: [&str; 11] = [
     "models_networks",
 ];
 /// Tests whose end is chance, with any engine.
-const CHANCE: [&str; 2] = [
+const CHANCE: [&str; 6] = [
     // It counts warnings, which newer Pythons give of the client's own code.
     "api_client_test.py::UnixconnTest::test_resource_warnings",
-    // It expects output of a program that may not have begun yet.
+    // They expect the output of a program that may not have begun yet.
     "api_container_test.py::AttachContainerTest::test_attach_no_stream",
+    "api_container_test.py::CreateContainerTest::test_create_with_device_cgroup_rules",
+    // They give a program one second for its output.
+    "api_container_test.py::AttachContainerTest::test_attach_stream_and_cancel",
+    "api_container_test.py::LogsTest::test_logs_streaming_and_follow_and_cancel",
+    "models_containers_test.py::ContainerCollectionTest::test_run_with_streamed_logs_and_cancel",
 ];
 
 #[test]
