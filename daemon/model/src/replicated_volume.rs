@@ -106,7 +106,8 @@ impl ReplicatedVolume {
     /// The volume of managers that go on by force, with an earlier state perhaps.
     #[must_use]
     pub fn fork(&self) -> Self {
-        self.fork_after(self.generation)
+        // Boards make empty copies of a new volume, which lack what was written in this very generation.
+        self.fork_after(self.generation.saturating_sub(self.is_new.into()))
     }
 
     /// The volume of managers that go on with files which may lack what was written after the generation `known`. Boards keep later files.

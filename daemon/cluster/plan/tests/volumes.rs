@@ -162,6 +162,28 @@ fn boards_that_an_older_list_lacks_keep_the_last_files() {
 }
 
 #[test]
+fn files_are_kept_when_managers_return_to_before_the_first_write() {
+    use Event::{Copies, Down, Pass, Replicas, Unheard, Up};
+    let mut simulated = SimulatedCluster::new(BOARDS, 0);
+    let play = |simulated: &mut SimulatedCluster, events: &[Event]| {
+        events.iter().for_each(|event| happen(simulated, event));
+    };
+    volumes::create(&mut simulated, "db", &[]);
+    spec::create(
+        &mut simulated,
+        "db",
+        &["replicas=0", "image=ok", "monitor=1ns", "mount=db"],
+    );
+    play(&mut simulated, &[Down(1), Pass(2_000)]);
+    let earlier = simulated.view.clone();
+    // The writer does not hear that the other copy is given up.
+    play(&mut simulated, &[Replicas(1), Unheard(2), Copies(1), Down(2)]);
+    assigned::restore(&mut simulated, &earlier);
+    play(&mut simulated, &[Copies(1), Up(2), Pass(60)]);
+    assert_eq!(assigned::left(&simulated), [node_id(2)]);
+}
+
+#[test]
 fn volumes_of_one_service_are_on_the_same_boards() {
     // They come with the service, or were made before it.
     for seconds in [0, 10] {
