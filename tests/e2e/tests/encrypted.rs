@@ -2,7 +2,9 @@
 //! `tests/vm/run e2e` runs this on one that has it.
 
 use anyhow::{Context, Result, bail};
-use bramble_e2e::{TIMEOUT, contains, docker, insist, refused, settled, until, words, words_with};
+use bramble_e2e::{
+    TIMEOUT, contains, docker, insist, leader, manager_and_worker, refused, settled, until, words, words_with,
+};
 use lab::{Board, Lab, Stopwatch, run};
 use nix::sched::{CloneFlags, setns};
 use nix::sys::socket::{
@@ -11,6 +13,7 @@ use nix::sys::socket::{
 };
 use nix::sys::time::{TimeVal, TimeValLike};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -71,7 +74,7 @@ fn datagram(frame: &[u8]) -> Option<Datagram> {
 }
 
 /// Each board's key, as the cluster knows it, by host name.
-fn keys(board: &Board) -> Result<Vec<(String, Option<String>)>> {
+fn keys(board: &Board) -> Result<BTreeMap<String, Option<String>>> {
     let nodes = board.api("GET", "/nodes", None)?.ok()?.json()?;
     let key = |node: &Value| {
         let described = &node["Description"];
@@ -95,8 +98,7 @@ fn answers(board: &Board) -> usize {
         .count()
 }
 
-fn more_answers(lab: &Lab, why: &str) -> Result<()> {
-    let board = lab.board(1);
+fn more_answers(lab: &Lab, board: &Board, why: &str) -> Result<()> {
     let before = answers(board);
     lab.wait_for(why, TIMEOUT, || {
         Ok(Some(()).filter(|()| answers(board) > before + 1))
@@ -111,11 +113,11 @@ fn has_wireguard() -> bool {
 
 #[test]
 fn what_tasks_say_goes_encrypted_from_board_to_board_or_not_at_all() -> Result<()> {
-    // One board is enough to be refused.
-    let lab = Lab::up("encrypted", if has_wireguard() { 3 } else { 1 })?;
-    let board = lab.board(1);
+    // One board is enough to be refused. Three would all be managers, which miss each other's heartbeats on emulated processors.
+    let lab = Lab::up("encrypted", if has_wireguard() { 2 } else { 1 })?;
+    let board = lab.board(leader(&lab, lab.board(1))?);
     let known = || lab.wait_for("the boards' keys", TIMEOUT, || keys(board).map(Some));
-    if known()?.iter().all(|(_, key)| key.is_none()) {
+    if known()?.values().all(Option::is_none) {
         let said = refused(board, "network create -d overlay --opt encrypted secret")?;
         contains(&said, "network secret can't be encrypted")?;
         contains(&said, "(board-1) are without WireGuard")?;
@@ -124,19 +126,20 @@ fn what_tasks_say_goes_encrypted_from_board_to_board_or_not_at_all() -> Result<(
         verdict::skip("this kernel has no WireGuard");
         return Ok(());
     }
+    let worker = lab.board(manager_and_worker(&lab).1);
     let docker = |line: &str| insist(&lab, board, &words(line));
     docker("network create -d overlay --opt encrypted secret")?;
     contains(&docker("network inspect secret")?, "\"encrypted\": \"\"")?;
-    docker("service create -d --name web --network secret --constraint node.hostname==board-2 whoami")?;
+    docker("service create -d --name web --network secret --constraint node.role==manager whoami")?;
     let script =
         format!("while :; do wget -q -O - http://web/{SECRET} >/dev/null && echo answered; sleep 1; done");
-    let ask = "service create -d --name client --network secret --constraint node.hostname==board-3 busybox:latest sh -c";
+    let ask = "service create -d --name client --network secret --constraint node.role==worker busybox:latest sh -c";
     insist(&lab, board, &words_with(ask, &script))?;
     settled(&lab, board, "web", 1)?;
     settled(&lab, board, "client", 1)?;
     let ear = PacketCapture::at_switch(&lab)?;
-    more_answers(&lab, "answers from another board")?;
-    let (web, client) = (lab.board(2).address(), lab.board(3).address());
+    more_answers(&lab, board, "answers from another board")?;
+    let (web, client) = (board.address(), worker.address());
     let between = |one: &Datagram| (one.from, one.to) == (client, web) && one.port == 4790;
     let heard = lab.wait_for("the client's calls by WireGuard", TIMEOUT, || {
         let heard = ear.listen(Duration::from_secs(3));
@@ -156,32 +159,27 @@ fn what_tasks_say_goes_encrypted_from_board_to_board_or_not_at_all() -> Result<(
         );
     }
 
-    // A new key: the others follow it by themselves.
-    let before = known()?;
-    std::fs::remove_file(lab.board(2).state_dir().join("wireguard.key"))?;
-    lab.wait_for("the new key", TIMEOUT, || {
-        let now = keys(board)?;
-        let changed = |name: &str| {
-            now.iter().find(|(host, _)| host == name) != before.iter().find(|(host, _)| host == name)
-        };
-        if changed("board-1") || changed("board-3") {
-            bail!("others have another key too: {before:?}, {now:?}");
-        }
-        Ok(Some(()).filter(|()| changed("board-2")))
-    })?;
-    more_answers(&lab, "answers after the change of keys")?;
+    // A new key: the other board follows it by itself.
+    for (changes, stays) in [(worker, board), (board, worker)] {
+        let before = known()?;
+        std::fs::remove_file(changes.state_dir().join("wireguard.key"))?;
+        lab.wait_for("the new key", TIMEOUT, || {
+            let now = keys(board)?;
+            let changed = |board: &Board| now.get(&board.name()) != before.get(&board.name());
+            if changed(stays) {
+                bail!("{} has another key too: {before:?}, {now:?}", stays.name());
+            }
+            Ok(Some(()).filter(|()| changed(changes)))
+        })?;
+        more_answers(&lab, board, "answers after the change of keys")?;
+    }
 
-    // A board that is removed while it is out of reach: the others send nothing to it any more.
-    docker("node demote board-3")?;
-    until(
-        &lab,
-        board,
-        "node ls --format {{.Hostname}}:{{.ManagerStatus}}",
-        |said| said.lines().any(|line| line == "board-3:"),
-    )?;
-    lab.board(3).kill()?;
+    // A board that is removed while it is out of reach gets no packets any more.
+    worker.kill()?;
     until(&lab, board, "node ls", |said| said.contains("Down"))?;
-    until(&lab, board, "node rm --force board-3", |_| true)?;
+    until(&lab, board, &format!("node rm --force {}", worker.name()), |_| {
+        true
+    })?;
     lab.wait_for("no answer to the removed board", TIMEOUT, || {
         let heard = ear.listen(Duration::from_secs(4));
         if !heard.iter().any(between) {
