@@ -55,6 +55,9 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
                 failed.push(step);
                 errors.push(error);
             }
+            // A step can succeed without waiting and still be due, as the transfer of a leadership that has ended. The leader's
+            // loops share a task, which must get to notice that end.
+            tokio::task::yield_now().await;
             continue;
         }
         if !failed.is_empty() {
