@@ -11,7 +11,10 @@ mod volume;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
-use lab::{Lab, Options};
+use lab::{
+    Lab, Options,
+    faults::router::{self, Oversized},
+};
 
 use super::{build::Build, setup::Setup, story::StepReport};
 use faults::Drill;
@@ -74,6 +77,9 @@ pub struct Failover {
     /// At the end, give both boards of the volume new disks, and restore it from a backup
     #[arg(long)]
     lose_both: bool,
+    /// Put each board into its own subnet, and board-2 behind a path that silently drops packets above 1280 bytes
+    #[arg(long)]
+    routed: bool,
 }
 
 impl Failover {
@@ -81,7 +87,20 @@ impl Failover {
         ensure!(self.rounds > 0, "no round, no fault: --rounds is at least 1");
         Setup {}.run()?;
         Build {}.run()?;
-        let lab = Lab::owned(&self.name, Options::new(BOARDS))?;
+        let options = Options {
+            routed: self.routed,
+            ..Options::new(BOARDS)
+        };
+        let lab = Lab::owned(&self.name, options)?;
+        if self.routed {
+            let addresses: Vec<String> = lab
+                .boards()
+                .iter()
+                .map(|board| board.address().to_string())
+                .collect();
+            lab.add_to_cards(&format!("discovery = \"{}\"", addresses.join(",")))?;
+            router::narrow(lab.board(2), 1280, Oversized::Dropped)?;
+        }
         self.drill(&lab)
             .with_context(|| format!("the same again: tests/vm/run failover{}", self.options()))
     }
@@ -98,9 +117,10 @@ impl Failover {
         };
         let third_board = if self.third_board { " --third-board" } else { "" };
         let lose_both = if self.lose_both { " --lose-both" } else { "" };
+        let routed = if self.routed { " --routed" } else { "" };
         let only = self.only.iter().map(|fault| format!(" --only {}", fault.name()));
         format!(
-            " --seeds {seeds} --rounds {rounds} --program {program}{from_local}{without_drain}{third_board}{lose_both}{}",
+            " --seeds {seeds} --rounds {rounds} --program {program}{from_local}{without_drain}{third_board}{lose_both}{routed}{}",
             only.collect::<String>()
         )
     }
