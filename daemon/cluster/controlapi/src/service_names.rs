@@ -58,7 +58,7 @@ const FRUITS: [&str; 40] = [
 
 /// A name that no service has.
 pub fn make_up(view: &View, rng: &mut impl Rng) -> String {
-    let taken = |name: &str| view.services().any(|service| service.spec.name == name);
+    let taken = |name: &str| view.service_named(name).is_some();
     let mut name = pair(rng);
     // With many services the 1,600 pairs run short: a number tells them apart.
     let mut number = 1u64;

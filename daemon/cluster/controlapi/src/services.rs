@@ -84,7 +84,7 @@ pub fn create(
     networks::ports(view, None, &spec, standalone.is_some())?;
     port_ranges::of_new(view, &mut spec, standalone.as_mut());
     fill_in(&mut spec);
-    if let Some(other) = view.services().find(|other| other.spec.name == spec.name) {
+    if let Some(other) = view.service_named(&spec.name) {
         return Err(name_conflict(view, other));
     }
     if standalone.is_some() {
@@ -286,6 +286,9 @@ fn exists(view: &View, spec: &mut ServiceSpec) -> Result<(), Error> {
 
 /// Services that wait for each other would wait for ever.
 fn waits_for_itself(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
+    if LabelOptions::checked(&spec.labels).depends_on.is_empty() {
+        return Ok(());
+    }
     let others: Vec<&ServiceSpec> = view.services().map(|service| &service.spec).collect();
     plan::dependency_cycle(&others, spec).map_or(Ok(()), |dependency_cycle| {
         let dependency_cycle = dependency_cycle.join(" waits for ");

@@ -112,7 +112,7 @@ pub fn remove_all(view: &View, ids: &[ServiceId]) -> Transaction {
 pub fn rename(view: &View, id: &ServiceId, name: &str, now: Timestamp) -> Result<Transaction, Error> {
     let (mut service, standalone) = find(view, id)?;
     validate::container_name(name)?;
-    if let Some(other) = view.services().find(|other| other.spec.name == name) {
+    if let Some(other) = view.service_named(name) {
         return Err(name_conflict(view, other));
     }
     name.clone_into(&mut service.spec.name);

@@ -85,7 +85,11 @@ impl View {
     }
 
     fn check_name(&self, object: &Object) -> Result<(), Conflict> {
-        match self.tables.is_name_taken(object) {
+        let key = object.key();
+        match self
+            .owner_of_name(&key, object.name())
+            .is_some_and(|owner| *owner != key)
+        {
             true => Err(Conflict::NameTaken(object.name().to_owned())),
             false => Ok(()),
         }
@@ -103,19 +107,17 @@ impl View {
                 let same = self.service(&new.id).filter(|old| old.spec == new.spec);
                 new.spec_since = same.map_or(Some(version), |old| old.spec_since);
             }
-            Object::Task(new) => {
-                self.unlink(&new.id);
-                self.link(new);
-            }
+            Object::Task(new) if self.is_linked(new) => return self.tables.insert(object),
             _ => {}
         }
+        let key = object.key();
+        self.unlink(&key);
         self.tables.insert(object);
+        self.link(&key);
     }
 
     fn take(&mut self, key: &Key) {
-        if let Key::Task(id) = key {
-            self.unlink(id);
-        }
+        self.unlink(key);
         self.tables.remove(key);
     }
 }

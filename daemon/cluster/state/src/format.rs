@@ -80,9 +80,7 @@ impl View {
         if self.cluster_keys().is_some_and(has_replaced_keys) {
             return Format::ReplacedKeys.max(self.format_of_kinds());
         }
-        let has_ranges = self.services().any(|service| service.has_port_ranges())
-            || self.tasks().any(|task| task.has_port_ranges());
-        match has_ranges {
+        match self.with_port_ranges > 0 {
             true => Format::PortRanges.max(self.format_of_kinds()),
             false => self.format_of_kinds(),
         }

@@ -214,14 +214,11 @@ macro_rules! kinds {
         }
 
         impl Tables {
-            /// True if another object of its kind has the name of `object`.
-            pub fn is_name_taken(&self, object: &Object) -> bool {
-                match object {
-                    $($(Object::$variant(new) => {
-                        let mut others = self.$all.values().filter(|old| old.$key != new.$key);
-                        others.any(|old| old.$($name).+ == new.$($name).+)
-                    })?)*
-                    _ => false,
+            /// The name of an object that users create by name.
+            pub fn name(&self, key: &Key) -> Option<&str> {
+                match key {
+                    $($(Key::$variant(id) => Some(&self.$all.get(id)?.$($name).+),)?)*
+                    _ => None,
                 }
             }
 

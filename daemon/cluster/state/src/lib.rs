@@ -6,6 +6,7 @@
 #![deny(missing_docs)]
 
 mod apply;
+mod difference;
 mod format;
 mod kinds;
 mod size;
@@ -14,6 +15,7 @@ mod transaction;
 mod view;
 
 pub use apply::Conflict;
+pub use difference::changed;
 pub use format::Format;
 pub use kinds::{Key, Kind, Object, Table};
 pub use size::{MAX_TRANSACTION, size, size_up_to};

@@ -3,7 +3,6 @@
 use crate::{Format, Key, Kind, Object, Table};
 use model::{Timestamp, Version};
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// One change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,19 +60,20 @@ impl Transaction {
 
     /// Adds the changes that turn one table into another.
     pub fn add_difference<K: Kind>(&mut self, old: &Table<K>, new: &Table<K>, now: Timestamp) {
-        for (id, object) in new {
-            match old.get(id) {
-                None => drop(self.create(K::clone(object))),
-                Some(before) if Arc::ptr_eq(before, object) || before == object => {}
-                Some(_) => {
-                    let mut object = K::clone(object);
-                    object.meta_mut().updated_at = now;
-                    self.update(object);
+        let mut removed = Vec::new();
+        for (_, old, new) in crate::changed(old, new) {
+            match (old, new) {
+                (None, Some(new)) => drop(self.create(K::clone(new))),
+                (Some(_), Some(new)) => {
+                    let mut new = K::clone(new);
+                    new.meta_mut().updated_at = now;
+                    self.update(new);
                 }
+                (old, None) => removed.extend(old),
             }
         }
-        for (_, object) in old.iter().filter(|(id, _)| !new.contains_key(*id)) {
-            self.remove(K::clone(object));
+        for old in removed {
+            self.remove(K::clone(old));
         }
     }
 

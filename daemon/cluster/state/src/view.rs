@@ -1,8 +1,9 @@
 //! One moment of the store.
 
+use crate::Key;
 use crate::kinds::Tables;
 use imbl::{OrdMap, OrdSet};
-use model::{Cluster, ClusterKeys, NodeId, ServiceId, Task, TaskId};
+use model::{Cluster, ClusterKeys, NodeId, Service, ServiceId, Task, TaskId};
 use serde::Serialize;
 use std::sync::Arc;
 
@@ -13,6 +14,10 @@ pub struct View {
     pub(crate) tables: Tables,
     pub(crate) tasks_of_service: OrdMap<ServiceId, OrdSet<TaskId>>,
     pub(crate) tasks_of_node: OrdMap<NodeId, OrdSet<TaskId>>,
+    /// The objects that users create by name, by their kind's noun and that name.
+    named: OrdMap<(&'static str, String), Key>,
+    /// The number of services and tasks that have ranges of ports.
+    pub(crate) with_port_ranges: usize,
 }
 
 impl View {
@@ -29,6 +34,19 @@ impl View {
     /// The cluster's keys, and what goes with them.
     pub fn cluster_keys(&self) -> Option<&ClusterKeys> {
         self.cluster()?.keys.as_ref()
+    }
+
+    /// The service or standalone container of this name.
+    pub fn service_named(&self, name: &str) -> Option<&Arc<Service>> {
+        match self.owner_of_name(&Key::Service(ServiceId::default()), name)? {
+            Key::Service(id) => self.service(id),
+            _ => None,
+        }
+    }
+
+    /// The object of the same kind as `key` that has this name.
+    pub(crate) fn owner_of_name(&self, key: &Key, name: &str) -> Option<&Key> {
+        self.named.get(&(key.noun(), name.to_owned()))
     }
 
     /// All tasks of a service, by id.
@@ -59,9 +77,10 @@ impl From<Tables> for View {
             tables,
             ..Self::default()
         };
-        let tasks: Vec<_> = view.tables.tasks.values().cloned().collect();
-        for task in &tasks {
-            view.link(task);
+        let mut keys: Vec<Key> = view.tables.tasks.keys().cloned().map(Key::Task).collect();
+        view.for_each_named(|key, _, _, _| keys.push(key));
+        for key in &keys {
+            view.link(key);
         }
         view
     }
@@ -74,28 +93,57 @@ impl From<View> for Tables {
 }
 
 impl View {
-    pub(crate) fn link(&mut self, task: &Task) {
-        self.tasks_of_service
-            .entry(task.service_id.clone())
-            .or_default()
-            .insert(task.id.clone());
-        if let Some(node) = &task.node_id {
-            self.tasks_of_node
-                .entry(node.clone())
-                .or_default()
-                .insert(task.id.clone());
+    /// Adds an object of the tables to the indexes.
+    pub(crate) fn link(&mut self, key: &Key) {
+        self.with_port_ranges += usize::from(self.has_port_ranges(key));
+        if let Some(name) = self.tables.name(key) {
+            self.named.insert((key.noun(), name.to_owned()), key.clone());
+        }
+        if let Key::Task(id) = key
+            && let Some(task) = self.tables.tasks.get(id)
+        {
+            remember(&mut self.tasks_of_service, &task.service_id, id);
+            if let Some(node) = &task.node_id {
+                remember(&mut self.tasks_of_node, node, id);
+            }
         }
     }
 
-    pub(crate) fn unlink(&mut self, id: &TaskId) {
-        let Some(task) = self.tables.tasks.get(id) else {
-            return;
-        };
-        forget(&mut self.tasks_of_service, &task.service_id, &task.id);
-        if let Some(node) = &task.node_id {
-            forget(&mut self.tasks_of_node, node, &task.id);
+    /// Takes an object out of the indexes, before it leaves the tables.
+    pub(crate) fn unlink(&mut self, key: &Key) {
+        self.with_port_ranges -= usize::from(self.has_port_ranges(key));
+        if let Some(name) = self.tables.name(key) {
+            self.named.remove(&(key.noun(), name.to_owned()));
+        }
+        if let Key::Task(id) = key
+            && let Some(task) = self.tables.tasks.get(id)
+        {
+            forget(&mut self.tasks_of_service, &task.service_id, id);
+            if let Some(node) = &task.node_id {
+                forget(&mut self.tasks_of_node, node, id);
+            }
         }
     }
+
+    /// True if a task is in the indexes as `new` would be. Most changes of a task are of its status.
+    pub(crate) fn is_linked(&self, new: &Task) -> bool {
+        self.task(&new.id).is_some_and(|old| {
+            (&old.service_id, &old.node_id, old.has_port_ranges())
+                == (&new.service_id, &new.node_id, new.has_port_ranges())
+        })
+    }
+
+    fn has_port_ranges(&self, key: &Key) -> bool {
+        match key {
+            Key::Service(id) => self.service(id).is_some_and(|service| service.has_port_ranges()),
+            Key::Task(id) => self.task(id).is_some_and(|task| task.has_port_ranges()),
+            _ => false,
+        }
+    }
+}
+
+fn remember<K: Ord + Clone>(index: &mut OrdMap<K, OrdSet<TaskId>>, key: &K, task: &TaskId) {
+    index.entry(key.clone()).or_default().insert(task.clone());
 }
 
 fn forget<K: Ord + Clone>(index: &mut OrdMap<K, OrdSet<TaskId>>, key: &K, task: &TaskId) {

@@ -35,9 +35,7 @@ impl Inner {
         self.moment = Some((instant, now));
         let reports = Arc::make_mut(&mut self.reports);
         reports.steady_since = now;
-        for report in reports.nodes.values_mut() {
-            report.since = report.since.checked_add(jump).unwrap_or(now);
-        }
+        reports.edit_nodes(|_, report| report.since = report.since.checked_add(jump).unwrap_or(now));
         // Otherwise the nodes' reports until their next heartbeat would appear long past.
         for ahead in self.ahead.values_mut() {
             *ahead -= jump;

@@ -36,7 +36,7 @@ impl ReportedState {
             *deadline += paused;
         }
         let mut news = false;
-        for (id, report) in &mut Arc::make_mut(reports).nodes {
+        Arc::make_mut(reports).edit_nodes(|id, report| {
             let late = deadlines.get(id).is_none_or(|deadline| *deadline <= instant);
             if late && report.state != NodeState::Down {
                 report.state = NodeState::Down;
@@ -45,7 +45,7 @@ impl ReportedState {
                 raft_reports.remove(id);
                 news = true;
             }
-        }
+        });
         let deadlines = deadlines.values().filter(|deadline| **deadline > instant);
         let next = deadlines.copied().fold(instant + CHECK_INTERVAL, Instant::min);
         *next_look = Some(next);

@@ -10,12 +10,12 @@ mod operations;
 mod volumes;
 
 use jiff::SignedDuration;
-use model::{Condition, NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit};
+use model::{Condition, Node, NodeId, NodeState, TaskId, TaskStatus, Timestamp, Unfit};
 use parking_lot::Mutex;
 use pki::Clock;
 use plan::{NodeReport, Reports};
 use rpc::Probed;
-use state::View;
+use state::{Kind as _, View};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -75,6 +75,8 @@ struct Inner {
     ahead: HashMap<NodeId, SignedDuration>,
     /// The conditions that boards report of themselves. They are no part of `reports`: no plan depends on them.
     conditions: BTreeMap<NodeId, Vec<Condition>>,
+    /// The view of the last [`ReportedState::prune`].
+    pruned: View,
 }
 
 /// A node's report of its part in Raft.
@@ -123,6 +125,7 @@ impl ReportedState {
             ..Reports::default()
         };
         if me.is_some() {
+            inner.pruned = view.clone();
             for node in view.nodes() {
                 inner.deadlines.insert(node.id.clone(), until);
                 reports
@@ -241,6 +244,11 @@ impl ReportedState {
         let mut inner = self.inner.lock();
         inner.follow(now, Instant::now());
         let ahead = inner.ahead.get(node).copied().unwrap_or_default();
+        // The status of a task whose removal has been pruned already would stay for ever.
+        let view = match inner.pruned.index() > view.index() {
+            true => inner.pruned.clone(),
+            false => view.clone(),
+        };
         let mut news = false;
         for (id, mut status) in statuses {
             for text in status.err.iter_mut().chain([&mut status.message]) {
@@ -271,14 +279,14 @@ impl ReportedState {
         let mut inner = self.inner.lock();
         inner.follow(self.clock.now(), Instant::now());
         inner.grace = Some(grace(view));
-        let Inner {
-            reports, deadlines, ..
-        } = &mut *inner;
-        let reports = Arc::make_mut(reports);
-        reports.tasks.retain(|id, _| view.task(id).is_some());
-        reports.nodes.retain(|id, _| view.node(id).is_some());
-        reports.volumes.retain(|id, _| view.node(id).is_some());
-        reports.inventories.retain(|id, _| view.node(id).is_some());
+        let before = std::mem::replace(&mut inner.pruned, view.clone());
+        let (nodes, now) = (Node::table(view), self.clock.now());
+        // A node's last heartbeat may arrive after its removal.
+        if !nodes.ptr_eq(Node::table(&before)) || nodes.len() != inner.reports.nodes.len() {
+            inner.follow_nodes(view, now);
+        }
+        let reports = Arc::make_mut(&mut inner.reports);
+        reports.forget_removed_tasks(&before, view);
         let unstored = &reports.unstored;
         reports
             .steps
@@ -286,32 +294,40 @@ impl ReportedState {
         reports
             .unreachable_managers
             .retain(|id, _| view.node(id).is_some());
-        let (now, until) = (
-            self.clock.now(),
-            Instant::now() + heartbeat_period(view) * MISSED_AT_TAKEOVER,
-        );
         reports.note_drained(view, now);
         let managers = managers.iter();
         reports.note_managers(
             managers.map(|manager| (manager.node.clone(), manager.reachable)),
             now,
         );
-        for node in view.nodes() {
-            deadlines.entry(node.id.clone()).or_insert(until);
-            reports
-                .nodes
-                .entry(node.id.clone())
-                .or_insert_with(|| report(NodeState::Unknown, now));
-        }
-        inner.deadlines.retain(|id, _| view.node(id).is_some());
-        inner.raft_reports.retain(|id, _| view.node(id).is_some());
-        inner.heard.retain(|id, _| view.node(id).is_some());
-        inner.ahead.retain(|id, _| view.node(id).is_some());
-        inner.conditions.retain(|id, _| view.node(id).is_some());
     }
 }
 
 impl Inner {
+    /// Expects the nodes that have joined, and forgets those that were removed.
+    fn follow_nodes(&mut self, view: &View, now: Timestamp) {
+        let until = Instant::now() + heartbeat_period(view) * MISSED_AT_TAKEOVER;
+        let reports = Arc::make_mut(&mut self.reports);
+        for id in reports.nodes.clone().keys().filter(|id| view.node(id).is_none()) {
+            reports.nodes.remove(id);
+        }
+        reports.volumes.retain(|id, _| view.node(id).is_some());
+        reports.inventories.retain(|id, _| view.node(id).is_some());
+        for node in view.nodes() {
+            self.deadlines.entry(node.id.clone()).or_insert(until);
+            if !reports.nodes.contains_key(&node.id) {
+                reports
+                    .nodes
+                    .insert(node.id.clone(), report(NodeState::Unknown, now));
+            }
+        }
+        self.deadlines.retain(|id, _| view.node(id).is_some());
+        self.raft_reports.retain(|id, _| view.node(id).is_some());
+        self.heard.retain(|id, _| view.node(id).is_some());
+        self.ahead.retain(|id, _| view.node(id).is_some());
+        self.conditions.retain(|id, _| view.node(id).is_some());
+    }
+
     /// Marks a node as up. Returns true if that matters to the planner.
     fn mark_ready(
         &mut self,
@@ -400,6 +416,29 @@ mod tests {
             reported.take_statuses(&view, &node, vec![(task.clone(), failed)]);
             assert_eq!(reported.reports().tasks[&task].timestamp, now);
         }
+    }
+
+    #[test]
+    fn statuses_of_removed_tasks_are_dropped_even_if_they_arrive_late() {
+        let (reported, node) = (ReportedState::new(Clock::system()), NodeId::from("n1"));
+        let task = Task {
+            id: "t1".into(),
+            node_id: Some(node.clone()),
+            ..Task::default()
+        };
+        let with = View::default().apply(1, Transaction::new().create(task)).unwrap();
+        let task = (**with.tasks().next().unwrap()).clone();
+        let without = with.apply(2, Transaction::new().remove(task)).unwrap();
+        let kept = |view: &View| {
+            let running = TaskStatus {
+                state: TaskState::Running,
+                ..TaskStatus::default()
+            };
+            reported.take_statuses(&with, &node, vec![("t1".into(), running)]);
+            reported.prune(view, &[]);
+            reported.reports().tasks.len()
+        };
+        assert_eq!([&with, &without, &without].map(kept), [1, 0, 0]);
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! Reports of nodes to the leader, which the store does not hold.
 
+use imbl::OrdMap;
 use jiff::SignedDuration;
 use model::{
-    Availability, NodeId, NodeState, OperationId, StepEvent, TaskId, TaskStatus, Timestamp, Unfit, VolumeId,
-    VolumeInventory, VolumeReport,
+    Availability, NodeId, NodeState, OperationId, StepEvent, Task, TaskId, TaskStatus, Timestamp, Unfit,
+    VolumeId, VolumeInventory, VolumeReport,
 };
-use state::View;
+use state::{Kind as _, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,14 +23,14 @@ pub struct Reports {
     pub steady_since: Timestamp,
     /// Nodes that have reported, or have missed three heartbeats, since this leader took over. A node that is absent here is
     /// [`NodeState::Unknown`]: it keeps its tasks and gets no new ones.
-    pub nodes: BTreeMap<NodeId, NodeReport>,
+    pub nodes: OrdMap<NodeId, NodeReport>,
     /// Boards that are drained, and since when this leader has seen it.
     pub drained: BTreeMap<NodeId, Timestamp>,
     /// Managers that this leader did not reach though their boards were there, and since when. Those that were replaced for it stay here, as they
     /// would be of no use again.
     pub unreachable_managers: BTreeMap<NodeId, Timestamp>,
     /// Newest statuses reported by nodes. They may stay here after the plan has stored them; the later state counts.
-    pub tasks: BTreeMap<TaskId, TaskStatus>,
+    pub tasks: OrdMap<TaskId, TaskStatus>,
     /// Reports of nodes on their copies of replicated volumes.
     pub volumes: BTreeMap<NodeId, NodeVolumes>,
     /// The nodes' local volumes. A node sends its inventory before each final status of a task, so the inventory shows what that task wrote.
@@ -54,6 +55,26 @@ impl Reports {
     pub fn is_down(&self, node: &NodeId) -> bool {
         let report = self.nodes.get(node);
         report.is_some_and(|report| report.state == NodeState::Down)
+    }
+
+    /// Changes the reports on all nodes. Those that stay the same stay shared with earlier copies of these reports.
+    pub fn edit_nodes(&mut self, mut change: impl FnMut(&NodeId, &mut NodeReport)) {
+        for (id, old) in &self.nodes.clone() {
+            let mut new = old.clone();
+            change(id, &mut new);
+            if new != *old {
+                self.nodes.insert(id.clone(), new);
+            }
+        }
+    }
+
+    /// Drops the statuses of tasks that have left the store between two views.
+    pub fn forget_removed_tasks(&mut self, before: &View, view: &View) {
+        for (id, _, new) in state::changed(Task::table(before), Task::table(view)) {
+            if new.is_none() {
+                self.tasks.remove(id);
+            }
+        }
     }
 
     /// Notes which boards are drained. The store only has the time of a board's last change, of whatever kind.

@@ -174,7 +174,7 @@ mod tests {
             };
             let own = reported("a", Some("its file system has errors"), true);
             let reports = Reports {
-                nodes: [("b".into(), ready)].into(),
+                nodes: [("b", ready)].into_iter().collect(),
                 volumes: [own, reported("b", None, other_failed)].into(),
                 ..Reports::default()
             };

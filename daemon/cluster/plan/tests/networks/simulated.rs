@@ -119,7 +119,15 @@ impl SimulatedNetworks {
             };
             self.reports.tasks.insert(task.id.clone(), status);
         }
-        self.reports.tasks.retain(|id, _| self.view.task(id).is_some());
+        for id in self
+            .reports
+            .tasks
+            .clone()
+            .keys()
+            .filter(|id| self.view.task(id).is_none())
+        {
+            self.reports.tasks.remove(id);
+        }
         self.now += jiff::SignedDuration::from_secs(10);
         self.settle();
     }

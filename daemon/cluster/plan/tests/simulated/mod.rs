@@ -239,9 +239,8 @@ impl SimulatedCluster {
         self.reports.unstored = View::default();
         self.reports.drained.clear();
         self.reports.steady_since = self.now;
-        for report in self.reports.nodes.values_mut() {
-            (report.since, report.unfit_since) = (self.now, self.now);
-        }
+        self.reports
+            .edit_nodes(|_, report| (report.since, report.unfit_since) = (self.now, self.now));
     }
 
     /// Makes one plan, and commits none of it.
@@ -342,7 +341,15 @@ impl SimulatedCluster {
         let moves = has_volumes && volumes::step(self);
         let tasks: Vec<_> = self.view.tasks().cloned().collect();
         self.real.retain(|id, _| self.view.task(id).is_some());
-        self.reports.tasks.retain(|id, _| self.view.task(id).is_some());
+        for id in self
+            .reports
+            .tasks
+            .clone()
+            .keys()
+            .filter(|id| self.view.task(id).is_none())
+        {
+            self.reports.tasks.remove(id);
+        }
         self.stale.retain(|id| self.view.task(id).is_some());
         self.updated.retain(|id| self.view.task(id).is_some());
         let mut next: Option<Timestamp> = moves.then(|| self.now + SECOND);

@@ -9,7 +9,7 @@ fn ready_cluster() -> (View, Reports) {
         state: NodeState::Ready,
         ..plan::NodeReport::default()
     };
-    reports.nodes = [("n1".into(), ready.clone()), ("n2".into(), ready)].into();
+    reports.nodes = [("n1", ready.clone()), ("n2", ready)].into_iter().collect();
     (view, reports)
 }
 
