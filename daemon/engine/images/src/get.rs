@@ -10,6 +10,7 @@ use crate::{Credentials, Image, Images, Reference};
 use exec::Error;
 use model::{ContainerImage, Platform, is_digest};
 use registry::Registry;
+use tokio::time::Instant;
 
 impl Images {
     /// The image of a service's task, pulled unless it is here.
@@ -47,6 +48,7 @@ impl Images {
             return Box::pin(self.for_standalone(name, Some(&known), None, credentials)).await;
         }
         let transfer = self.transfers.of(&reference.to_string());
+        let wanted = Instant::now();
         let _alone = transfer.lock.lock().await;
         // Services never use an image that was pulled for another platform, nor a user's tag that no longer counts.
         let fits = |found: &NamedImage| {
@@ -60,10 +62,13 @@ impl Images {
                 pulled => pulled,
             };
         };
-        if reference.digest.is_some() {
+        // Tasks that start together share a lookup, if it began after they had asked.
+        let is_confirmed = transfer.confirmed.lock().is_some_and(|began| began > wanted);
+        if reference.digest.is_some() || is_confirmed {
             return Ok(found.image);
         }
         self.registry.prepare().await;
+        let began = Instant::now();
         // Credentials come from a manager, which may be unreachable too.
         let asked = tokio::time::timeout(TIMEOUT, async {
             let registry = self.registry.with(credentials.await?);
@@ -71,7 +76,10 @@ impl Images {
             Ok((registry, newest))
         });
         let newer = match asked.await {
-            Ok(Ok((_, newest))) if found.has_digest(&newest) => return Ok(found.image),
+            Ok(Ok((_, newest))) if found.has_digest(&newest) => {
+                *transfer.confirmed.lock() = Some(began);
+                return Ok(found.image);
+            }
             Ok(Ok((registry, newest))) => {
                 let newest = Meaning::in_registry(newest);
                 self.pull_digest(&registry, &reference, &newest, None).await

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Weak};
 use tokio::sync::Mutex as AsyncMutex;
+use tokio::time::Instant;
 
 /// Transfers under way, by the image's name or a part's digest.
 #[derive(Default)]
@@ -17,6 +18,8 @@ pub(crate) struct Transfer {
     /// Held by the one who does it. The next finds what that one brought.
     pub lock: AsyncMutex<()>,
     pub progress: Progress,
+    /// The start of the latest lookup in which the registry named the image that is here.
+    pub confirmed: Mutex<Option<Instant>>,
     /// Dead while no content is written.
     arrival: Mutex<Weak<Arrival>>,
 }

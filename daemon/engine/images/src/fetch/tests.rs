@@ -211,6 +211,20 @@ async fn no_manifest_is_asked_for_of_an_image_that_is_here() {
     assert!(registry.asked().is_empty());
 }
 
+#[tokio::test]
+#[ignore = "needs root and containerd"]
+async fn tasks_that_start_together_share_a_lookup_of_their_tag() {
+    let (engine, registry) = (Containerd::start().await.unwrap(), Registry::start().await);
+    let (images, name) = (images(&engine), format!("{}/a:1", registry.host));
+    pull(&images, &name).await;
+    registry.asked();
+    join_all((0..20).map(|_| pull(&images, &name))).await;
+    let lookups = registry.asked().len();
+    assert!((1..10).contains(&lookups), "{lookups}");
+    pull(&images, &name).await;
+    assert_eq!(registry.asked(), ["HEAD manifests"]);
+}
+
 /// Charts of Helm, for instance, are in registries as well.
 #[tokio::test]
 #[ignore = "needs root and containerd"]
