@@ -62,6 +62,7 @@ mod routed;
 mod secrets_configs;
 mod security;
 mod shared;
+mod shims;
 mod stacks;
 mod standalone;
 mod update;

@@ -4,7 +4,7 @@ use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
     containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
     networks, orchestration, page_address, page_lost, page_roles, page_shell, page_size, page_slow,
-    page_stacks, prune, quickstart, reasons, registry, secrets_configs, stacks, standalone,
+    page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{manager_and_worker, part, script, until};
@@ -47,6 +47,10 @@ fn one_board_runs_services_and_containers() -> Result<()> {
     part("starts are broken off", || {
         leftovers::services_that_are_removed_while_they_start_leave_no_shims(lab)
     })?;
+    part("a shim is killed", || {
+        shims::a_killed_shim_takes_only_some_replicas(lab)
+    })?;
+    part("crun and runc", || shims::both_runtimes_behave_alike(lab))?;
     part("options of services", || {
         containers::options_for_containers_take_effect(lab)
     })?;

@@ -26,7 +26,7 @@ enum Sign {
     Package,
 }
 
-const NEEDED: [(&str, Sign); 27] = [
+const NEEDED: [(&str, Sign); 28] = [
     ("busybox-static", Sign::Package),
     ("bzip2", Sign::Program("bzip2")),
     (
@@ -34,6 +34,7 @@ const NEEDED: [(&str, Sign); 27] = [
         Sign::File("/etc/ssl/certs/ca-certificates.crt"),
     ),
     ("containerd", Sign::Program("containerd")),
+    ("crun", Sign::Program("crun")),
     ("docker-registry", Sign::Program("docker-registry")),
     ("dosfstools", Sign::Program("mkfs.vfat")),
     ("e2fsprogs", Sign::Program("mkfs.ext4")),

@@ -16,6 +16,7 @@ pub async fn gather(node: &Node, runtime: &Runtime, engine: &Engine) -> Facts {
     let mut facts = Facts {
         containerd: versions.containerd,
         runc: versions.runc,
+        crun: versions.crun,
         os_version: system::value(OS_RELEASE, "VERSION_ID").unwrap_or_default(),
         insecure_registries: registries.insecure.clone(),
         registry_mirror: registries.mirror.clone(),

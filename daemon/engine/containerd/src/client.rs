@@ -40,6 +40,8 @@ const NO_SPACE: &str = "no space left on device";
 /// The same error with advice.
 pub const CARD_IS_FULL: &str =
     "no space left on device: the board's card is full (docker system df shows the disk usage)";
+/// containerd's words for a shim that has ended during a call. The error has no code.
+const SHIM_IS_GONE: &str = "ttrpc: closed";
 /// Largest answer that is taken: containerd sends none that is larger.
 const MAX_MESSAGE: usize = 16 << 20;
 /// The HTTP/2 flow-control window of a connection, in bytes: larger than any backlog of unread data. Unpacking and saving images read
@@ -59,7 +61,10 @@ pub struct Client {
 }
 
 /// A client of the containerd at a socket.
-pub(crate) async fn dial(socket: &Path) -> Result<Client, String> {
+///
+/// # Errors
+/// If nothing listens there.
+pub async fn dial(socket: &Path) -> Result<Client, String> {
     let connected = UnixStream::connect(socket).await;
     connected.map_err(|error| format!("containerd at {}: {error}", socket.display()))?;
     Ok(dial_later(socket))
@@ -264,6 +269,10 @@ pub fn status_error(what: &str) -> impl Fn(Status) -> Error + '_ {
         Code::NotFound => Error::NotFound(format!("{what}: {}", status.message())),
         Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled | Code::Aborted => {
             Error::Temporary(format!("{what}: containerd: {}", status.message()))
+        }
+        // containerd is about to clean up after the shim, and then knows no such process.
+        _ if status.message().contains(SHIM_IS_GONE) => {
+            Error::Temporary(format!("{what}: the container's shim has ended"))
         }
         // The status did not come from containerd: the connection broke during the call.
         _ if std::error::Error::source(&status).is_some() => Error::Temporary(format!(

@@ -20,9 +20,10 @@ mod tasks;
 pub mod testing;
 
 pub use client::{
-    CARD_IS_FULL, Client, SNAPSHOTTER, explained, ignore_exists, ignore_not_found, status_error,
+    CARD_IS_FULL, Client, SNAPSHOTTER, dial, explained, ignore_exists, ignore_not_found, status_error,
 };
 pub use engine::{Config, connect};
+pub use tasks::{SHIM_OPTIONS, shim_options};
 
 #[cfg(test)]
 mod tests;

@@ -4,6 +4,17 @@ use crate::Client;
 use containerd_client::services::v1::{KillRequest, StartRequest, WaitRequest, WaitResponse};
 use tonic::Status;
 
+/// The type of [`shim_options`].
+pub const SHIM_OPTIONS: &str = "containerd.runc.v1.Options";
+
+/// Encodes the options that make a shim start a process with another OCI runtime than runc. The client library lacks their message.
+pub fn shim_options(runtime: &str) -> Vec<u8> {
+    const BINARY_NAME: u32 = 6;
+    let mut message = Vec::new();
+    prost::encoding::string::encode(BINARY_NAME, &runtime.to_owned(), &mut message);
+    message
+}
+
 impl Client {
     /// Starts a created process, and returns its pid.
     pub async fn start(&self, container: &str, exec: &str) -> Result<u32, Status> {

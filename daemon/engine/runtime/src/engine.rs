@@ -8,8 +8,10 @@ use crate::holds::Holds;
 use crate::locks::ContainerLocks;
 use crate::logs::Logs;
 use crate::oci::{Places, SysInfo};
+use crate::oci_runtime::OciRuntime;
 use crate::paused::PausedNote;
 use crate::secrets::SecretCache;
+use crate::shims::Shims;
 use crate::starts::Starts;
 use containerd::Client;
 use exec::Networking;
@@ -36,6 +38,8 @@ pub(crate) struct Engine {
     pub secrets: SecretCache,
     pub starts: Starts,
     pub creations: Creations,
+    pub shims: Shims,
+    pub oci_runtime: OciRuntime,
     pub config: Config,
     pub board: TemplateBoard,
     pub sysinfo: SysInfo,

@@ -1,10 +1,11 @@
-//! Errors of containerd and runc, as users get them.
+//! Errors of containerd and the OCI runtimes, as users get them.
 
 use model::errdefs::{self, Reason};
 use tonic::{Code, Status};
 
-/// What runc and containerd's shim say of a process that has just ended. These errors have no code.
-const ENDED: [&str; 4] = [
+/// What runc, crun and containerd's shim say of a process that has just ended. These errors have no code.
+const ENDED: [&str; 5] = [
+    "is not running",
     "container not running",
     "a stopped container",
     "a stopped state",
@@ -21,6 +22,44 @@ pub(crate) fn not_running(id: &str) -> impl Fn(Status) -> errdefs::Error + '_ {
             false => errdefs::Error::Internal(status.message().to_owned()),
         }
     }
+}
+
+/// Rewords crun's message about a process that did not start. Clients search runc's words: the docker command takes its exit code from them.
+pub(crate) fn in_runcs_words(message: &str) -> String {
+    let reword = |before: &str, after: &str, cause: &str| {
+        let (context, rest) = message.split_once(before)?;
+        let (program, _) = rest.split_once(after)?;
+        Some(format!("{context}exec: \"{program}\": {cause}"))
+    };
+    let refused = || {
+        let (context, _) = message.split_once("open executable: ")?;
+        Some(format!("{context}exec: permission denied"))
+    };
+    let missing = match message.contains("executable file `/") {
+        true => "no such file or directory",
+        false => "executable file not found in $PATH",
+    };
+    let reworded = reword("executable file `", "` not found", missing)
+        .or_else(|| {
+            reword(
+                "the path `",
+                "` exists but it is not executable",
+                "permission denied",
+            )
+        })
+        .or_else(|| reword("the path `", "` is not a regular file", "permission denied"))
+        .or_else(refused);
+    // C's texts for error numbers begin with a capital, and Go's don't.
+    reworded.unwrap_or_else(|| {
+        let causes = [
+            "No such file",
+            "Permission denied",
+            "Is a directory",
+            "Not a directory",
+        ];
+        let lower = |message: String, cause: &&str| message.replace(cause, &cause.to_lowercase());
+        causes.iter().fold(message.to_owned(), lower)
+    })
 }
 
 /// Classifies runc's message about a process that did not start. runc reports nothing but this text.
@@ -50,6 +89,10 @@ mod tests {
     fn a_process_that_has_just_ended_is_a_conflict() {
         for (message, has_ended) in [
             ("OCI runtime pause failed: container not running: unknown", true),
+            (
+                "OCI runtime pause failed: the container `c1` is not running: unknown",
+                true,
+            ),
             ("cannot pause a stopped container: unknown", true),
             ("cannot exec in a stopped state: unknown", true),
             ("OCI runtime pause failed: unable to freeze: unknown", false),
@@ -60,6 +103,43 @@ mod tests {
                 has_ended,
                 "{message}"
             );
+        }
+    }
+
+    /// Messages of crun 1.8 and 1.21.
+    #[test]
+    fn cruns_messages_are_reworded() {
+        for (crun, runc) in [
+            (
+                "executable file `x` not found in $PATH: No such file or directory: unknown",
+                "exec: \"x\": executable file not found in $PATH",
+            ),
+            (
+                "executable file `/x` not found: No such file or directory",
+                "exec: \"/x\": no such file or directory",
+            ),
+            (
+                "open executable: Operation not permitted",
+                "exec: permission denied",
+            ),
+            (
+                "the path `/x` exists but it is not executable: Operation not permitted",
+                "exec: \"/x\": permission denied",
+            ),
+            (
+                "the path `/etc` is not a regular file: Operation not permitted",
+                "exec: \"/etc\": permission denied",
+            ),
+            (
+                "chdir `/x`: No such file or directory",
+                "chdir `/x`: no such file or directory",
+            ),
+        ] {
+            assert_eq!(
+                in_runcs_words(&format!("failed: {crun}")),
+                format!("failed: {runc}")
+            );
+            assert_eq!(in_runcs_words(runc), runc);
         }
     }
 

@@ -14,9 +14,11 @@ use crate::local::Local;
 use crate::locks::ContainerLocks;
 use crate::logs::Logs;
 use crate::oci::SysInfo;
+use crate::oci_runtime::OciRuntime;
 use crate::oom;
 use crate::paused::PausedNote;
 use crate::secrets::SecretCache;
+use crate::shims::Shims;
 use crate::standalone::StandaloneController;
 use crate::starts::Starts;
 use async_trait::async_trait;
@@ -80,6 +82,8 @@ impl Runtime {
         let published = events.clone();
         let volumes = run_blocking(move || Volumes::open_beside(&state, published, replicated)).await;
         let volumes = volumes.map_err(|error| OpenError::Volumes(error.to_string()))?;
+        let [run, state] = [&config.run_dir, &config.state_dir].map(|folder| folder.join("containers"));
+        let shims = run_blocking(move || Shims::load(&run, &state)).await;
         let transfers = ThreadPool::new("transfers", TRANSFERS);
         let images = Images::new(
             client.clone(),
@@ -102,6 +106,8 @@ impl Runtime {
             secrets: SecretCache::default(),
             starts: Starts::default(),
             creations: Creations::default(),
+            shims: shims.unwrap_or_default(),
+            oci_runtime: OciRuntime::find().await,
             volumes,
             transfers,
             board,

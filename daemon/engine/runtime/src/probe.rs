@@ -15,6 +15,8 @@ use tokio::net::unix::pipe::{OpenOptions, Receiver};
 const RUNNING: &str = "running a command in the container";
 /// The limit on captured output (Docker's).
 const MAX_OUTPUT: usize = 4096;
+/// The timeout for a command to start. A shim may wait for another of its containers for half a minute, and that must not fail a check.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Before further tries to end a process that can't be deleted yet.
@@ -102,14 +104,24 @@ impl Probe {
         };
         let created = self.client.tasks().exec(request).await;
         created.map_err(status_error(RUNNING))?;
+        let start = self.client.start(&self.container, &self.id);
+        let started = tokio::time::timeout(START_TIMEOUT, start).await;
+        // As with Docker, the command's own limit counts from its start.
+        let limit = if started.is_ok() {
+            self.limit
+        } else {
+            Duration::ZERO
+        };
         let ended = async {
-            self.client.start(&self.container, &self.id).await?;
+            if let Ok(started) = started {
+                started?;
+            }
             self.client.wait(&self.container, &self.id).await
         };
         let mut said = Vec::new();
         let answer = {
             tokio::pin!(ended);
-            let listened = tokio::time::timeout(self.limit, listen(&mut ended, output, &mut said)).await;
+            let listened = tokio::time::timeout(limit, listen(&mut ended, output, &mut said)).await;
             match listened {
                 Ok(Ok(answer)) => Ok(Some(answer.exit_status)),
                 Ok(Err(status)) => Err(status_error(RUNNING)(status)),

@@ -1,4 +1,4 @@
-//! Versions of containerd and runc, for `docker version` and `docker info`.
+//! Versions of containerd and the OCI runtimes, for `docker version` and `docker info`.
 
 use crate::executor::Runtime;
 use containerd::Client;
@@ -16,20 +16,26 @@ pub struct Versions {
     pub containerd: (String, String),
     /// runc's version.
     pub runc: String,
+    /// crun's version, if containers are started with crun.
+    pub crun: String,
 }
 
 impl Runtime {
     /// Asks containerd and runc for their versions.
     pub async fn versions(&self) -> Versions {
-        ask(&self.engine.client).await
+        Versions {
+            crun: self.engine.oci_runtime.crun.clone().unwrap_or_default(),
+            ..ask(&self.engine.client).await
+        }
     }
 }
 
 async fn ask(client: &Client) -> Versions {
-    let (containerd, runc) = tokio::join!(containerd_version(client), runc_version());
+    let (containerd, runc) = tokio::join!(containerd_version(client), of_program("runc", TIMEOUT));
     Versions {
         containerd: containerd.unwrap_or_default(),
         runc: runc.unwrap_or_default(),
+        ..Versions::default()
     }
 }
 
@@ -40,9 +46,10 @@ async fn containerd_version(client: &Client) -> Option<(String, String)> {
     Some((said.version, said.revision))
 }
 
-async fn runc_version() -> Option<String> {
-    let said = Command::new("runc").arg("--version").kill_on_drop(true).output();
-    let output = tokio::time::timeout(TIMEOUT, said).await.ok()?.ok()?;
+/// Asks runc or crun for its version.
+pub(crate) async fn of_program(program: &str, timeout: Duration) -> Option<String> {
+    let said = Command::new(program).arg("--version").kill_on_drop(true).output();
+    let output = tokio::time::timeout(timeout, said).await.ok()?.ok()?;
     first_version(&String::from_utf8_lossy(&output.stdout))
 }
 
@@ -50,8 +57,8 @@ async fn runc_version() -> Option<String> {
 fn first_version(said: &str) -> Option<String> {
     said.lines()
         .next()?
-        .strip_prefix("runc version ")
-        .map(|version| version.trim().to_owned())
+        .split_once(" version ")
+        .map(|(_, version)| version.trim().to_owned())
 }
 
 #[cfg(test)]

@@ -106,7 +106,11 @@ pub(crate) fn mount_script(hierarchies: &[Hierarchy]) -> String {
                     script.push_str(&format!("ln -s {name} /sys/fs/cgroup/{alias}\n"));
                 }
             }
-            None => script.push_str(&format!("mkdir -p {dir}; mount -t cgroup2 cgroup2 {dir}\n")),
+            None if one.is_whole() => {
+                script.push_str(&format!("mkdir -p {dir}; mount -t cgroup2 cgroup2 {dir}\n"));
+            }
+            // crun refuses hybrid control groups, so boards on such a machine see version 1 alone.
+            None => {}
         }
         if one.is_whole() {
             script.push_str(&format!(
@@ -140,7 +144,7 @@ mod tests {
         ] {
             assert!(script.contains(line), "{script}");
         }
-        assert!(!script.contains(MEMBERS));
+        assert!(!script.contains(MEMBERS) && !script.contains("cgroup2"));
     }
 
     #[test]

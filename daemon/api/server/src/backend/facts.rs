@@ -25,6 +25,8 @@ pub struct Facts {
     pub containerd: (String, String),
     /// See `containerd`.
     pub runc: String,
+    /// crun's version; empty unless containers are started with crun.
+    pub crun: String,
     /// The operating system's version.
     pub os_version: String,
     /// Registries that may have any certificate, or no TLS.

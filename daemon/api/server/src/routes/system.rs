@@ -51,6 +51,7 @@ pub(crate) async fn version(State(state): State<ApiState>) -> Json<Value> {
     let carriers = [
         component("containerd", &facts.containerd.0, &facts.containerd.1),
         component("runc", &facts.runc, ""),
+        component("crun", &facts.crun, ""),
     ];
     let components: Vec<Value> = std::iter::once(engine)
         .chain(carriers.into_iter().flatten())

@@ -81,7 +81,7 @@ impl Controller for Container {
                     // Whatever is left of its network is freed all the same.
                     self.clean_up().await?;
                     Err(Error::Fatal(
-                        "the container is gone: it was removed externally, or the board lost power"
+                        "the container is gone: its shim has ended, it was removed externally, or the board lost power"
                             .to_owned(),
                     ))
                 }

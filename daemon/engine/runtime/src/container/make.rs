@@ -76,11 +76,20 @@ impl Container {
             init: INITS.iter().map(Path::new).find(|path| path.is_file()),
             sysinfo: self.engine.sysinfo,
         };
-        let spec = serde_json::to_vec(&oci::build(&parts)?);
-        let spec = spec.map_err(|error| Error::Fatal(format!("a container's spec: {error}")))?;
+        let spec = self.oci_spec(&parts)?;
         let check = health_check(&task, container, &image.config)?;
         self.write_files(&parts, check).await?;
         self.record(image.name, image.id, spec).await
+    }
+
+    /// Builds its spec, as JSON, and chooses its shim.
+    fn oci_spec(&self, parts: &Parts<'_>) -> Result<Vec<u8>, Error> {
+        let mut spec = oci::build(parts)?;
+        let has_volumes = !parts.uses.is_empty();
+        self.engine
+            .shims
+            .assign(&self.id, parts.task, has_volumes, &mut spec);
+        serde_json::to_vec(&spec).map_err(|error| Error::Fatal(format!("a container's spec: {error}")))
     }
 
     /// Makes folders of the board that it mounts, and says which are not there. Some may be on a server that is gone.
@@ -218,12 +227,14 @@ impl Container {
             (folder.join("stop-signal"), stop_signal),
             (folder.join(docker_layout::MOUNT_ID), String::new()),
         ];
+        let (engine, id) = (self.engine.clone(), self.id.clone());
         let write = move || -> std::io::Result<()> {
             std::fs::create_dir_all(&run)?;
             std::fs::create_dir_all(&folder)?;
             for (path, text) in files {
                 std::fs::write(path, text)?;
             }
+            engine.shims.save(&id, &run)?;
             Check::save(check.as_ref(), &folder)?;
             container_files::save_task(&folder, &task)
         };

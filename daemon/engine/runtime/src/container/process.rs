@@ -174,8 +174,10 @@ impl Container {
         let request = DeleteTaskRequest {
             container_id: self.id.clone(),
         };
+        let shim = self.engine.shims.leave(&self.id).await;
         let deleted = ignore_not_found(self.engine.client.tasks().delete(request).await)
             .map_err(status_error("container"));
+        drop(shim);
         if deleted.is_ok() {
             let group = oci::control_group(&self.task, &self.id);
             if run_blocking(move || cgroup::clear(&group)).await? {

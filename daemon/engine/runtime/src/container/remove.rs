@@ -113,6 +113,7 @@ impl Container {
         self.engine.health.forget(&self.id);
         self.engine.execs.forget(&self.id);
         self.engine.holds.forget(&self.id);
+        self.engine.shims.forget(&self.id);
         errors.note(discard(self.run_folder()).await);
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::Container;
 use crate::container_files;
-use crate::errors::start_failure;
+use crate::errors::{in_runcs_words, start_failure};
 use crate::exit_status::ExitStatus;
 use crate::holds;
 use crate::logs::fifo;
@@ -59,7 +59,7 @@ impl Container {
     pub async fn run(&self) -> Result<(), Error> {
         Box::pin(self.take_over_volumes()).await?;
         self.attach().await?;
-        // Until runc has mounted them: it takes paths only, no open files.
+        // Until the OCI runtime has mounted them: it takes paths only, no open files.
         let subpaths = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;
         self.attach_logs()?;
         crate::oom::forget(&self.run_folder());
@@ -76,13 +76,15 @@ impl Container {
                 pipe(Source::Stderr)
             },
             terminal,
+            options: self.engine.oci_runtime.options(&self.task),
             ..CreateTaskRequest::default()
         };
         let started = async {
+            let shim = self.engine.shims.enter(&self.id).await;
             let turn = Arc::new(self.engine.starts.turn().await);
             let (mut tasks, held) = (self.engine.client.tasks(), Arc::clone(&turn));
             let create = async move {
-                let _turn = held;
+                let _held = (held, shim);
                 tasks.create(request).await.map(drop)
             };
             self.engine.creations.request(&self.id, create).await?;
@@ -97,8 +99,9 @@ impl Container {
             if let Err(error) = self.clean_up().await {
                 tracing::debug!(%error, "cleaning up after a failed start failed");
             }
-            let text = format!("starting container failed: {}", short(status.message()));
-            let reason = start_failure(status.message());
+            let message = in_runcs_words(status.message());
+            let text = format!("starting container failed: {}", short(&message));
+            let reason = start_failure(&message);
             return Err(
                 match (status_error("starting container failed")(status), reason) {
                     // containerd is being restarted, or the board is busy.
@@ -114,11 +117,12 @@ impl Container {
     }
 }
 
-/// The part of runc's message that names the cause.
+/// The part of the OCI runtime's message that names the cause.
 fn short(message: &str) -> String {
     let at = message
         .find("exec: ")
         .or_else(|| message.rfind("runc create failed: "))
+        .or_else(|| message.rfind("OCI runtime "))
         .unwrap_or(0);
     message[at..].trim_end_matches(": unknown").to_owned()
 }

@@ -1,7 +1,7 @@
 //! A running command in a container, and the pipes between it and its client.
 
 use super::{Local, exec_process};
-use crate::errors::{not_running, start_failure};
+use crate::errors::{in_runcs_words, not_running, start_failure};
 use crate::exec_store::Exec;
 use bytes::Bytes;
 use containerd::{Client, ignore_not_found};
@@ -123,7 +123,8 @@ async fn start_process(client: &Client, exec: &Exec, request: ExecProcessRequest
         Ok(pid) => exec.set_pid(pid),
         Err(status) => {
             delete(client, exec).await;
-            return Err(Error::invalid(status.message()).because(start_failure(status.message())));
+            let message = in_runcs_words(status.message());
+            return Err(Error::invalid(&message).because(start_failure(&message)));
         }
     }
     Ok(())

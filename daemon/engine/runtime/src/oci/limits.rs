@@ -10,8 +10,9 @@ use oci_spec::runtime::{
 
 /// The CFS period, in microseconds (Docker's).
 const CPU_PERIOD: i64 = 100_000;
-/// Device nodes that every container has, by major and minor number; all others are out of its reach (Docker's).
-const DEVICES: [(i64, Option<i64>); 9] = [
+/// Device nodes that every container has, by major and minor number; all others are out of its reach (Docker's). runc adds
+/// `/dev/net/tun` (10:200) by itself, and crun 1.8 does not: services for VPNs make that node.
+const DEVICES: [(i64, Option<i64>); 10] = [
     (1, Some(3)),
     (1, Some(5)),
     (1, Some(7)),
@@ -20,6 +21,7 @@ const DEVICES: [(i64, Option<i64>); 9] = [
     (5, Some(0)),
     (5, Some(1)),
     (5, Some(2)),
+    (10, Some(200)),
     (136, None),
 ];
 

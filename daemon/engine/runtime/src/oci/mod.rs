@@ -29,6 +29,7 @@ pub use names::{hostname, hosts, name_of, readdressed, resolv_conf, resolvers};
 pub use namespaces::{Joined, JoinedNamespaces, Other};
 pub use process::{all_sets, console_size, every_capability, user};
 pub use sysinfo::SysInfo;
+pub(crate) use sysinfo::major_minor;
 pub use users::{User, resolve_user};
 pub use volume_mounts::{subpaths, uses};
 

@@ -173,11 +173,11 @@ fn has_group_file(version_1: &str, version_2: &str) -> bool {
 
 fn kernel() -> (u32, u32) {
     let name = nix::sys::utsname::uname();
-    name.map_or((0, 0), |name| kernel_version(&name.release().to_string_lossy()))
+    name.map_or((0, 0), |name| major_minor(&name.release().to_string_lossy()))
 }
 
-/// The first two numbers of a kernel's version.
-pub(crate) fn kernel_version(text: &str) -> (u32, u32) {
+/// The first two numbers of a version.
+pub(crate) fn major_minor(text: &str) -> (u32, u32) {
     let mut numbers = text
         .split(|c: char| !c.is_ascii_digit())
         .map(|digits| digits.parse().unwrap_or(0));
@@ -195,7 +195,7 @@ mod tests {
             ("5", (5, 0)),
             ("", (0, 0)),
         ] {
-            assert_eq!(super::kernel_version(text), version, "{text}");
+            assert_eq!(super::major_minor(text), version, "{text}");
         }
     }
 

@@ -1,7 +1,7 @@
 //! Converts a custom seccomp profile from Docker's format to the OCI's, resolving rules that depend on architecture, capabilities or
 //! kernel.
 
-use crate::oci::sysinfo::kernel_version;
+use crate::oci::sysinfo::major_minor;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use oci_spec::runtime::{
     Arch, LinuxSeccomp, LinuxSeccompAction, LinuxSeccompArg, LinuxSeccompArgBuilder, LinuxSeccompFilterFlag,
@@ -159,7 +159,7 @@ impl Condition {
             && self
                 .min_kernel
                 .as_deref()
-                .is_none_or(|oldest| facts.kernel >= kernel_version(oldest))
+                .is_none_or(|oldest| facts.kernel >= major_minor(oldest))
     }
 
     /// True if any condition holds.
@@ -169,7 +169,7 @@ impl Condition {
             || self
                 .min_kernel
                 .as_deref()
-                .is_some_and(|oldest| facts.kernel >= kernel_version(oldest))
+                .is_some_and(|oldest| facts.kernel >= major_minor(oldest))
     }
 }
 

@@ -1,0 +1,72 @@
+//! The OCI runtime that starts containers: crun where it works, as it takes a third of runc's processor time, else runc.
+//!
+//! The choice is made for each process and is not stored. A shim keeps the runtime that it has started a process with.
+
+use crate::versions;
+use model::Task;
+use prost_types::Any;
+use std::time::Duration;
+
+/// The oldest crun that is used. Older ones may ignore mount options such as `rro`.
+const OLDEST: (u32, u32) = (1, 8);
+/// The controllers that are in version 2 on a machine with control groups of both versions. crun refuses to run if there are any.
+const HYBRID_CONTROLLERS: &str = "/sys/fs/cgroup/unified/cgroup.controllers";
+/// A board that is starting reads programs slowly from its card.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The runtimes of a board.
+pub(crate) struct OciRuntime {
+    /// crun's version, if crun is used.
+    pub crun: Option<String>,
+}
+
+impl OciRuntime {
+    /// Looks for a crun that works on this board.
+    pub async fn find() -> Self {
+        let Some(version) = versions::of_program("crun", TIMEOUT).await else {
+            return Self { crun: None };
+        };
+        let controllers = tokio::fs::read_to_string(HYBRID_CONTROLLERS).await;
+        let obstacle = obstacle(&version, &controllers.unwrap_or_default());
+        if let Some(reason) = obstacle {
+            tracing::info!(version, reason, "using runc instead of crun");
+        }
+        Self {
+            crun: obstacle.is_none().then_some(version),
+        }
+    }
+
+    /// The shim's options for a task's process. `docker run --runtime runc` gets runc.
+    pub fn options(&self, task: &Task) -> Option<Any> {
+        let wants_runc = task.host_config().is_some_and(|host| host.runtime == "runc");
+        (self.crun.is_some() && !wants_runc).then(|| Any {
+            type_url: containerd::SHIM_OPTIONS.to_owned(),
+            value: containerd::shim_options("crun"),
+        })
+    }
+}
+
+fn obstacle(version: &str, hybrid_controllers: &str) -> Option<&'static str> {
+    if crate::oci::major_minor(version) < OLDEST {
+        return Some("crun is older than 1.8");
+    }
+    (!hybrid_controllers.trim().is_empty()).then_some("crun does not support hybrid control groups")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn crun_is_used_unless_it_is_old_or_control_groups_are_hybrid() {
+        for (version, controllers, is_used) in [
+            ("1.8.1", "", true),
+            ("1.21", "\n", true),
+            ("0.17", "", false),
+            ("UNKNOWN", "", false),
+            ("1.21", "hugetlb\n", false),
+        ] {
+            assert_eq!(obstacle(version, controllers).is_none(), is_used, "{version}");
+        }
+    }
+}
