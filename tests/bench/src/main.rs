@@ -10,6 +10,7 @@ use std::time::Duration;
 use system::System;
 use table::Table;
 
+mod bare;
 mod lists;
 mod many;
 mod measure;
@@ -23,7 +24,10 @@ mod volumes;
 /// The longest time that anything may take before the bench gives up.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Measures three boards with Bramble, then the same boards with Docker Swarm, and prints a table.
+/// The column of containerd by itself.
+const BARE: &str = "bare containerd";
+
+/// Measures three boards with Bramble, then the same boards with Docker Swarm and with containerd alone, and prints a table.
 #[derive(Parser)]
 #[command(after_help = "\
 Examples:
@@ -88,7 +92,9 @@ fn main() -> Result<()> {
         .into_iter()
         .filter(|one| arguments.only.is_none_or(|only| only == *one))
         .collect();
-    let mut table = Table::new(systems.iter().map(ToString::to_string));
+    let has_bare = arguments.pull.is_none() && arguments.only.is_none();
+    let columns = systems.iter().map(ToString::to_string);
+    let mut table = Table::new(columns.chain(has_bare.then(|| BARE.to_owned())));
     for (column, system) in systems.iter().enumerate() {
         let lab = system.up(if arguments.pull.is_some() { pull::BOARDS } else { 3 })?;
         let tell = |what: &str, value: String| {
@@ -99,6 +105,14 @@ fn main() -> Result<()> {
             Some(megabytes) => pull::all(&lab, megabytes, tell)?,
             None => measure::all(&lab, &arguments, tell)?,
         }
+        lab.down()?;
+    }
+    if has_bare {
+        let lab = System::Bramble.up(3)?;
+        bare::all(&lab, &arguments, |what, value| {
+            println!("{BARE}: {what}: {value}");
+            table.add(systems.len(), what, value);
+        })?;
         lab.down()?;
     }
     println!("\n{table}");

@@ -56,7 +56,7 @@ pub fn all(lab: &Lab, size: Size, mut tell: impl FnMut(&str, String)) -> Result<
     tell("asked for all", format!("{:.1} s", since.seconds()));
     running(lab, total)?;
     tell("all run", format!("{:.1} s", since.seconds()));
-    Usage::so_far(lab)?.since(&before, |what, value| {
+    Usage::so_far(lab)?.since(&before, total, |what, value| {
         tell(&format!("until all run: {what}"), value);
     });
     for board in lab.boards() {
@@ -69,7 +69,7 @@ pub fn all(lab: &Lab, size: Size, mut tell: impl FnMut(&str, String)) -> Result<
     }
     let each = since.seconds() / REPLACED as f64;
     tell("one service replaced", format!("{each:.2} s"));
-    Usage::so_far(lab)?.since(&before, |what, value| {
+    Usage::so_far(lab)?.since(&before, REPLACED, |what, value| {
         tell(&format!("{REPLACED} times replaced: {what}"), value);
     });
     Ok(())
@@ -119,19 +119,33 @@ fn replace(lab: &Lab, round: usize) -> Result<()> {
     })
 }
 
-/// The bytes written, processor time and memory that each board has used so far.
+/// What the boards have used so far.
 struct Usage {
     /// Processor seconds of the whole boards.
     cpu: f64,
-    /// Of each board: processor seconds of its daemon, bytes written by it, bytes sent to the LAN.
-    boards: Vec<(f64, f64, f64)>,
+    boards: Vec<BoardUsage>,
+}
+
+struct BoardUsage {
+    /// Processor seconds of its daemon.
+    cpu: f64,
+    /// Bytes written to the card by its daemon, and by containerd.
+    written: f64,
+    written_by_containerd: f64,
+    /// Bytes sent to the LAN.
+    sent: f64,
 }
 
 impl Usage {
     fn so_far(lab: &Lab) -> Result<Self> {
         let boards = lab.boards().iter().map(|board| {
             let pid = board.daemon_pid().context("the daemon does not run")?;
-            Ok((daemon_cpu(pid)?, written(pid)?, sent(board)?))
+            Ok(BoardUsage {
+                cpu: daemon_cpu(pid)?,
+                written: written(pid)?,
+                written_by_containerd: written(containerd(board)?)?,
+                sent: sent(board)?,
+            })
         });
         Ok(Usage {
             cpu: cpu(lab)?,
@@ -139,17 +153,34 @@ impl Usage {
         })
     }
 
-    fn since(&self, before: &Self, mut tell: impl FnMut(&str, String)) {
+    /// Tells what was used since `before`, for so many services.
+    fn since(&self, before: &Self, services: usize, mut tell: impl FnMut(&str, String)) {
+        let each = |bytes: f64| format!("{:.0} KB", bytes / 1e3 / services as f64);
         tell("processors", format!("{:.1} CPU-s", self.cpu - before.cpu));
         for (now, before) in self.boards.iter().zip(&before.boards) {
-            tell("a daemon's processor", format!("{:.1} CPU-s", now.0 - before.0));
             tell(
-                "written by a daemon",
-                format!("{:.1} MB", (now.1 - before.1) / 1e6),
+                "a daemon's processor",
+                format!("{:.2} CPU-s", now.cpu - before.cpu),
             );
-            tell("sent by a board", format!("{:.1} MB", (now.2 - before.2) / 1e6));
+            tell(
+                "written by a daemon for each service",
+                each(now.written - before.written),
+            );
+            tell(
+                "written by a containerd for each service",
+                each(now.written_by_containerd - before.written_by_containerd),
+            );
+            tell("sent by a board for each service", each(now.sent - before.sent));
         }
     }
+}
+
+fn containerd(board: &Board) -> Result<i32> {
+    let is_containerd = |pid: &i32| {
+        fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim() == "containerd")
+    };
+    let mut processes = board.processes().into_iter();
+    processes.find(is_containerd).context("containerd does not run")
 }
 
 /// Its own, and that of the programs which it started and which have ended, like `nft`.

@@ -10,18 +10,24 @@ use crate::{Arguments, TIMEOUT, system};
 /// The time that a daemon rests before its memory is read.
 const REST: Duration = Duration::from_secs(5);
 
+/// The tasks of the board whose private memory is measured, and that row's name.
+pub const MEASURED_TASKS: usize = 20;
+pub const PRIVATE_MEMORY: &str = "private memory of a board with 20 tasks";
+pub const HOST_NETWORK: &str = "host network";
+
 /// Measures all, telling each figure as soon as it is there.
 pub fn all(lab: &Lab, arguments: &Arguments, mut tell: impl FnMut(&str, String)) -> Result<()> {
     tell("manager, fresh", format!("{:.1} MB", largest(lab)?));
     warm(lab)?;
+    tell(PRIVATE_MEMORY, loaded_board(lab)?);
     for (name, networks) in [
         ("own network", Value::Null),
-        ("host network", json!([{ "Target": "host" }])),
+        (HOST_NETWORK, json!([{ "Target": "host" }])),
     ] {
-        let what = format!("create to {} running, {name}", arguments.replicas);
+        let what = creation(arguments.replicas, name);
         for _ in 0..arguments.rounds {
             let (seconds, cpu) = create(lab, arguments.replicas, &networks)?;
-            tell(&what, format!("{seconds:.2} s, {cpu:.2} CPU-s"));
+            tell(&what, cost(seconds, cpu));
         }
     }
     for _ in 0..arguments.rounds {
@@ -41,16 +47,66 @@ pub fn all(lab: &Lab, arguments: &Arguments, mut tell: impl FnMut(&str, String))
     workers(lab, tell)
 }
 
+/// The name of the row for the start of tasks.
+pub fn creation(replicas: usize, network: &str) -> String {
+    format!("create to {replicas} running, {network}")
+}
+
+/// A cell of that row.
+pub fn cost(seconds: f64, cpu: f64) -> String {
+    format!("{seconds:.2} s, {cpu:.2} CPU-s")
+}
+
+/// The private memory of the leader's board while it runs all tasks of a service.
+fn loaded_board(lab: &Lab) -> Result<String> {
+    let board = lab.board(leader(lab)?);
+    let mut service = spec("twenty", MEASURED_TASKS, "nginx:1.10", &Value::Null);
+    service["TaskTemplate"]["Placement"] =
+        json!({ "Constraints": [format!("node.hostname=={}", board.name())] });
+    post(lab, "/services/create", &service)?;
+    settled(lab, "twenty", MEASURED_TASKS, "nginx:1.10")?;
+    let measured = private_memory(lab, board)?;
+    remove(lab, "twenty")?;
+    Ok(measured)
+}
+
+/// The anonymous memory and page tables of a board's daemon with its DNS process, of containerd and of the shims, after a rest.
+pub fn private_memory(lab: &Lab, board: &Board) -> Result<String> {
+    rest(lab, REST)?;
+    let (mut daemon, mut containerd, mut shims) = (0.0, 0.0, 0.0);
+    for pid in board.processes() {
+        // It may have ended since.
+        let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+        let sum = match name.trim() {
+            "containerd" => &mut containerd,
+            "containerd-shim" => &mut shims,
+            "bramble-names" => &mut daemon,
+            _ if Some(pid) == board.daemon_pid() => &mut daemon,
+            _ => continue,
+        };
+        *sum += megabytes(pid, "RssAnon:")? + megabytes(pid, "VmPTE:")?;
+    }
+    let all = daemon + containerd + shims;
+    Ok(format!(
+        "{all:.1} MB (daemon {daemon:.1}, containerd {containerd:.1}, shims {shims:.1})"
+    ))
+}
+
+/// Creates a service, and waits until its tasks run.
+pub fn run_service(lab: &Lab, name: &str, replicas: usize, networks: &Value) -> Result<()> {
+    post(
+        lab,
+        "/services/create",
+        &spec(name, replicas, "nginx:1.10", networks),
+    )?;
+    settled(lab, name, replicas, "nginx:1.10")
+}
+
 /// Memory of a worker beside that of the leader, with nothing to do and with ten tasks each.
 fn workers(lab: &Lab, mut tell: impl FnMut(&str, String)) -> Result<()> {
     let worker = lab.board(demote(lab)?);
     tell("worker, fresh", format!("{:.1} MB", rested(lab, worker)?));
-    post(
-        lab,
-        "/services/create",
-        &spec("ten", 30, "nginx:1.10", &Value::Null),
-    )?;
-    settled(lab, "ten", 30, "nginx:1.10")?;
+    run_service(lab, "ten", 30, &Value::Null)?;
     tell("worker, 10 tasks", format!("{:.1} MB", rested(lab, worker)?));
     let first = lab.board(leader(lab)?);
     tell("leader, 10 tasks of its own", format!("{:.1} MB", memory(first)?));
@@ -129,24 +185,14 @@ pub fn cpu(lab: &Lab) -> Result<f64> {
 fn create(lab: &Lab, replicas: usize, networks: &Value) -> Result<(f64, f64)> {
     let before = cpu(lab)?;
     let since = Stopwatch::now();
-    post(
-        lab,
-        "/services/create",
-        &spec("load", replicas, "nginx:1.10", networks),
-    )?;
-    settled(lab, "load", replicas, "nginx:1.10")?;
+    run_service(lab, "load", replicas, networks)?;
     let measured = (since.seconds(), cpu(lab)? - before);
     remove(lab, "load")?;
     Ok(measured)
 }
 
 fn update(lab: &Lab) -> Result<f64> {
-    post(
-        lab,
-        "/services/create",
-        &spec("rolled", 12, "nginx:1.10", &Value::Null),
-    )?;
-    settled(lab, "rolled", 12, "nginx:1.10")?;
+    run_service(lab, "rolled", 12, &Value::Null)?;
     let service = lab.board(1).api("GET", "/services/rolled", None)?.ok()?.json()?;
     let since = Stopwatch::now();
     let path = format!("/services/rolled/update?version={}", service["Version"]["Index"]);
@@ -159,12 +205,16 @@ fn update(lab: &Lab) -> Result<f64> {
 
 /// Resident memory of a board's daemon in MB; containerd is a process of its own with both systems, and not counted.
 pub fn memory(board: &Board) -> Result<f64> {
-    let pid = board.daemon_pid().context("the daemon does not run")?;
+    megabytes(board.daemon_pid().context("the daemon does not run")?, "VmRSS:")
+}
+
+/// A field of a process's status.
+fn megabytes(pid: i32, field: &'static str) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = status
         .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))
-        .context("VmRSS")?;
+        .find_map(|line| line.strip_prefix(field))
+        .context(field)?;
     Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? / 1e3)
 }
 

@@ -140,7 +140,17 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("compat", &["lab-library"]),
     ("clients", &["lab-library"]),
     ("cross", &[]),
-    ("bench", &["lab-library", "model", "exec", "nftables", "netstate"]),
+    (
+        "bench",
+        &[
+            "lab-library",
+            "model",
+            "exec",
+            "nftables",
+            "netstate",
+            "containerd",
+        ],
+    ),
     (
         "fuzz",
         &[
