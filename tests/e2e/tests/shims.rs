@@ -91,8 +91,10 @@ pub fn a_killed_shim_takes_only_some_replicas(lab: &Lab) -> Result<()> {
 const LOOK: &str = r#"look() {
     docker run -d --name look $1 --cap-add NET_ADMIN --tmpfs /scratch --memory 64m --cpus 1 --pids-limit 50 --oom-score-adj 200 \
         busybox sleep 600 >/dev/null
-    docker exec look sh -c 'grep -E "^(Umask|Cap|Seccomp:|NoNewPrivs)" /proc/self/status; cat /proc/self/oom_score_adj
+    docker exec look sh -c 'grep -E "^(Umask|Cap|Seccomp:|NoNewPrivs)" /proc/self/status
         stat -c %a /scratch /dev/shm; mknod /dev/tun c 10 200; cat /dev/tun 2>&1; mknod /dev/mem c 1 1; cat /dev/mem 2>&1; true'
+    docker exec -i look sh -c 'cat; cat /proc/self/oom_score_adj' </dev/null
+    docker run --rm $1 --pids-limit -1 --cpu-quota -1 busybox cat /proc/self/oom_score_adj
     for program in nosuch /nosuch /etc/hosts /etc; do
         docker run --rm $1 busybox $program 2>/dev/null; echo run $program $?
         docker exec look $program >/dev/null 2>&1; echo exec $program $?
@@ -100,7 +102,7 @@ const LOOK: &str = r#"look() {
     docker update --memory 128m --memory-swap 256m --cpus 0.5 --pids-limit -1 look
     docker pause look; docker unpause look; docker top look | grep -c 'sleep 600'
     docker exec look sh -c 'cd /sys/fs/cgroup; cat pids/pids.max pids.max memory/memory.limit_in_bytes memory.max \
-        cpu/cpu.cfs_quota_us cpu.max 2>/dev/null; true'
+        cpu/cpu.cfs_quota_us cpu.max 2>/dev/null; true' | sed s/^4194304/max/
     cat /run/bramble/containerd/state/*.task/bramble/$(docker inspect --format {{.Id}} look)/runtime
     docker rm -f look >/dev/null
 }; look"#;
@@ -110,6 +112,7 @@ pub fn both_runtimes_behave_alike(lab: &Lab) -> Result<()> {
     contains(&docker(board, "version")?, "crun")?;
     let by_runc = script(board, &format!("{LOOK} --runtime=runc"))?;
     for part in [
+        "\n200\n",
         "run nosuch 127",
         "run /etc/hosts 126",
         "exec nosuch 127",

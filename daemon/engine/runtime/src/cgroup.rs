@@ -5,6 +5,7 @@
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
@@ -28,6 +29,13 @@ pub(crate) fn clear(group: &str) -> bool {
         let _ = fs::remove_dir(folder);
     }
     killed
+}
+
+/// The processes in a control group, without those in groups below it. Blocks.
+pub(crate) fn members(group: &str) -> BTreeSet<i32> {
+    let lists = ["", "/pids", "/memory"].map(|hierarchy| format!("{ROOT}{hierarchy}{group}/cgroup.procs"));
+    let listed = lists.iter().find_map(|list| fs::read_to_string(list).ok());
+    processes(&listed.unwrap_or_default()).map(Pid::as_raw).collect()
 }
 
 /// The processes of a `cgroup.procs`. Those of other namespaces are listed as 0, which to `kill` means the daemon's own group.

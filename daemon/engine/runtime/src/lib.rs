@@ -31,6 +31,7 @@ mod logs;
 mod oci;
 mod oci_runtime;
 mod oom;
+mod oom_score;
 mod paused;
 mod probe;
 mod secrets;

@@ -4,11 +4,17 @@
 
 use crate::versions;
 use model::Task;
+use oci_spec::runtime::LinuxResources;
 use prost_types::Any;
 use std::time::Duration;
 
 /// The oldest crun that is used. Older ones may ignore mount options such as `rro`.
 const OLDEST: (u32, u32) = (1, 8);
+/// The oldest crun that is known to take -1 for "no limit" in control groups of version 1.
+const TAKES_NO_LIMIT: (u32, u32) = (1, 21);
+/// The highest limits that the kernel takes: of processes, and of processor time in a period, in microseconds.
+const MAX_PIDS: i64 = if usize::BITS > 32 { 1 << 22 } else { 1 << 15 };
+const MAX_QUOTA: i64 = (1 << 44) - 1;
 /// The controllers that are in version 2 on a machine with control groups of both versions. crun refuses to run if there are any.
 const HYBRID_CONTROLLERS: &str = "/sys/fs/cgroup/unified/cgroup.controllers";
 /// A board that is starting reads programs slowly from its card.
@@ -33,6 +39,20 @@ impl OciRuntime {
         }
         Self {
             crun: obstacle.is_none().then_some(version),
+        }
+    }
+
+    /// Replaces "no limit" by the highest limit where crun would fail on it.
+    pub fn adapt(&self, resources: &mut LinuxResources, cgroup_v2: bool) {
+        let is_old = |version: &str| crate::oci::major_minor(version) < TAKES_NO_LIMIT;
+        if cgroup_v2 || !self.crun.as_deref().is_some_and(is_old) {
+            return;
+        }
+        if let Some(pids) = resources.pids_mut().as_mut().filter(|pids| pids.limit() < 0) {
+            pids.set_limit(MAX_PIDS);
+        }
+        if let Some(cpu) = resources.cpu_mut().as_mut().filter(|cpu| cpu.quota() == Some(-1)) {
+            cpu.set_quota(Some(MAX_QUOTA));
         }
     }
 

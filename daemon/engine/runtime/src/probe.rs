@@ -1,5 +1,6 @@
 //! Runs a short command inside a container and captures its output: for health checks, and commands before a backup.
 
+use crate::oom_score::OomScore;
 use containerd::{Client, ignore_not_found, status_error};
 use containerd_client::services::v1::{DeleteProcessRequest, ExecProcessRequest};
 use exec::Error;
@@ -41,6 +42,7 @@ pub(crate) struct Answer {
 struct Probe {
     client: Client,
     container: String,
+    oom_score: OomScore,
     /// The id of its process.
     id: String,
     args: Vec<String>,
@@ -61,6 +63,7 @@ fn failed(error: impl std::fmt::Display) -> Error {
 pub(crate) async fn run(
     client: &Client,
     container: &str,
+    oom_score: OomScore,
     folder: &Path,
     args: &[String],
     limit: Duration,
@@ -71,6 +74,7 @@ pub(crate) async fn run(
     let probe = Probe {
         client: client.clone(),
         container: container.to_owned(),
+        oom_score,
         id: format!("probe-{}-{number}", jiff::Timestamp::now().as_microsecond()),
         args: args.to_vec(),
         limit,
@@ -114,7 +118,7 @@ impl Probe {
         };
         let ended = async {
             if let Ok(started) = started {
-                started?;
+                self.oom_score.correct(Some(started?)).await;
             }
             self.client.wait(&self.container, &self.id).await
         };

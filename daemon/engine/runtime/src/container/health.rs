@@ -48,7 +48,14 @@ impl Container {
             }
             let start = Timestamp::now();
             let (client, folder) = (&self.engine.client, self.run_folder());
-            let asked = probe::run(client, &self.id, &folder, &check.command, check.timeout);
+            let asked = probe::run(
+                client,
+                &self.id,
+                self.oom_score(),
+                &folder,
+                &check.command,
+                check.timeout,
+            );
             let (age, asked) = with_age(begun, Box::pin(asked)).await;
             let answer = match asked {
                 Ok(answer) => answer,

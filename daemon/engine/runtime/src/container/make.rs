@@ -85,6 +85,13 @@ impl Container {
     /// Builds its spec, as JSON, and chooses its shim.
     fn oci_spec(&self, parts: &Parts<'_>) -> Result<Vec<u8>, Error> {
         let mut spec = oci::build(parts)?;
+        if let Some(resources) = spec
+            .linux_mut()
+            .as_mut()
+            .and_then(|linux| linux.resources_mut().as_mut())
+        {
+            self.engine.oci_runtime.adapt(resources, parts.sysinfo.cgroup_v2);
+        }
         let has_volumes = !parts.uses.is_empty();
         self.engine
             .shims

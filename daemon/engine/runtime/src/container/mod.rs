@@ -19,6 +19,7 @@ pub(crate) use events::{container_event, networks};
 use crate::engine::Engine;
 use crate::logs::{LogLimits, make_fifo};
 use crate::oci;
+use crate::oom_score::OomScore;
 use exec::Error;
 use fsutil::subpath::Subpath;
 use model::{ContainerSpec, LocalContainer, Task, Timestamp, container_id};
@@ -85,6 +86,13 @@ impl Container {
 
     fn spec(&self) -> Option<&ContainerSpec> {
         self.task.spec.container_spec.as_ref()
+    }
+
+    pub fn oom_score(&self) -> OomScore {
+        OomScore {
+            group: oci::control_group(&self.task, &self.id),
+            adjustment: oci::oom_score_adj(self.spec(), self.engine.sysinfo),
+        }
     }
 
     /// Lists the parts of volumes that it mounts.

@@ -83,7 +83,10 @@ impl Container {
 
     /// Applies the limits of the task to the running process.
     pub async fn update_limits(&self) -> Result<(), Error> {
-        let resources = oci::usage(&self.task, self.engine.sysinfo)?;
+        let mut resources = oci::usage(&self.task, self.engine.sysinfo)?;
+        self.engine
+            .oci_runtime
+            .adapt(&mut resources, self.engine.sysinfo.cgroup_v2);
         let request = UpdateTaskRequest {
             container_id: self.id.clone(),
             resources: Some(Any {

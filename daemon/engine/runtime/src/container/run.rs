@@ -88,6 +88,7 @@ impl Container {
                 tasks.create(request).await.map(drop)
             };
             self.engine.creations.request(&self.id, create).await?;
+            self.oom_score().correct(None).await;
             if let Err(error) = self.publish_start().await {
                 tracing::debug!(%error, "publishing the events of a start failed");
             }

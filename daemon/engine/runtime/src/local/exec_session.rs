@@ -1,6 +1,7 @@
 //! A running command in a container, and the pipes between it and its client.
 
 use super::{Local, exec_process};
+use crate::container::Container;
 use crate::errors::{in_runcs_words, not_running, start_failure};
 use crate::exec_store::Exec;
 use bytes::Bytes;
@@ -91,7 +92,10 @@ pub(super) async fn start(
         terminal: wanted.tty,
         spec: Some(spec),
     };
-    start_process(client, &exec, request).await?;
+    let pid = start_process(client, &exec, request).await?;
+    exec.set_pid(pid);
+    let score = Container::from_local(&local.engine, &exec.container).oom_score();
+    score.correct(Some(pid)).await;
     let (out, output) = mpsc::channel(QUEUE);
     let (done, ended) = watch::channel(false);
     let input = stdin.map(|pipe| {
@@ -115,19 +119,19 @@ pub(super) async fn start(
     })
 }
 
-async fn start_process(client: &Client, exec: &Exec, request: ExecProcessRequest) -> Result<(), Error> {
+/// Starts the command's process, and returns its pid.
+async fn start_process(client: &Client, exec: &Exec, request: ExecProcessRequest) -> Result<u32, Error> {
     let container = &exec.container.id;
     let created = client.tasks().exec(request).await;
     created.map_err(not_running(container))?;
-    match client.start(container, &exec.id).await {
-        Ok(pid) => exec.set_pid(pid),
-        Err(status) => {
-            delete(client, exec).await;
-            let message = in_runcs_words(status.message());
-            return Err(Error::invalid(&message).because(start_failure(&message)));
-        }
+    let started = client.start(container, &exec.id).await;
+    if started.is_err() {
+        delete(client, exec).await;
     }
-    Ok(())
+    started.map_err(|status| {
+        let message = in_runcs_words(status.message());
+        Error::invalid(&message).because(start_failure(&message))
+    })
 }
 
 /// Passes on what the command writes until it has ended; its exit code.

@@ -2,6 +2,7 @@
 
 use super::Local;
 use super::exec_session;
+use crate::container::Container;
 use crate::errors::shell_exit_code;
 use crate::exec_store::Exec;
 use crate::probe::{self, Answer};
@@ -27,7 +28,8 @@ impl Local {
     ) -> Result<(), String> {
         let args = ["/bin/sh", "-c", line].map(str::to_owned);
         let folder = self.engine.run_folder(&container.id);
-        let answer = probe::run(&self.engine.client, &container.id, &folder, &args, limit).await;
+        let score = Container::from_local(&self.engine, container).oom_score();
+        let answer = probe::run(&self.engine.client, &container.id, score, &folder, &args, limit).await;
         match answer.map_err(|error| error.to_string())? {
             Answer { code: Some(0), .. } => Ok(()),
             Answer {

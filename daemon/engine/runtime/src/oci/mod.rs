@@ -27,7 +27,7 @@ pub use limits::usage;
 pub use mounts::{DOCKERS_VOLUMES, SHM_SIZE, SecretMount, binds, find_volumes, make_sources};
 pub use names::{hostname, hosts, name_of, readdressed, resolv_conf, resolvers};
 pub use namespaces::{Joined, JoinedNamespaces, Other};
-pub use process::{all_sets, console_size, every_capability, user};
+pub use process::{all_sets, console_size, every_capability, oom_score_adj, user};
 pub use sysinfo::SysInfo;
 pub(crate) use sysinfo::major_minor;
 pub use users::{User, resolve_user};

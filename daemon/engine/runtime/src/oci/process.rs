@@ -41,10 +41,7 @@ pub(super) fn process(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Pr
     let terminal = container.tty.unwrap_or(false);
     let size = parts.task.host_config().filter(|_| terminal);
     let size = size.and_then(|host| console_size(host.console_size));
-    let score = container
-        .oom_score_adj
-        .unwrap_or(0)
-        .max(parts.sysinfo.oom_score_adj);
+    let score = oom_score_adj(Some(container), parts.sysinfo);
     // The crate's defaults are a process of its own: all that they set is set here.
     let mut process = Process::default();
     process
@@ -60,6 +57,12 @@ pub(super) fn process(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Pr
         // The kernel refuses what is out of its range.
         .set_oom_score_adj(Some(i32::try_from(score).unwrap_or(i32::MAX)));
     Ok(process)
+}
+
+/// The OOM score adjustment of a container's processes: never below the daemon's own.
+pub fn oom_score_adj(container: Option<&ContainerSpec>, sysinfo: SysInfo) -> i64 {
+    let asked = container.and_then(|container| container.oom_score_adj);
+    asked.unwrap_or(0).max(sysinfo.oom_score_adj)
 }
 
 /// A user as the spec has it.
