@@ -1,6 +1,6 @@
-//! Whatever happened to a board: the next network map that it applies is in effect as a whole.
+//! Network maps are in effect as a whole, whatever happened to a board, and a change of members touches only their networks.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
 use exec::Sandbox;
 
@@ -82,6 +82,44 @@ fn a_restarted_daemon_mends_all_that_was_broken() {
         ));
         boards.apply_one(0).await;
         assert_eq!(changes(&before, &all(&boards.boards[0], task)), "");
+    });
+}
+
+#[test]
+fn changes_of_members_add_up_to_the_whole_and_leave_other_networks_alone() {
+    place::run(async |place| {
+        let mut boards = Boards::new(&place.dir).await;
+        let task = &boards.populate().await[0];
+        boards.apply().await;
+        for (name, board, last) in [("d", 0, 14), ("e", 1, 15), ("f", 0, 16)] {
+            boards.add(name, board, last);
+            boards.apply().await;
+            boards.attach(name).await;
+        }
+        boards.boards[0].network().detach(&"d".into()).await.unwrap();
+        boards.boards[0].network().detach(&"f".into()).await.unwrap();
+        boards.attach("f").await;
+        boards
+            .tasks
+            .retain(|task| !["b", "d"].contains(&task.name.as_str()));
+        boards.apply().await;
+        let in_steps = all(&boards.boards[0], task);
+        // The same map again is reconciled as a whole.
+        boards.apply().await;
+        assert_eq!(changes(&in_steps, &all(&boards.boards[0], task)), "");
+
+        let board = &boards.boards[0];
+        let neighbours =
+            |vni: u32| board.sh(&format!("ip -4 neigh show nud permanent dev bramble-{vni:06x}"));
+        board.sh(&format!("ip neigh flush nud permanent dev bramble-{MESH:06x}"));
+        assert!(neighbours(APP).contains("10.0.1.15"));
+        let mut network_map = boards.network_map(0);
+        network_map.networks[1]
+            .endpoints
+            .retain(|endpoint| endpoint.name != "e");
+        board.network().apply(Arc::new(network_map)).await.unwrap();
+        assert!(!neighbours(APP).contains("10.0.1.15"));
+        assert_eq!(neighbours(MESH).trim(), "");
     });
 }
 

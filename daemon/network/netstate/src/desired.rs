@@ -15,10 +15,12 @@ use crate::{BridgeSubnet, Error, Mac};
 mod addresses;
 mod local_endpoints;
 mod published;
+mod scope;
 
 pub use addresses::NextHop;
 pub use local_endpoints::{LocalEndpoint, link_name};
 pub use published::{UdpBackends, UdpPorts, redirected};
+pub use scope::Scope;
 
 /// One attached task.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,12 +1,18 @@
 //! From the managers' network map to bridges, tunnels, neighbours and rules: only what differs is touched.
 
-use std::{collections::BTreeSet, net::Ipv4Addr};
+use std::{collections::BTreeSet, net::Ipv4Addr, time::Duration};
 
 use exec::NetworkFailure;
-use model::{PortProtocol, PortSpan, network_map::NetworkMap};
+use model::{PortProtocol, PortSpan, TaskId, network_map::NetworkMap};
+use netstate::desired::{LocalEndpoint, Scope};
+use tokio::time::Instant;
 
 use super::board_network::BoardNetwork;
 use crate::{Error, ports};
+
+/// For so long after everything was reconciled, a map that changes only the members of networks is applied to those networks alone. A later
+/// map also repairs what other programs have changed.
+const TRUSTED: Duration = Duration::from_secs(30);
 
 /// Published ports.
 type Ports = BTreeSet<(PortProtocol, u16)>;
@@ -17,13 +23,56 @@ impl BoardNetwork {
     /// Applies a network map to this board, continuing after errors. Returns the parts that failed.
     pub(super) async fn apply(&mut self, network_map: &NetworkMap) -> Result<Vec<NetworkFailure>, Error> {
         let (before, draining_before) = (self.desired.addresses(), self.desired.draining());
-        self.desired.apply(network_map);
+        let scope = self.desired.apply(network_map);
         self.readdressed.extend(self.desired.add_second_addresses());
-        self.set_unrouted().await;
         self.set_program_ports().await;
         self.save_attachments().await;
         self.save_network_map().await;
+        if let Scope::Members(networks) = scope
+            && self.is_trusted()
+        {
+            match self.apply_members(&networks).await {
+                Ok(()) => {
+                    self.cut_since(&before, &draining_before).await;
+                    return Ok(Vec::new());
+                }
+                Err(error) => tracing::debug!(%error, "changing some networks failed, reconciling all"),
+            }
+        }
+        self.set_unrouted().await;
         self.apply_networks(&before, &draining_before).await
+    }
+
+    /// True if the kernel can be assumed to have what was applied last.
+    fn is_trusted(&self) -> bool {
+        let mut attachments = self.desired.attachments().iter();
+        let lacks_rules = attachments.any(|(id, attachment)| {
+            !attachment.local_endpoints.is_empty() && !self.applied_task_rules.contains_key(id)
+        });
+        let is_recent = self.reconciled.is_some_and(|at| at.elapsed() < TRUSTED);
+        is_recent && !lacks_rules && self.readdressed.is_empty()
+    }
+
+    /// Applies the members of some networks to the kernel's tables, the tasks in those networks, and the board's packet filter.
+    async fn apply_members(&mut self, networks: &BTreeSet<u32>) -> Result<(), Error> {
+        self.update_neighbours(networks, &[]).await?;
+        let attachments = self.desired.attachments().iter();
+        let concerned = attachments.filter(|(_, attachment)| {
+            let mut endpoints = attachment.local_endpoints.iter();
+            endpoints.any(|endpoint| networks.contains(&endpoint.vni))
+        });
+        let tasks: Vec<TaskId> = concerned.map(|(id, _)| id.clone()).collect();
+        for (_, result) in self.apply_task_rules(&tasks).await {
+            result?;
+        }
+        self.filter().await
+    }
+
+    /// Cuts connections to endpoints that have been removed, or have started draining.
+    async fn cut_since(&mut self, before: &BTreeSet<Ipv4Addr>, draining_before: &BTreeSet<Ipv4Addr>) {
+        let gone = before - &self.desired.addresses();
+        self.cut_connections(&gone, &(&self.desired.draining() - draining_before))
+            .await;
     }
 
     /// Reconciles the networks' links, tables and rules, and cuts connections to endpoints that have been removed or have started draining.
@@ -35,6 +84,7 @@ impl BoardNetwork {
         draining_before: &BTreeSet<Ipv4Addr>,
     ) -> Result<Vec<NetworkFailure>, Error> {
         let (mut failures, mut errors) = (Vec::new(), Vec::new());
+        self.reconciled = None;
         let mut links = self.links.all().await?;
         let addresses = self.links.all_addresses().await?;
         let fixed = self.ensure_overlays(&links, &addresses, &mut failures).await;
@@ -42,19 +92,18 @@ impl BoardNetwork {
         if fixed || mended {
             links = self.links.all().await?;
         }
-        errors.extend(self.set_neighbours_among(&links).await.err());
+        errors.extend(self.set_neighbours(&links).await.err());
         errors.extend(self.ensure_default_network().await.err());
         errors.extend(self.apply_all_task_rules().await);
         let filtered = self.filter().await;
-        let gone = before - &self.desired.addresses();
-        self.cut_connections(&gone, &(&self.desired.draining() - draining_before))
-            .await;
+        self.cut_since(before, draining_before).await;
         errors.extend(self.remove_stray_links(&links).await.err());
         filtered?;
         failures.extend(errors.into_iter().map(|error| NetworkFailure {
             network: None,
             reason: error.to_string(),
         }));
+        self.reconciled = failures.is_empty().then(Instant::now);
         Ok(failures)
     }
 
@@ -143,10 +192,10 @@ impl BoardNetwork {
         })
     }
 
-    /// Removes table entries and lingering networks that are unused since a task left.
-    pub(super) async fn remove_unused(&mut self) -> Result<(), Error> {
-        self.prune().await?;
-        self.set_neighbours().await
+    /// Removes table entries and lingering networks that are unused since these endpoints left.
+    pub(super) async fn remove_unused(&mut self, left: &[LocalEndpoint]) -> Result<(), Error> {
+        let updated = self.update_neighbours(&BTreeSet::new(), left).await;
+        self.prune().await.and(updated)
     }
 
     pub(super) async fn prune(&mut self) -> Result<(), Error> {

@@ -170,16 +170,20 @@ impl BoardNetwork {
         self.remove_old_task_rules(attaching).await;
         for one in detaching.iter().filter(|one| one.errors.is_empty()) {
             let attachment = self.desired.remove_task(&one.id);
-            let local_endpoints = attachment
-                .iter()
-                .flat_map(|attachment| &attachment.local_endpoints);
-            left.extend(local_endpoints.map(|local_endpoint| local_endpoint.address));
+            left.extend(
+                attachment
+                    .into_iter()
+                    .flat_map(|attachment| attachment.local_endpoints),
+            );
             self.applied_task_rules.remove(&one.id);
         }
-        self.cut_connections(&(&left - &self.desired.addresses()), &BTreeSet::new())
-            .await;
+        let mut gone: BTreeSet<Ipv4Addr> = left.iter().map(|endpoint| endpoint.address).collect();
+        if !gone.is_empty() {
+            gone = &gone - &self.desired.addresses();
+        }
+        self.cut_connections(&gone, &BTreeSet::new()).await;
         if !left.is_empty()
-            && let Err(error) = self.remove_unused().await
+            && let Err(error) = self.remove_unused(&left).await
         {
             tracing::warn!(%error, "removing a task's links to the cluster's networks failed");
         }
@@ -199,7 +203,9 @@ impl BoardNetwork {
         if ids.is_empty() {
             return;
         }
-        let placed = self.set_neighbours().await;
+        let linked = ids.iter().filter_map(|id| attachments.get(id));
+        let linked: Vec<LocalEndpoint> = linked.flat_map(|one| one.local_endpoints.clone()).collect();
+        let placed = self.update_neighbours(&BTreeSet::new(), &linked).await;
         for (id, result) in self.apply_task_rules(&ids).await {
             if let Some(one) = attaching.iter_mut().find(|one| one.id == id) {
                 one.failed = result.err();
@@ -212,8 +218,8 @@ impl BoardNetwork {
         }
     }
 
-    /// Removes the links of tasks that stay but have left a network; returns their addresses there.
-    async fn remove_old_endpoints(&self, attaching: &[Attaching]) -> BTreeSet<Ipv4Addr> {
+    /// Removes the links of tasks that stay but have left a network; returns their endpoints there.
+    async fn remove_old_endpoints(&self, attaching: &[Attaching]) -> Vec<LocalEndpoint> {
         let vacated = attaching
             .iter()
             .filter(|one| one.failed.is_none())
@@ -226,7 +232,7 @@ impl BoardNetwork {
                 let before = one.before.iter().flat_map(|before| &before.local_endpoints);
                 before.filter(move |local_endpoint| !now.is_some_and(|now| now.contains(local_endpoint)))
             });
-        let local_endpoints: Vec<&LocalEndpoint> = vacated.collect();
+        let local_endpoints: Vec<LocalEndpoint> = vacated.copied().collect();
         let ports: HashSet<String> = local_endpoints
             .iter()
             .map(|local_endpoint| endpoint_link_name(local_endpoint.vni, local_endpoint.address))
@@ -237,9 +243,6 @@ impl BoardNetwork {
             tracing::warn!(%error, "removing a task's link to a network failed");
         }
         local_endpoints
-            .into_iter()
-            .map(|local_endpoint| local_endpoint.address)
-            .collect()
     }
 
     /// Removes the rules inside tasks that are no longer in any cluster network.
@@ -264,6 +267,7 @@ impl BoardNetwork {
             let Some(attachment) = self.desired.attachments().get(&one.id) else {
                 continue;
             };
+            (self.neighbours, self.reconciled) = (None, None);
             if one.before.is_none() {
                 let leftovers = self.leftovers(&one.id, attachment);
                 self.clear(&one.id, leftovers).await;

@@ -17,7 +17,7 @@ use netstate::{
 use nftables::Table;
 use tokio::time::Instant;
 
-use super::paths::Paths;
+use super::{neighbours::Neighbours, paths::Paths};
 use crate::{
     Config,
     kernel::{
@@ -53,6 +53,10 @@ pub struct BoardNetwork {
     pub(super) saved: Option<SavedState>,
     /// The links of the cluster's networks, by the networks' numbers.
     pub(super) overlays_on_board: BTreeMap<u32, OverlayLinks>,
+    /// Who is where in those networks; none if that is not certain.
+    pub(super) neighbours: Option<Neighbours>,
+    /// When everything was last reconciled with the kernel; none if something has failed since.
+    pub(super) reconciled: Option<Instant>,
     /// The rules in force inside tasks; none of those that nobody looked at since the start.
     pub(super) applied_task_rules: BTreeMap<TaskId, TaskRules>,
     /// Tasks whose new second address is not on their link yet.

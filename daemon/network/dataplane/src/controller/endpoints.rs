@@ -1,18 +1,15 @@
-//! Tasks' endpoints in overlay networks, and the kernel's tables of who is where.
+//! Tasks' endpoints in overlay networks.
 
 use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use futures::future::join_all;
-use model::{TaskId, network_map::Overlay};
-use netstate::{
-    desired::Attachment,
-    overlay::{Entries, OverlayLinks, difference, endpoint_link_name, endpoint_of_link, entries},
-};
+use model::TaskId;
+use netstate::{desired::Attachment, overlay::endpoint_link_name};
 
 use super::board_network::BoardNetwork;
 use crate::{
     Error,
-    kernel::{Link, attachment, neighbours},
+    kernel::{Link, attachment},
 };
 
 impl BoardNetwork {
@@ -56,45 +53,5 @@ impl BoardNetwork {
             errors.extend(result.err());
         }
         any
-    }
-
-    /// Sets the kernel's neighbours of the overlays.
-    pub(super) async fn set_neighbours(&self) -> Result<(), Error> {
-        if self.overlays_on_board.is_empty() {
-            return Ok(());
-        }
-        self.set_neighbours_among(&self.links.all().await?).await
-    }
-
-    /// The same with the links that there are now.
-    pub(super) async fn set_neighbours_among(&self, links: &[Link]) -> Result<(), Error> {
-        let overlays = &self.desired.network_map().networks;
-        let fixed: Vec<(&Overlay, &OverlayLinks)> = overlays
-            .iter()
-            .filter_map(|one| Some((one, self.overlays_on_board.get(&one.vni)?)))
-            .collect();
-        if fixed.is_empty() {
-            return Ok(());
-        }
-        let mut ports: BTreeMap<u32, BTreeMap<Ipv4Addr, u32>> = BTreeMap::new();
-        for link in links {
-            if let Some((vni, address)) = endpoint_of_link(&link.name) {
-                ports.entry(vni).or_default().insert(address, link.index);
-            }
-        }
-        let none = BTreeMap::new();
-        let desired: Entries = fixed
-            .iter()
-            .flat_map(|(one, overlay_links)| {
-                entries(one, overlay_links, ports.get(&one.vni).unwrap_or(&none))
-            })
-            .collect();
-        let overlays_on_board: Vec<OverlayLinks> = fixed
-            .iter()
-            .map(|(_, overlay_links)| (*overlay_links).clone())
-            .collect();
-        let found = neighbours::found(&self.links, &overlays_on_board).await?;
-        let (removed, set) = difference(&found, &desired);
-        Error::all(neighbours::change(&self.links, removed, set).await)
     }
 }

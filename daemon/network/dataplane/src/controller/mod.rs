@@ -12,6 +12,7 @@ mod connections;
 mod default_network;
 mod endpoints;
 mod lan;
+mod neighbours;
 mod overlays;
 mod packet_filters;
 mod paths;

@@ -45,6 +45,9 @@ impl BoardNetwork {
         }
         let mut broken = self.off_the_bridge(links);
         broken.extend(self.without_lan_links().await);
+        if !broken.is_empty() {
+            self.neighbours = None;
+        }
         let failed = self.mend_attachments(&broken).await;
         Error::all(failed.into_iter().map(|(_, error)| error).collect())
     }

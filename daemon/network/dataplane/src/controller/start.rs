@@ -73,6 +73,8 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
         udp_ports: UdpPorts::new(),
         saved: Some(saved_state),
         overlays_on_board: BTreeMap::new(),
+        neighbours: None,
+        reconciled: None,
         applied_task_rules: BTreeMap::new(),
         readdressed: BTreeSet::new(),
         routes_failed: None,

@@ -280,12 +280,10 @@ impl Links {
             return self.remove(name).await;
         }
         let mut found = false;
-        for link in self
-            .all()
-            .await?
-            .into_iter()
-            .filter(|link| names.contains(&link.name))
-        {
+        for name in names {
+            let Some(link) = self.find(name).await? else {
+                continue;
+            };
             let message = LinkUnspec::new_with_index(link.index).link_group(GOING).build();
             allow(self.0.link().change(message).execute().await, libc::ENODEV)
                 .map_err(Error::kernel("grouping link", link.name))?;

@@ -7,7 +7,7 @@ use model::network_map::{NetworkMap, Overlay};
 use model::{Subnet, TaskId};
 use serde::{Deserialize, Serialize};
 
-use super::{Attachment, DesiredState};
+use super::{Attachment, DesiredState, Scope};
 use crate::{Error, overlay::endpoint_link_name};
 
 /// A task's place in an overlay network, as the kernel knows it: the network by its number.
@@ -91,8 +91,8 @@ impl DesiredState {
         changed
     }
 
-    /// Takes in a new network map.
-    pub fn apply(&mut self, network_map: &NetworkMap) {
+    /// Takes in a new network map, and returns what the map concerns.
+    pub fn apply(&mut self, network_map: &NetworkMap) -> Scope {
         let connected = self.networks_in_use();
         let before = std::mem::replace(&mut self.network_map, network_map.clone());
         let remains = |old: &Overlay| {
@@ -101,21 +101,26 @@ impl DesiredState {
         };
         let lingering = before
             .networks
-            .into_iter()
+            .iter()
             .filter(|old| connected.contains(&old.vni) && !remains(old));
         self.lingering.clear();
         for overlay in lingering {
             self.lingering.insert(overlay.vni);
-            self.network_map.networks.push(overlay);
+            self.network_map.networks.push(overlay.clone());
         }
+        let mut scope = Scope::between(&before, &self.network_map);
         for (id, attachment) in &mut self.attachments {
             for local_endpoint in &mut attachment.local_endpoints {
-                *local_endpoint = renumbered(&self.network_map, id, *local_endpoint);
+                let now = renumbered(&self.network_map, id, *local_endpoint);
+                if std::mem::replace(local_endpoint, now) != now {
+                    scope = Scope::Whole;
+                }
             }
             attachment.internal_only = !attachment.in_bridge
                 && internal_only(&self.network_map, &attachment.local_endpoints)
                     .unwrap_or(attachment.internal_only);
         }
+        scope
     }
 
     /// Forgets unused networks that are no longer in the managers' map. True if there were any.
