@@ -74,8 +74,19 @@ impl NetworkMapWriter {
                     // It can't close: the sender is the worker's.
                     return drop(target.changed().await);
                 }
-                tokio::time::sleep(NETWORKS_INTERVAL).await;
-                let other = target.wait_for(|target| self.is_other(target.received()));
+                // A comparison costs the size of the map, so a burst of maps shares one.
+                let other = async {
+                    loop {
+                        tokio::time::sleep(NETWORKS_INTERVAL).await;
+                        if self.is_other(target.borrow_and_update().received()) {
+                            break;
+                        }
+                        drop(target.changed().await);
+                        if self.is_other(target.borrow().received()) {
+                            break;
+                        }
+                    }
+                };
                 drop(tokio::time::timeout(MEMBERS_INTERVAL, other).await);
             };
             if self.worker.stopping.run_until_cancelled(next).await.is_none() {

@@ -220,7 +220,10 @@ impl Worker {
         self.state.drivers.close();
         self.state.drivers.wait().await;
         // A driver's last write may still be in flight.
-        drop(self.state.begin_write().await);
+        let writing = self.state.begin_write().await;
+        if let Err(error) = self.state.on_disk(&writing, Storage::checkpoint).await {
+            tracing::debug!(%error, "the checkpoint of assignments failed");
+        }
     }
 
     /// Stops all containers because the board is shutting down; they start again at the next boot. Whatever still runs after `patience`

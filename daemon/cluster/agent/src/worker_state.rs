@@ -125,7 +125,7 @@ impl WorkerState {
     /// Keeps the networks on the card.
     pub async fn keep_network_map(&self, network_map: Arc<NetworkMap>) -> Result<(), StorageError> {
         let writing = self.begin_write().await;
-        self.on_disk(&writing, move |storage| storage.keep_network_map(&network_map))
+        self.on_disk(&writing, move |storage| storage.keep_network_map(network_map))
             .await
     }
 
