@@ -34,18 +34,21 @@ const LOCKS: &str = "/run/lock";
 /// DRBD's devices have this major number.
 pub(crate) const MAJOR: u16 = 147;
 const FENCED: &str = "--fencing=resource-and-stonith";
-/// Between the boards of a home or office: a peer that is gone is noticed within six seconds. A resync compares checksums
-/// before it writes, as cards wear by what is written. `csums-after-crash-only` would miss a power cut of both boards: it looks at the
-/// receiving side's crash flag, and the crashed writer sends.
+/// A peer has two seconds to answer a ping, which Wi-Fi and busy boards need. The ping follows one or two intervals of silence, so a writer
+/// notices the loss of its peer within four seconds. `timeout` (in tenths) has to stay below the interval; times `ko-count`, it gives a slow
+/// card 30 seconds. A failover waits for none of these: the new writer ends the connection itself.
+///
+/// A resync compares checksums before it writes, as cards wear by what is written. `csums-after-crash-only` would miss a power cut of both
+/// boards: it looks at the receiving side's crash flag, and the crashed writer sends.
 const CONNECTION: [&str; 8] = [
     "--protocol=C",
     "--cram-hmac-alg=sha256",
     "--csums-alg=sha256",
-    "--ping-int=3",
+    "--ping-int=1",
     "--ping-timeout=20",
-    "--timeout=30",
+    "--timeout=9",
     "--connect-int=3",
-    "--ko-count=10",
+    "--ko-count=34",
 ];
 /// A copy that gets what it lacks leaves most of a card's speed to containers, but not all. After a writer's power cut, each 4 MiB extent
 /// in its activity log is compared: 256 are 1 GiB, or four minutes at the lowest rate.
