@@ -149,6 +149,10 @@ pub struct NodeDescription {
     /// servers.
     #[serde(rename = "BrambleLan")]
     pub lan: Option<Vec<String>>,
+    /// The subnet of its address, if that is on a cable; absent on Wi-Fi, in a tunnel, and from earlier releases. Nodes with the same
+    /// subnet can confirm each other's loss.
+    #[serde(rename = "BrambleWiredSubnet")]
+    pub wired_subnet: Option<String>,
     /// The version of its protocol; absent before version 2. Read it by [`NodeDescription::protocol`].
     #[serde(rename = "BrambleProtocol")]
     pub protocol: Option<Protocol>,
@@ -280,7 +284,7 @@ pub enum NodeState {
     #[default]
     #[serde(alias = "")]
     Unknown,
-    /// It is silent for three heartbeats.
+    /// It is silent for three heartbeats, or two other boards have found its kernel silent.
     Down,
     /// Has a session.
     Ready,

@@ -1,6 +1,6 @@
 //! Faults while services run, and the recovery from them.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use bramble_e2e::{TIMEOUT, docker, leader, mdns, notice_soon, part, running, script, settled, until};
 use lab::{Board, Lab};
 use nix::sys::signal::{Signal, kill};
@@ -99,17 +99,37 @@ fn a_container_outlives_the_leader_that_began_it(lab: &Lab) -> Result<()> {
     lab.ready()
 }
 
+/// Cuts off the board that `choose` picks by the leader's number, until it is down on a witness's word. Gives its number, and another board's.
+/// On a machine that stalls, the leader rightly leaves it to the heartbeats: then the board is cut off again.
+fn cut_off(lab: &Lab, choose: impl Fn(usize) -> usize) -> Result<(usize, usize)> {
+    lab.wait_for("a witness to confirm the loss of a board", 2 * TIMEOUT, || {
+        lab.ready()?;
+        let gone = choose(leader(lab, lab.board(1))?);
+        let (board, ask) = (lab.board(gone), gone % 3 + 1);
+        board.cut()?;
+        let status = format!(
+            "node inspect --format {{{{.Status.State}}}}:{{{{.Status.Message}}}} {}",
+            board.name()
+        );
+        let said = until(lab, lab.board(ask), &status, |said| said.starts_with("down"))?;
+        if !said.contains("answers neither the leader nor board-") {
+            board.heal()?;
+            bail!("{said}");
+        }
+        // `cargo lab chaos` reads this line.
+        let logs = lab
+            .boards()
+            .iter()
+            .map(|board| std::fs::read_to_string(board.log()));
+        assert!(logs.flatten().any(|log| log.contains("node is down: a witness")));
+        Ok(Some((gone, ask)))
+    })
+}
+
 /// A board is cut off: its tasks are replaced elsewhere; when it is back, the surplus is stopped.
 fn a_board_is_cut_off(lab: &Lab) -> Result<()> {
-    let first = leader(lab, lab.board(1))?;
-    let (ask, gone) = (first, first % 3 + 1);
-    notice_soon(lab.board(ask))?;
-    lab.board(gone).cut()?;
+    let (gone, ask) = cut_off(lab, |leader| leader % 3 + 1)?;
     let name = lab.board(gone).name();
-    until(lab, lab.board(ask), "node ls", |said| {
-        said.lines()
-            .any(|line| line.contains(&name) && line.contains("Down"))
-    })?;
     let id = docker(
         lab.board(ask),
         &format!("node inspect --format {{{{.ID}}}} {name}"),
@@ -141,14 +161,9 @@ fn a_board_is_cut_off(lab: &Lab) -> Result<()> {
 /// The leader is cut off, and removed by the others. Once its cable is back it learns of that, though it takes itself for the leader, and its
 /// tasks end.
 fn a_leader_is_removed_while_it_is_cut_off(lab: &Lab) -> Result<()> {
-    let first = leader(lab, lab.board(1))?;
-    let (gone, ask) = (lab.board(first), lab.board(first % 3 + 1));
-    gone.cut()?;
+    let (gone, ask) = cut_off(lab, |leader| leader)?;
+    let (gone, ask) = (lab.board(gone), lab.board(ask));
     let name = gone.name();
-    until(lab, ask, "node ls", |said| {
-        said.lines()
-            .any(|line| line.contains(&name) && line.contains("Down"))
-    })?;
     docker(ask, &format!("node demote {name}"))?;
     // It leaves the quorum first.
     until(lab, ask, &format!("node rm {name}"), |_| true)?;

@@ -84,6 +84,9 @@ fn a_published_port_is_served_while_tasks_and_boards_change() -> Result<()> {
     docker(lab.board(1), "service rm web client")?;
     part("a board is cut off", || {
         a_board_that_is_cut_off_takes_only_its_own_connections_along(lab)
+    })?;
+    part("a board returns while there is no leader", || {
+        a_returning_board_gets_connections_without_a_leader(lab)
     })
 }
 
@@ -247,6 +250,8 @@ fn datagrams_that_came_before_their_port_was_published_find_it(lab: &Lab) -> Res
 }
 
 fn a_board_that_is_cut_off_takes_only_its_own_connections_along(lab: &Lab) -> Result<()> {
+    // With a period that a user has set, tasks stay until the heartbeats are missed, and only the mesh reacts.
+    docker(lab.board(1), "swarm update --dispatcher-heartbeat 5100ms")?;
     serving(lab, "")?;
     let first = leader(lab, lab.board(1))?;
     cut_off(lab, first, "the leader's board")?;
@@ -264,11 +269,46 @@ fn a_board_that_starts_gets_no_connections_before_its_daemon_is_there(lab: &Lab,
     let load = lab.load(&at(lab, &others), Style::connecting())?;
     lab.board(cut).power_off()?;
     lab.board(cut).heal()?;
-    let state = format!("node inspect board-{cut} --format {{{{.Status.State}}}}");
-    lab.wait_for("the board to be down", TIMEOUT, || {
-        Ok((docker(lab.board(others[0]), &state)?.trim() == "down").then_some(()))
+    let status = format!("node inspect board-{cut} --format {{{{.Status.State}}}}:{{{{.Status.Message}}}}");
+    let said = until(lab, lab.board(others[0]), &status, |said| {
+        said.starts_with("down")
     })?;
-    load.stop()?.clean().map(drop)
+    ensure!(said.trim() == "down:heartbeat failure", "{said}");
+    load.stop()?.clean()?;
+    lab.board(cut).start()?;
+    lab.ready()
+}
+
+/// The only manager drops a board from the mesh, and is lost before that board returns.
+fn a_returning_board_gets_connections_without_a_leader(lab: &Lab) -> Result<()> {
+    let first = leader(lab, lab.board(1))?;
+    let (far, near) = (first % 3 + 1, (first + 1) % 3 + 1);
+    let manager = lab.board(first);
+    docker(manager, &format!("node demote board-{far} board-{near}"))?;
+    let only_far = format!("--constraint-add node.hostname==board-{far} --replicas 1");
+    docker(manager, &format!("service update -d {only_far} web"))?;
+    until(lab, manager, "node ls", |said| !said.contains("Reachable"))?;
+    until(
+        lab,
+        manager,
+        "service ps web -f desired-state=running --format {{.Node}}",
+        |said| said.trim() == format!("board-{far}"),
+    )?;
+    settled(lab, manager, "web", 1)?;
+    in_turn(lab, &[near], 1)?;
+
+    // Its task must not be replaced, however slow this machine is.
+    docker(manager, "swarm update --dispatcher-heartbeat 10m")?;
+    lab.board(far).cut()?;
+    lab.wait_for("the port to refuse connections", TIMEOUT, || {
+        let error = who(lab, at(lab, &[near])[0]).err();
+        Ok(error
+            .filter(|error| format!("{error:#}").contains("refused"))
+            .map(drop))
+    })?;
+    manager.kill()?;
+    lab.board(far).heal()?;
+    in_turn(lab, &[near], 1)
 }
 
 fn cut_off(lab: &Lab, cut: usize, which: &str) -> Result<()> {

@@ -21,7 +21,7 @@ pub fn part(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
     act().with_context(|| name.to_owned())
 }
 
-/// Has the cluster take a silent board for down after 6 seconds instead of 15, for tests that wait for that.
+/// Has the cluster take a board for down after 6 seconds without heartbeats instead of 15, for tests that wait for that. No witness is asked then.
 ///
 /// # Errors
 /// If the cluster does not take the setting.

@@ -1,6 +1,7 @@
 //! The connection to the leader: reopens the session with backoff whenever it ends.
 
 use crate::node_info::NodeInfo;
+use crate::reachability;
 use crate::session::session;
 use crate::session_state::SessionState;
 use crate::worker::Worker;
@@ -49,15 +50,27 @@ pub async fn run(
     uplink: &dyn Uplink,
     session_state: &watch::Sender<SessionState>,
 ) -> Ended {
+    tokio::select! {
+        ended = reconnect(&worker, &me, uplink, session_state) => ended,
+        never = reachability::watch_peers(&worker.state.networks, &me.listen) => match never {},
+    }
+}
+
+async fn reconnect(
+    worker: &Worker,
+    me: &NodeInfo,
+    uplink: &dyn Uplink,
+    session_state: &watch::Sender<SessionState>,
+) -> Ended {
     let (mut backoff, mut hint, mut followed) = (BACKOFF, None, None);
     loop {
         me.turns.one_more();
         let begun = Instant::now();
         let mut address = me.address.clone();
-        address.mark_unchanged();
+        let called_from = *address.borrow_and_update();
         let ended = match uplink.connect(hint.take()).await {
             Ok(channel) => tokio::select! {
-                ended = session(&worker, &me, channel, session_state) => ended,
+                ended = session(worker, me, channel, session_state) => ended,
                 () = uplink.led_anew() => Status::unavailable("the leader has changed"),
                 // The session would continue from the old address, such as Wi-Fi after a cable is plugged in. But other boards only
                 // accept overlay packets from the address at which the leader sees this board.
@@ -65,6 +78,7 @@ pub async fn run(
             },
             Err(error) => Status::unavailable(error),
         };
+        worker.state.networks.lose_leader();
         let trouble = Some(ended.message().to_owned());
         session_state.send_if_modified(|state| {
             let news = state.connected || state.trouble != trouble;
@@ -94,13 +108,15 @@ pub async fn run(
             continue_soon().await;
             continue;
         }
-        if begun.elapsed() > STABLE {
+        // The old address is silent now, and the leader takes the board for lost unless it calls soon.
+        if begun.elapsed() > STABLE || *address.borrow() != called_from {
             backoff.reset();
         }
         // Jitter: all nodes lose their session at once when the leader goes.
         let waiting = tokio::time::sleep(backoff.advance().mul_f64(rand::rng().random_range(0.5..1.0)));
         tokio::select! {
             () = waiting => {}
+            Ok(()) = address.changed() => backoff.reset(),
             ((), ()) = async { tokio::join!(continue_soon(), uplink.news()) } => {}
         }
     }

@@ -1,11 +1,14 @@
 //! The node's part of the cluster's networks: applies the latest network map, and retries until it succeeds. A part that keeps failing
 //! only blocks the tasks in that network.
 
+mod target;
+
+pub(crate) use target::Target;
+
 use exec::{NetworkFailure, Networking};
 use model::network_map::NetworkMap;
 use model::{Backoff, NetworkId, NodeId, Task};
-use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -17,51 +20,6 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from
 pub(crate) struct NetworkState {
     target: watch::Sender<Target>,
     applied: watch::Sender<Applied>,
-}
-
-/// The networks that the node is to have.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Target {
-    /// The newest map that managers sent.
-    received: Option<Arc<NetworkMap>>,
-    /// Why a newer map could not be parsed.
-    unreadable: Option<String>,
-    /// Nodes that are unreachable from here. They get no connections, even before the managers notice.
-    unreachable: BTreeSet<NodeId>,
-}
-
-impl Target {
-    /// The newest map that managers sent.
-    pub fn received(&self) -> Option<&Arc<NetworkMap>> {
-        self.received.as_ref()
-    }
-
-    /// True if managers have sent a newer one, which can't be read.
-    pub fn is_outdated(&self) -> bool {
-        self.unreadable.is_some()
-    }
-
-    /// The map to apply: without tasks on nodes that can't be reached.
-    fn network_map(&self) -> Option<Arc<NetworkMap>> {
-        let received = self.received.as_ref()?;
-        if self.unreachable.is_empty() {
-            return Some(received.clone());
-        }
-        let mut network_map = (**received).clone();
-        for network in &mut network_map.networks {
-            network
-                .endpoints
-                .retain(|one| !self.unreachable.contains(&one.node));
-        }
-        Some(Arc::new(network_map))
-    }
-
-    /// True if managers know that a node takes no connections.
-    fn is_without(&self, node: &NodeId) -> bool {
-        let networks = self.received.iter().flat_map(|network_map| &network_map.networks);
-        let mut endpoints = networks.flat_map(|network| &network.endpoints);
-        !endpoints.any(|one| one.node == *node)
-    }
 }
 
 /// The networks that the node has.
@@ -80,20 +38,15 @@ pub(crate) struct Applied {
 impl NetworkState {
     /// Begins with the map that was received before the daemon started.
     pub fn new(network_map: Option<Arc<NetworkMap>>) -> Self {
-        let target = Target {
-            received: network_map,
-            ..Target::default()
-        };
         Self {
-            target: watch::Sender::new(target),
+            target: watch::Sender::new(Target::new(network_map)),
             applied: watch::Sender::default(),
         }
     }
 
     /// Takes a newer map.
     pub fn receive(&self, network_map: Arc<NetworkMap>) {
-        self.target
-            .send_modify(|target| (target.received, target.unreadable) = (Some(network_map), None));
+        self.target.send_modify(|target| target.receive(network_map));
     }
 
     /// Notes why a newer map can't be read. The node goes on with the one that it has.
@@ -106,34 +59,43 @@ impl NetworkState {
         self.target.subscribe()
     }
 
-    /// Stops routing new connections to a node; false if it was already marked.
-    pub fn mark_unreachable(&self, node: &NodeId) -> bool {
+    /// Notes that the session has ended: no leader tells of lost and returning boards any more.
+    pub fn lose_leader(&self) {
         self.target
-            .send_if_modified(|target| target.unreachable.insert(node.clone()))
+            .send_if_modified(|target| std::mem::take(&mut target.is_led));
     }
 
-    /// Lets connections go to a node again, if managers say so.
+    /// Stops routing new connections to a node, which listens at `port`.
+    pub fn mark_unreachable(&self, node: &NodeId, port: u16) {
+        if self
+            .target
+            .send_if_modified(|target| target.mark_unreachable(node, port))
+        {
+            tracing::warn!(%node, "a board is unreachable: no longer routing new connections to it");
+        }
+    }
+
+    /// Lets connections go to a node again.
     pub fn mark_reachable(&self, node: &NodeId) {
-        self.target
-            .send_if_modified(|target| target.unreachable.remove(node));
+        if self.target.send_if_modified(|target| target.mark_reachable(node)) {
+            tracing::info!(%node, "routing new connections to the board again");
+        }
     }
 
-    /// Ends when managers know that a node takes no connections.
-    pub async fn is_without(&self, node: &NodeId) {
-        let mut target = self.target.subscribe();
+    /// See [`Target::is_settled`].
+    pub fn is_settled(&self) -> bool {
+        self.target.borrow().is_settled()
+    }
+
+    /// Ends when there may be peers to probe.
+    pub async fn unsettled(&self) {
         // It can't close: the sender is here.
-        let _ = target.wait_for(|target| target.is_without(node)).await;
+        let _ = self.target().wait_for(|target| !target.is_settled()).await;
     }
 
-    /// The address of a node on the LAN, by the newest map.
-    pub fn underlay(&self, node: &NodeId) -> Option<Ipv4Addr> {
-        let target = self.target.borrow();
-        let networks = target
-            .received
-            .iter()
-            .flat_map(|network_map| &network_map.networks);
-        let mut peers = networks.flat_map(|network| &network.peers);
-        peers.find(|peer| peer.node == *node).map(|peer| peer.underlay)
+    /// See [`Target::peers_to_probe`].
+    pub fn peers_to_probe(&self, port: u16) -> Vec<(NodeId, SocketAddr)> {
+        self.target.borrow().peers_to_probe(port)
     }
 
     /// The networks that the node has, and their changes.
@@ -238,56 +200,5 @@ pub(crate) async fn run(state: &NetworkState, networking: &dyn Networking) {
             changed = target.changed() => if changed.is_err() { return },
             () = tokio::time::sleep(backoff.advance()) => {}
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use model::network_map::{Endpoint, Overlay};
-
-    fn received(nodes: &[&str]) -> Arc<NetworkMap> {
-        let endpoint = |node: &&str| Endpoint {
-            task: (*node).into(),
-            name: String::new(),
-            hostname: None,
-            service: "web".into(),
-            node: (*node).into(),
-            address: Ipv4Addr::new(10, 0, 1, 3),
-            accepts_connections: true,
-            targets: Vec::new(),
-        };
-        let network = Overlay {
-            endpoints: nodes.iter().map(endpoint).collect(),
-            ..Overlay::default()
-        };
-        Arc::new(NetworkMap {
-            networks: vec![network],
-            ..NetworkMap::default()
-        })
-    }
-
-    #[tokio::test]
-    async fn an_unreachable_node_gets_no_connections_until_managers_know() {
-        let state = NetworkState::new(None);
-        state.receive(received(&["a", "b"]));
-        let connected = || {
-            let network_map = state.target.borrow().network_map().unwrap();
-            let endpoints = network_map.networks[0].endpoints.iter();
-            endpoints.map(|one| one.node.to_string()).collect::<Vec<_>>()
-        };
-        let gone = NodeId::from("a");
-        assert!(state.mark_unreachable(&gone));
-        assert!(!state.mark_unreachable(&gone), "it is known");
-        assert_eq!(connected(), ["b"]);
-        // A leader that does not know yet has it in its map still.
-        state.receive(received(&["a", "b", "c"]));
-        assert_eq!(connected(), ["b", "c"]);
-        assert!(!state.target.borrow().is_without(&gone));
-        state.receive(received(&["b", "c"]));
-        state.is_without(&gone).await;
-        state.mark_reachable(&gone);
-        state.receive(received(&["a", "b"]));
-        assert_eq!(connected(), ["a", "b"]);
     }
 }

@@ -1,7 +1,7 @@
 //! A node as it introduces itself to its managers, beside its description.
 
 use exec::Engine;
-use model::{Condition, NodeDescription, TlsInfo, Unfit};
+use model::{Condition, NodeDescription, Subnet, TlsInfo, Unfit};
 use rpc::proto;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,6 +21,8 @@ pub struct NodeInfo {
     pub listen: watch::Receiver<SocketAddr>,
     /// The address that it calls other boards from.
     pub address: watch::Receiver<SocketAddr>,
+    /// The subnet of that address, if it is on a cable.
+    pub wired_subnet: watch::Receiver<Option<Subnet>>,
     /// The numbers in Raft of its part of the cluster's store.
     pub raft_numbers: watch::Receiver<RaftNumbers>,
     /// The root certificate that it trusts, and the one that has signed its own.
@@ -78,6 +80,7 @@ impl NodeInfo {
         Ok(NodeDescription {
             tls_info: Some(self.tls.borrow().clone()),
             join_key_id: self.join_key_id.borrow().clone(),
+            wired_subnet: self.wired_subnet.borrow().map(|subnet| subnet.to_string()),
             ..description
         })
     }

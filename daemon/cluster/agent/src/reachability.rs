@@ -1,13 +1,15 @@
-//! Reachability of the leader's board. Every node checks it independently, so that a partitioned leader leaves the routing mesh even
-//! before a new leader is elected.
+//! Reachability of other boards while no leader tells of it.
 //!
 //! A silent leader is probed. If its kernel answers, the daemon is only busy or killed, and nothing changes. Otherwise the session
-//! ends, and this node routes no new connections to that board ([`NetworkState`]) until it is back or the managers take over.
+//! ends, and this node routes no new connections to that board ([`NetworkState`]) until it is back or the managers take over. Until a
+//! leader sends a network map again, the node also probes its peers, to notice boards that are lost or return meanwhile.
 
 use crate::network_state::NetworkState;
 use crate::session_state::SessionState;
+use futures::future::join_all;
 use model::NodeId;
 use rpc::Probed;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -15,6 +17,8 @@ use tokio::time::Instant;
 
 /// The interval between probes of a board whose state is known.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Peers that are probed in one interval: in a large cluster all nodes lose their leader at once.
+const PEERS_AT_ONCE: usize = 8;
 
 /// The leader, and its address.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,26 +73,37 @@ fn leader(session_state: &SessionState) -> Option<Leader> {
     })
 }
 
-/// Routes no new connections to an unreachable node, until its daemon answers or the managers have excluded it.
-pub(crate) async fn avoid(networks: &NetworkState, leader: Leader) {
-    if !networks.mark_unreachable(&leader.node) {
-        return;
-    }
-    tracing::warn!(node = %leader.node, address = %leader.address.ip(), "the leader's board is unreachable: no longer routing new connections to it");
+/// Probes the peers of which no leader tells, in turn. `listen` has the port that they are expected at.
+pub(crate) async fn watch_peers(
+    networks: &NetworkState,
+    listen: &watch::Receiver<SocketAddr>,
+) -> std::convert::Infallible {
+    let (mut answered, mut next) = (BTreeSet::new(), 0_usize);
     loop {
-        tokio::select! {
-            () = networks.is_without(&leader.node) => break,
-            () = tokio::time::sleep(PROBE_INTERVAL) => {}
+        if networks.is_settled() {
+            answered.clear();
+            networks.unsettled().await;
         }
-        // It may be back at another address.
-        let moved = networks.underlay(&leader.node);
-        let address = moved.map_or(leader.address, |ip| (ip, leader.address.port()).into());
-        if rpc::probe(address).await == Probed::Connected {
-            break;
+        tokio::time::sleep(PROBE_INTERVAL).await;
+        let mut peers = networks.peers_to_probe(listen.borrow().port());
+        let first = next.checked_rem(peers.len()).unwrap_or_default();
+        peers.rotate_left(first);
+        peers.truncate(PEERS_AT_ONCE);
+        next = first + peers.len();
+        let probes = join_all(peers.iter().map(|(_, address)| rpc::probe(*address))).await;
+        for ((node, address), probed) in peers.into_iter().zip(probes) {
+            match probed {
+                // A peer that has never answered may be behind a firewall.
+                Probed::Silent if answered.remove(&node) => networks.mark_unreachable(&node, address.port()),
+                Probed::Silent => continue,
+                Probed::Refused => {}
+                Probed::Connected => networks.mark_reachable(&node),
+            }
+            if probed != Probed::Silent {
+                answered.insert(node);
+            }
         }
     }
-    networks.mark_reachable(&leader.node);
-    tracing::info!(node = %leader.node, "routing new connections to the board again");
 }
 
 #[cfg(test)]

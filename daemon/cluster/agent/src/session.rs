@@ -5,6 +5,7 @@ mod reports;
 mod tasks;
 mod unlisted;
 mod volumes;
+mod witness;
 
 use crate::logs::LogPublisher;
 use crate::node_info::NodeInfo;
@@ -79,13 +80,14 @@ pub(crate) async fn session(
         partial: PartialMessage::default(),
         leader_heartbeat,
         heartbeat_period,
+        witness: witness::Witness::default(),
     };
     tokio::select! {
         ended = session.keep(incoming) => ended,
         ended = heartbeats => ended,
         never = offers => match never {},
         leader = reachability::unreachable(leader_heartbeats, session_state) => {
-            worker.avoid(leader);
+            worker.state.networks.mark_unreachable(&leader.node, leader.address.port());
             Status::unavailable("the leader's board does not answer")
         }
     }
@@ -166,6 +168,7 @@ struct Session<'a> {
     leader_heartbeat: watch::Sender<Option<Instant>>,
     /// Between two heartbeats of this node.
     heartbeat_period: watch::Sender<Duration>,
+    witness: witness::Witness,
 }
 
 impl Session<'_> {
@@ -285,6 +288,7 @@ impl Session<'_> {
             from_leader::Message::SubscribeLogs(call) => logs.begin(call),
             from_leader::Message::UnsubscribeLogs(call) => logs.end(call.subscription),
             from_leader::Message::Volumes(volumes) => self.assign_volumes(volumes).await?,
+            from_leader::Message::ProbeRequest(request) => self.witness.probe(&request, self.out.clone()),
             // Parts are never nested.
             from_leader::Message::Part(_) => {}
         }

@@ -7,7 +7,6 @@ mod unlisted;
 use crate::interrupted_tasks::InterruptedTasks;
 use crate::network_maps::{NetworkMapFile, NetworkMapWriter};
 use crate::network_state::{self, NetworkState};
-use crate::reachability::{self, Leader};
 use crate::storage::{Storage, StorageError, TaskChange};
 use crate::task;
 use crate::worker_state::{Entry, WorkerState, blocking};
@@ -173,15 +172,6 @@ impl Worker {
     pub(crate) async fn receive_networks(&self, network_map: Arc<NetworkMap>) {
         self.network_map_file.write(network_map.clone()).await;
         self.state.networks.receive(network_map);
-    }
-
-    /// Stops routing connections to a leader whose board is unreachable.
-    pub(crate) fn avoid(&self, leader: Leader) {
-        let state = self.state.clone();
-        self.state.drivers.spawn(async move {
-            let avoided = reachability::avoid(&state.networks, leader);
-            state.stopping.run_until_cancelled(avoided).await;
-        });
     }
 
     /// The newest status of every task.

@@ -64,6 +64,9 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
         manager.reported.reset(Some(&manager.me), &view);
         if let Some(previous) = manager.store.last_followed() {
             manager.reported.note_previous_leader(&previous);
+            manager
+                .reported
+                .inherit_contacts(&view, &previous, manager.store.leader_heard_at());
         }
         manager
             .network_states

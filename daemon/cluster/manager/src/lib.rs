@@ -32,6 +32,7 @@ mod standalone_containers;
 mod standing;
 mod step_down;
 mod transport;
+mod witnesses;
 
 pub use api_proxy::{Body, EngineApi};
 pub use callers::Callers;

@@ -5,6 +5,7 @@ use crate::dispatcher::network_state::NetworkStates;
 use crate::dispatcher::sessions::Sessions;
 use crate::leader;
 use crate::reported_state::ReportedState;
+use crate::witnesses::Witnesses;
 use controlapi::size_limits::Sizes;
 use model::NodeId;
 use pki::Clock;
@@ -33,6 +34,7 @@ impl Manager {
             reported: ReportedState::new(clock.clone()),
             clock,
             sessions: Sessions::default(),
+            witnesses: Witnesses::default(),
             logs: LogBroker::default(),
             network_states: NetworkStates::default(),
             claims: tokio::sync::Mutex::default(),
@@ -89,6 +91,7 @@ pub(crate) struct ManagerContext {
     pub(crate) clock: Clock,
     pub(crate) reported: ReportedState,
     pub(crate) sessions: Sessions,
+    pub(crate) witnesses: Witnesses,
     pub(crate) logs: LogBroker,
     pub(crate) network_states: NetworkStates,
     /// Held from read to commit while subnets, VNIs, addresses or ports are allocated, so that the second of two concurrent requests

@@ -1,49 +1,88 @@
-//! The boards that can be reached, known sooner than by missed heartbeats: the mesh sends no connection to a board that is gone.
+//! Finds lost boards sooner than by missed heartbeats.
 //!
-//! Silence has two causes. A daemon that was killed leaves a kernel behind which refuses connections at once, and containers that
-//! go on serving: nothing is to change. A board without power or cable doesn't answer at all. So silent
-//! boards are probed: a refusal means that the board is still there. One that was gone is back when its daemon is.
+//! Silence has two causes. A daemon that is killed or busy leaves a kernel that answers at once, and containers that go on serving:
+//! nothing is to change. A board without power or cable doesn't answer at all.
 //!
-//! Only the mesh looks at this. Tasks are not moved before a node is down by its heartbeats.
+//! ```text
+//!  no heartbeat for 0.9 s ── the leader's probe gets no answer ──→ out of the mesh, until its daemon answers
+//!                                  └── nor does a second one, nor a witness's ──→ down: its tasks are replaced
+//! ```
+//! `reported_state/losses.rs` decides when a witness's word counts.
 
 use crate::ManagerContext;
 use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use model::NodeId;
 use rpc::Probed;
-use std::collections::BTreeMap;
+use std::collections::{HashMap, HashSet};
+use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior};
 
 /// Time between two looks for silent nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// Time until a node that has answered is probed again: a daemon that hangs does not take its callers in, and the kernel
+/// Time until a silent node that has answered is probed again: a daemon that hangs does not take its callers in, and the kernel
 /// answers only for as many as may wait for that.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time until a node that sends heartbeats, but has not answered a probe, is probed again.
+const TRIAL_INTERVAL: Duration = Duration::from_secs(10);
 /// Probes at the same time.
 const AT_ONCE: usize = 64;
 
-/// Probes silent nodes for as long as this node leads.
+/// Probes nodes for as long as this node leads.
 pub(crate) async fn watch(manager: &ManagerContext) {
     let mut rounds = tokio::time::interval(CHECK_INTERVAL);
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut answered: BTreeMap<NodeId, Instant> = BTreeMap::new();
+    let mut results: HashMap<NodeId, (Instant, Probed)> = HashMap::new();
+    let (mut probes, mut probing) = (FuturesUnordered::new(), HashSet::new());
     loop {
-        rounds.tick().await;
+        tokio::select! {
+            Some((id, probed)) = probes.next() => {
+                probing.remove(&id);
+                results.insert(id, (Instant::now(), probed));
+                continue;
+            }
+            _ = rounds.tick() => {}
+        }
         let view = manager.store.view();
-        answered.retain(|_, at| at.elapsed() < PROBE_INTERVAL);
-        let silent = manager.reported.silent(&view, rpc::SILENCE).into_iter();
+        results.retain(|_, (at, _)| at.elapsed() < TRIAL_INTERVAL);
+        let has_just_answered = |id: &NodeId| {
+            let result = results.get(id);
+            result.is_some_and(|(at, probed)| *probed != Probed::Silent && at.elapsed() < PROBE_INTERVAL)
+        };
+        let mut due = manager.reported.silent(&view, rpc::SILENCE);
+        due.retain(|id| !has_just_answered(id));
+        // Boards that are off for good must not keep others from being probed.
+        due.sort_by_key(|id| results.get(id).map(|(at, _)| *at));
+        let untried = manager.reported.never_answered(&view).into_iter();
+        due.extend(untried.filter(|id| !results.contains_key(id)));
         // This board is there, whatever becomes of its own session.
-        let silent = silent.filter(|id| *id != manager.me && !answered.contains_key(id));
-        let address = |id: NodeId| Some((view.node(&id)?.membership.address?, id));
-        let addresses: Vec<_> = silent.filter_map(address).collect();
-        let mut answers = futures::stream::iter(addresses)
-            .map(|(address, id)| async move { (id, rpc::probe(address).await) })
-            .buffer_unordered(AT_ONCE);
-        while let Some((id, probed)) = answers.next().await {
-            manager.reported.probed(&id, probed);
-            if probed != Probed::Silent {
-                answered.insert(id, Instant::now());
+        for id in due.into_iter().filter(|id| *id != manager.me) {
+            if probing.len() < AT_ONCE
+                && let Some(address) = view.node(&id).and_then(|node| node.membership.address)
+                && probing.insert(id.clone())
+            {
+                probes.push(examine(manager, id, address));
             }
         }
     }
+}
+
+/// Probes a node, and has a witness confirm its silence.
+async fn examine(manager: &ManagerContext, id: NodeId, address: SocketAddr) -> (NodeId, Probed) {
+    let reported = &manager.reported;
+    let mut probed = rpc::probe(address).await;
+    reported.probed(&id, address, probed);
+    if let Some(witness) = reported.choose_witness(&manager.store.view(), &id) {
+        let confirmation = manager
+            .witnesses
+            .confirms_silence(&manager.sessions, &witness, address);
+        let is_confirmed;
+        (probed, is_confirmed) = tokio::join!(rpc::probe(address), confirmation);
+        reported.probed(&id, address, probed);
+        if is_confirmed {
+            reported.confirm_loss(&manager.store.view(), &id, &witness);
+        }
+    }
+    (id, probed)
 }

@@ -14,6 +14,7 @@ use pki::Identity;
 use sources::{Kind, SourceUrl};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -39,6 +40,8 @@ pub struct LocalAddresses {
     pub address: watch::Receiver<SocketAddr>,
     /// The listen address from the settings. While the board lacks it, this is unspecified, which stands for the source address.
     pub listen: watch::Receiver<SocketAddr>,
+    /// The subnet of the advertised address, if that is on a cable.
+    pub wired_subnet: watch::Receiver<Option<Subnet>>,
 }
 
 /// Other boards, whose addresses determine which source address this board uses.
@@ -62,6 +65,7 @@ pub struct Watcher {
     reached: watch::Sender<Vec<IpAddr>>,
     address: watch::Sender<SocketAddr>,
     listen: watch::Sender<SocketAddr>,
+    wired_subnet: watch::Sender<Option<Subnet>>,
 }
 
 impl Watcher {
@@ -85,6 +89,7 @@ impl Watcher {
             reached: watch::Sender::new(reached),
             address: watch::Sender::new(address),
             listen: watch::Sender::new(listen),
+            wired_subnet: watch::Sender::new(wired_subnet(&links, address.ip())),
         }
     }
 
@@ -95,6 +100,7 @@ impl Watcher {
             reached: self.reached.subscribe(),
             address: self.address.subscribe(),
             listen: self.listen.subscribe(),
+            wired_subnet: self.wired_subnet.subscribe(),
         }
     }
 
@@ -146,8 +152,9 @@ impl Watcher {
         let known = known.unwrap_or_else(|| self.address.borrow().ip());
         let listen = reached_at(self.wanted, &links);
         let address = address(listen, &reached, &towards, Some(known));
-        // Set this first: a new address starts a new session, which reports the listen address to the leader.
+        // Set these first: a new address starts a new session, which reports them to the leader.
         set(&self.listen, listen);
+        set(&self.wired_subnet, wired_subnet(&links, address.ip()));
         if set(&self.address, address) {
             tracing::info!(%address, "this board's advertised address changed");
         }
@@ -188,6 +195,8 @@ struct Held {
     lan: Option<Subnet>,
     /// True if the link is up and has a carrier.
     runs: bool,
+    /// False of tunnels and of loopback.
+    broadcasts: bool,
 }
 
 impl Held {
@@ -218,6 +227,7 @@ fn read() -> Vec<Held> {
             runs: link
                 .flags
                 .contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING),
+            broadcasts: link.flags.contains(InterfaceFlags::IFF_BROADCAST),
             link: link.interface_name,
         })
     };
@@ -226,6 +236,16 @@ fn read() -> Vec<Held> {
 
 fn held(links: &[Held]) -> BTreeSet<IpAddr> {
     links.iter().map(|held| held.address).collect()
+}
+
+/// The subnet of an address of this board, unless its link is a radio or a tunnel, which may lose all packets for seconds.
+fn wired_subnet(links: &[Held], address: IpAddr) -> Option<Subnet> {
+    let held = links.iter().find(|held| held.address == address)?;
+    // A radio's link may be renamed, and a tap device of a VPN broadcasts like Ethernet.
+    let has = |file: &str| Path::new("/sys/class/net").join(&held.link).join(file).exists();
+    let is_radio = held.link.starts_with("wl") || held.link.starts_with("ww") || has("phy80211");
+    held.lan
+        .filter(|_| held.broadcasts && !is_radio && !has("tun_flags"))
 }
 
 /// Addresses to be found by, the likeliest first: those of the interface or address in the settings, else all that are

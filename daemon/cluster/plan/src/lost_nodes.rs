@@ -7,11 +7,13 @@
 //! Standalone containers are waited for however long it takes: their boards keep one that the store doesn't know, as its store may be too old.
 
 use crate::Reason;
+use crate::constraint_enforcer::can_hold;
 use crate::draft::time::after;
 use crate::draft::{Draft, HostState};
+use crate::local_volumes::Binding;
 use crate::slots;
 use jiff::SignedDuration;
-use model::{Task, TaskState, TaskStatus};
+use model::{Availability, NodeState, Task, TaskState, TaskStatus};
 use std::sync::Arc;
 
 /// The time for which tasks of a board that is down count as existing.
@@ -42,6 +44,31 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         }
         orphan(draft, &task, host_state);
     }
+}
+
+/// True if the task's board is only provisionally down, and no other board could run the task. Replacing it would gain nothing, and restart
+/// it after every short pull of a cable.
+pub(crate) fn awaits_board(draft: &Draft<'_>, task: &Task) -> bool {
+    let home = task.node_id.as_ref();
+    let home = home.filter(|node| draft.reports.is_provisionally_down(node));
+    let Some((home, service)) = home.zip(draft.service(&task.service_id)) else {
+        return false;
+    };
+    let anchors = Binding::of(draft, task).required;
+    if task.slot.is_none() || anchors.iter().any(|anchor| anchor.node == *home) {
+        return true;
+    }
+    let mounted = draft
+        .volumes()
+        .filter(|volume| task.spec.mounts_volume(&volume.spec.name));
+    let mounted: Vec<_> = mounted.collect();
+    // A node that has not found a new leader yet counts: it will in a moment.
+    !draft.nodes().any(|node| {
+        node.status.state != NodeState::Down
+            && node.spec.availability == Availability::Active
+            && can_hold(draft, service, node)
+            && mounted.iter().all(|volume| volume.is_in_step_on(&node.id))
+    })
 }
 
 fn orphan(draft: &mut Draft<'_>, task: &Task, host_state: HostState) {

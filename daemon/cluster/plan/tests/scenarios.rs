@@ -229,6 +229,10 @@ fn act_on_data(simulated: &mut SimulatedCluster, words: &[&str]) {
             });
         }
         ["discard", name, board] => drop(simulated.disks.rows.remove(&(node(board), name.to_owned()))),
+        [word @ ("silent" | "overdue"), board] => {
+            simulated.board_is(board.parse().unwrap(), NodeState::Down);
+            simulated.reports.nodes.get_mut(&node(board)).unwrap().provisional = word == "silent";
+        }
         ["full", board] => drop(simulated.disks.full.insert(node(board))),
         ["roomy", board] => drop(simulated.disks.full.remove(&node(board))),
         ["stall", phase] => simulated.disks.stalled = serde_json::from_value(phase.into()).unwrap(),

@@ -12,8 +12,8 @@ use tokio::net::TcpStream;
 const ATTEMPTS: u32 = 4;
 /// Between two of them.
 const PROBE_INTERVAL: Duration = Duration::from_millis(150);
-/// No answer within this time is none: on a LAN it takes a millisecond, on a sleepy Wi-Fi a few hundred.
-const TIMEOUT: Duration = Duration::from_millis(750);
+/// No answer within this many intervals is none: on a LAN it takes a millisecond, on a sleepy Wi-Fi a few hundred.
+const INTERVALS: u32 = 5;
 
 /// The answer to a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,22 +38,27 @@ impl Probed {
     }
 }
 
-/// Finds out who is at this address.
+/// Finds out who is at this address. It counts intervals instead of waiting for a deadline, so that a stall of this process makes the probe
+/// longer, and not the other board silent.
 pub async fn probe(address: SocketAddr) -> Probed {
-    let one = |number: u32| async move {
-        tokio::time::sleep(PROBE_INTERVAL * number).await;
-        attempt(address).await
-    };
-    let mut attempts: FuturesUnordered<_> = (0..ATTEMPTS).map(one).collect();
-    let any = async {
-        while let Some(probed) = attempts.next().await {
-            if probed != Probed::Silent {
-                return probed;
-            }
+    let mut attempts = FuturesUnordered::new();
+    for interval in 0..INTERVALS {
+        if interval < ATTEMPTS {
+            attempts.push(attempt(address));
         }
-        Probed::Silent
-    };
-    tokio::time::timeout(TIMEOUT, any).await.unwrap_or(Probed::Silent)
+        let answer = async {
+            while let Some(probed) = attempts.next().await {
+                if probed != Probed::Silent {
+                    return probed;
+                }
+            }
+            std::future::pending().await
+        };
+        if let Ok(probed) = tokio::time::timeout(PROBE_INTERVAL, answer).await {
+            return probed;
+        }
+    }
+    Probed::Silent
 }
 
 async fn attempt(address: SocketAddr) -> Probed {
@@ -77,6 +82,17 @@ mod tests {
         assert_eq!(probe(address).await, Probed::Refused);
         // TCP has no broadcast: the kernel refuses without sending anything.
         assert_eq!(probe("255.255.255.255:9".parse().unwrap()).await, Probed::Silent);
+    }
+
+    #[tokio::test]
+    async fn a_stall_of_the_observer_is_no_silence() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut probing = std::pin::pin!(probe(listener.local_addr().unwrap()));
+        tokio::time::pause();
+        assert!(futures::FutureExt::now_or_never(&mut probing).is_none());
+        tokio::time::advance(Duration::from_secs(10)).await;
+        tokio::time::resume();
+        assert_eq!(probing.await, Probed::Connected);
     }
 
     #[test]

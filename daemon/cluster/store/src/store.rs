@@ -147,6 +147,11 @@ impl Store {
         Some(self.member(self.leader_contact.heard().sender?)?.node)
     }
 
+    /// The time of a leader's last message to this manager; without any, the time at which the store was opened.
+    pub fn leader_heard_at(&self) -> tokio::time::Instant {
+        self.leader_contact.heard().leader
+    }
+
     /// The manager with this Raft ID, if it is in the quorum.
     pub(crate) fn member(&self, id: u64) -> Option<MemberInfo> {
         let status = self.status.borrow();

@@ -49,6 +49,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         chosen_ports: config.chosen_ports.clone(),
         join_key_id: None,
         no_replication: None,
+        wired_subnet: None,
     }
 }
 

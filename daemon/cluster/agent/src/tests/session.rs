@@ -116,6 +116,7 @@ impl Reported {
             card_history: CardHistory::default(),
             listen: watch::channel(([127, 0, 0, 1], 2377).into()).1,
             address: watch::channel(([127, 0, 0, 1], 2377).into()).1,
+            wired_subnet: watch::channel(None).1,
             raft_numbers: self.raft_numbers.subscribe(),
             tls: self.tls.subscribe(),
             join_key_id: watch::channel(None).1,
@@ -161,6 +162,43 @@ async fn a_board_whose_card_is_slow_sends_heartbeats() {
     };
     in_session(&worker, leader, beats).await;
     drop(writing);
+}
+
+/// A refusal comes from a kernel whose daemon was killed.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_witness_confirms_only_silence() {
+    let (_dir, _, worker) = open_new().await;
+    let closed = TcpListener::bind("127.0.0.1:0")
+        .await
+        .unwrap()
+        .local_addr()
+        .unwrap();
+    // TCP has no broadcast: the kernel sends nothing.
+    let addresses = [
+        "no address".to_owned(),
+        closed.to_string(),
+        "255.255.255.255:9".to_owned(),
+    ];
+    let request =
+        |(number, address)| from_leader::Message::ProbeRequest(rpc::proto::ProbeRequest { number, address });
+    let (said, mut heard) = mpsc::channel(64);
+    let leader = Leader {
+        said,
+        ..Leader::sending((0..).zip(addresses).map(request).collect())
+    };
+    let results = async {
+        let mut results = std::collections::BTreeSet::new();
+        while results.len() < 2 {
+            if let Some(from_node::Message::ProbeResult(result)) = heard.recv().await.unwrap().message {
+                results.insert((result.number, result.silent));
+            }
+        }
+        results
+    };
+    assert_eq!(
+        in_session(&worker, leader, results).await,
+        [(1, false), (2, true)].into()
+    );
 }
 
 /// The session would end again and again, and the board would get no tasks at all.

@@ -74,6 +74,7 @@ pub(super) async fn run(
                     .reported
                     .take_inventory(node, serde_json::from_slice(&inventory).ok());
             }
+            Some(from_node::Message::ProbeResult(result)) => inner.witnesses.take(node, result),
             Some(from_node::Message::Hello(_)) | None => {}
         }
         inner

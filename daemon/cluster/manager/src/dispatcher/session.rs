@@ -45,6 +45,8 @@ pub(super) async fn open(
     // This board calls itself by loopback.
     let own = (node == inner.me).then(|| *inner.address.borrow());
     let address = own.map_or_else(|| listening(&said.listen, from), Ok)?;
+    // Before the commits below, which a slow card delays.
+    inner.reported.note_hello(&inner.store.view(), &node, address);
     registration::check_protocol(&inner, &node, &description, address).await?;
     let card_history = said.card_history.clone().unwrap_or_default();
     registration::resolve_copied_card(&inner, &node, &card_history).await?;

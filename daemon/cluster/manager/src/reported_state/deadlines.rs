@@ -38,7 +38,9 @@ impl ReportedState {
         let mut news = false;
         Arc::make_mut(reports).edit_nodes(|id, report| {
             let late = deadlines.get(id).is_none_or(|deadline| *deadline <= instant);
+            news |= late && std::mem::take(&mut report.provisional);
             if late && report.state != NodeState::Down {
+                tracing::warn!(node = %id, "node is down: it has missed its heartbeats");
                 report.state = NodeState::Down;
                 report.since = now;
                 report.message = Some("heartbeat failure".to_owned());

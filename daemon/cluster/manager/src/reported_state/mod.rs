@@ -6,6 +6,7 @@
 mod clocks;
 mod conditions;
 mod deadlines;
+mod losses;
 mod operations;
 mod volumes;
 
@@ -14,7 +15,6 @@ use model::{Condition, Node, NodeId, NodeState, TaskId, TaskStatus, Timestamp, U
 use parking_lot::Mutex;
 use pki::Clock;
 use plan::{NodeReport, Reports};
-use rpc::Probed;
 use state::{Kind as _, View};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::SocketAddr;
@@ -69,6 +69,7 @@ struct Inner {
     heard: HashMap<NodeId, Instant>,
     /// The last one of any node but the leader's own, also if its session has ended since.
     reached: Option<Instant>,
+    contacts: losses::Contacts,
     /// A moment by both clocks: see [`Inner::follow`].
     moment: Option<(Instant, Timestamp)>,
     /// The lead of each node's clock over ours.
@@ -155,6 +156,7 @@ impl ReportedState {
         let grace = inner.grace.unwrap_or(HEARTBEAT_PERIOD * MISSED_HEARTBEATS);
         inner.deadlines.insert(id.clone(), Instant::now() + grace);
         inner.heard.insert(id.clone(), Instant::now());
+        inner.contacts.note(id);
         if inner.reports.leader.as_ref() != Some(id) {
             inner.reached = Some(Instant::now());
         }
@@ -210,21 +212,6 @@ impl ReportedState {
     /// True if any node but the leader's own gave a sign of life within this time, also if its session has ended since.
     pub fn is_reached(&self, time: Duration) -> bool {
         self.inner.lock().reached.is_some_and(|at| at.elapsed() < time)
-    }
-
-    /// Notes what the board of a silent node answered to a probe.
-    pub fn probed(&self, id: &NodeId, probed: Probed) {
-        let mut inner = self.inner.lock();
-        let Some(report) = Arc::make_mut(&mut inner.reports).nodes.get_mut(id) else {
-            return;
-        };
-        let answers = probed.is_reachable(!report.unreachable);
-        let news = std::mem::replace(&mut report.unreachable, !answers) == answers;
-        drop(inner);
-        if news {
-            tracing::info!(node = %id, answers, "probed an unresponsive node");
-            self.touch();
-        }
     }
 
     /// Nodes whose boards don't answer.
@@ -324,6 +311,7 @@ impl Inner {
         self.deadlines.retain(|id, _| view.node(id).is_some());
         self.raft_reports.retain(|id, _| view.node(id).is_some());
         self.heard.retain(|id, _| view.node(id).is_some());
+        self.contacts.retain(view);
         self.ahead.retain(|id, _| view.node(id).is_some());
         self.conditions.retain(|id, _| view.node(id).is_some());
     }
@@ -347,6 +335,7 @@ impl Inner {
             since: ready.map_or(now, |ready| ready.since),
             addr: Some(address.ip().to_string()),
             message: None,
+            provisional: false,
             unreachable: false,
             unfit: unfit.cloned(),
             unfit_since: unfit_since.unwrap_or(now),

@@ -14,7 +14,24 @@ fn held(link: &str, address: &str, runs: bool) -> Held {
             IpAddr::V6(_) => None,
         },
         runs,
+        broadcasts: true,
     }
+}
+
+#[test]
+fn only_an_address_on_a_cable_has_a_wired_subnet() {
+    let tunnel = Held {
+        broadcasts: false,
+        ..held("wg0", "10.0.2.9", true)
+    };
+    let links = [
+        held("end0", "10.0.0.9", true),
+        held("wlan0", "10.0.1.9", true),
+        tunnel,
+    ];
+    let subnets =
+        ["10.0.0.9", "10.0.1.9", "10.0.2.9", "10.0.3.9"].map(|address| wired_subnet(&links, ip(address)));
+    assert_eq!(subnets, ["10.0.0.0/24".parse().ok(), None, None, None]);
 }
 
 #[test]

@@ -94,6 +94,7 @@ impl Parts {
             card_history,
             listen: node.own.listen.clone(),
             address: node.own.address.clone(),
+            wired_subnet: node.own.wired_subnet.clone(),
             raft_numbers: self.quorum.raft_numbers.subscribe(),
             tls: node.tls_info.clone(),
             join_key_id: self.join_keys.saved_id(),

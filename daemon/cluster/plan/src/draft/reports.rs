@@ -51,7 +51,7 @@ pub struct StepReport {
 }
 
 impl Reports {
-    /// True if a node has missed its heartbeats. False for one without a report, which may be down as well.
+    /// True if a node counts as down. False for one without a report, which may be down as well.
     pub fn is_down(&self, node: &NodeId) -> bool {
         let report = self.nodes.get(node);
         report.is_some_and(|report| report.state == NodeState::Down)
@@ -75,6 +75,11 @@ impl Reports {
                 self.tasks.remove(id);
             }
         }
+    }
+
+    /// See [`NodeReport::provisional`].
+    pub fn is_provisionally_down(&self, node: &NodeId) -> bool {
+        self.nodes.get(node).is_some_and(|report| report.provisional)
     }
 
     /// Notes which boards are drained. The store only has the time of a board's last change, of whatever kind.
@@ -116,16 +121,19 @@ pub struct NodeVolumes {
 /// A node as the leader sees it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeReport {
-    /// Ready: has a session. Down: missed for three heartbeats.
+    /// Ready: has a session. Down: missed for three heartbeats, or [`Self::provisional`].
     pub state: NodeState,
+    /// True if it is down because two boards have found its kernel silent, and has not missed three heartbeats yet. Its cable may be back
+    /// in a moment, so only what gains by it reacts: tasks that can run elsewhere.
+    pub provisional: bool,
     /// Since when, by the leader's clock.
     pub since: Timestamp,
     /// The address that its session comes from (`node.ip` in constraints).
     pub addr: Option<String>,
     /// The reason for its state, if there is one to tell.
     pub message: Option<String>,
-    /// True if it is silent and does not even refuse a connection: connections to its tasks lead nowhere. Its tasks are not
-    /// moved for it; that takes missed heartbeats.
+    /// True if it is silent and does not even refuse a connection: connections to its tasks lead nowhere. That alone
+    /// moves no task.
     pub unreachable: bool,
     /// The ailment for which it is to get no new tasks, by its own word: it is too hot, say. It keeps those that it has.
     pub unfit: Option<Unfit>,

@@ -248,11 +248,11 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
     operation.status.state = OperationState::Done;
 }
 
-/// A node that is not known to be down.
+/// A node that has not missed its heartbeats: a short pull of its cable ends no operation.
 fn present<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, String> {
     match draft.node(id) {
         None => Err(format!("node {id} is not in the cluster")),
-        Some(node) if node.status.state == NodeState::Down => {
+        Some(node) if node.status.state == NodeState::Down && !draft.reports.is_provisionally_down(id) => {
             Err(format!("{} does not answer", draft.node_name(id)))
         }
         Some(node) => Ok(node),

@@ -18,6 +18,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service) {
         match draft.node(id).cloned() {
             // What is left of a board that was removed is nobody's history.
             None => remove_slot(draft, slot),
+            Some(_) if draft.reports.is_provisionally_down(id) => {}
             Some(node) if !constraint_enforcer::may_stay(draft, service, &node) => {
                 leave(draft, service, &node, slot)
             }

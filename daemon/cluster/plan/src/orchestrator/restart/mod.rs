@@ -158,6 +158,7 @@ fn cause(draft: &Draft<'_>, task: &Task, displaced: &Displaced) -> Option<Cause>
     match draft.host_state(task) {
         HostState::Unassigned => None,
         HostState::Removed => Some(Cause::NodeGone),
+        HostState::Down if crate::lost_nodes::awaits_board(draft, task) => None,
         HostState::Down => Some(Cause::NodeDown),
         HostState::Present if local_volumes::is_misplaced(draft, task) => Some(Cause::VolumeMoves),
         HostState::Present if automatic::is_awaited(draft, task) => None,
