@@ -5,6 +5,7 @@ mod journals;
 mod kinds;
 mod large;
 mod ledger;
+mod losses;
 mod memory;
 mod notes;
 mod operator;
@@ -26,6 +27,7 @@ use super::{build::Build, setup::Setup};
 use client::Clients;
 use journals::Writers;
 use kinds::{Event, Kind, MOST_BOARDS};
+use losses::Losses;
 use operator::Operator;
 use outcome::Outcome;
 use random::event;
@@ -45,7 +47,7 @@ const MOST_MEMORY: u64 = 300_000;
 /// The run of `cargo lab test`: always the same faults, so that chance keeps no change from landing.
 pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "4.5", "--seed", "1"];
 
-/// Inject random faults under load, and check that no acknowledged write is lost
+/// Inject random faults under load, and check that no acknowledged write is lost and no task leaves a board that is well
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     cargo lab chaos                                    five minutes of everything\n  \
@@ -135,12 +137,14 @@ impl Chaos {
     fn live(&self, lab: &Lab, kinds: &[Kind]) -> Result<()> {
         let mut operator = Operator::begin(lab, self.seed)?;
         let (health, since) = (Health::of(self.boards), Stopwatch::now());
+        let losses = Losses::start(lab, since)?;
         let watch = Watch::start(lab.name(), self.boards, &health, since);
         let clients = Clients::start(lab.name(), self.seed);
         let writers = Writers::start(lab, since);
         let active = Active {
             lab,
             health: &health,
+            losses: &losses,
             all: Vec::new(),
         };
         let outcome = self.faults(active, kinds, (&clients, &writers), &mut operator, since);
@@ -157,6 +161,7 @@ impl Chaos {
             outcome.table(&seen),
             synced.len() + journals.iter().map(|journal| journal.synced.len()).sum::<usize>()
         );
+        println!("{}", losses.check()?);
         lab::must_become("all that was promised", TIMEOUT, || {
             let broken = ledger.broken(&client::found(lab.board(1))?);
             ensure!(broken.is_empty(), "{}", broken.join("\n  "));
@@ -219,6 +224,7 @@ impl Chaos {
             let over = Stopwatch::now();
             lab.ready().context("after the end of all faults")?;
             outcome.slowest = outcome.slowest.max(over.elapsed());
+            now.losses.check()?;
             operator.end_drains()?;
             let daemons = memory::of_all(lab)?;
             println!(
@@ -263,6 +269,7 @@ fn within_limits(lab: &Lab, outcome: &Outcome, seen: &[Seen]) -> Result<()> {
 struct Active<'a> {
     lab: &'a Lab,
     health: &'a Health,
+    losses: &'a Losses,
     /// With the time when each is to end.
     all: Vec<(Duration, Event)>,
 }
@@ -270,6 +277,7 @@ struct Active<'a> {
 impl Active<'_> {
     fn begin(&mut self, event: Event, since: Stopwatch) -> Result<()> {
         self.mark(&event, false);
+        self.losses.begin(&event);
         kinds::begin(self.lab, &event).with_context(|| format!("{event:?} does not begin"))?;
         self.all.push((since.elapsed() + event.lasts, event));
         Ok(())
@@ -298,6 +306,7 @@ impl Active<'_> {
         for (_, event) in over {
             kinds::end(self.lab, &event).with_context(|| format!("{event:?} does not end"))?;
             self.mark(&event, true);
+            self.losses.end(&event);
         }
         Ok(())
     }

@@ -19,6 +19,11 @@ const MEGABYTES: u64 = 1000;
 /// Offsets of clocks, as libfaketime writes them.
 const OFFSETS: [&str; 4] = ["+365d", "-10y", "+90", "-90"];
 
+/// Starts two loops for each processor, which take precedence over the daemon, and end by themselves after `$1` seconds.
+const BUSY: &str = r#"for _ in $(seq $((2 * $(nproc)))); do
+    timeout "$1" nice -n -5 sh -c 'while :; do :; done' >/dev/null 2>&1 &
+done"#;
+
 /// A fault that comes about.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
@@ -67,6 +72,19 @@ pub enum Kind {
     SwapCards,
     /// Large services and configs are created, and removed together
     LargeObjects,
+    /// Other programs take a board's processors
+    Busy,
+}
+
+/// The part of a board that a fault may silence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Outage {
+    /// None: the board is well.
+    None,
+    /// Its daemon, while its kernel answers.
+    Daemon,
+    /// Its kernel, too.
+    Network,
 }
 
 impl Kind {
@@ -89,6 +107,25 @@ impl Kind {
             Kind::Clock => "clock wrong",
             Kind::SwapCards => "has the next board's card, and that one its",
             Kind::LargeObjects => "large objects made by way of it",
+            Kind::Busy => "processors busy",
+        }
+    }
+
+    /// The part of a board that it may silence.
+    pub fn outage(self) -> Outage {
+        match self {
+            Kind::DiskSlow | Kind::LargeObjects | Kind::Busy => Outage::None,
+            Kind::Kill | Kind::Stop | Kind::Hang | Kind::DiskFull | Kind::DiskReadOnly | Kind::Clock => {
+                Outage::Daemon
+            }
+            // A lab's board keeps its network without power.
+            Kind::PowerAll | Kind::SwapCards => Outage::Daemon,
+            Kind::Cut
+            | Kind::LoseSent
+            | Kind::LoseReceived
+            | Kind::Power
+            | Kind::Address
+            | Kind::AddressAll => Outage::Network,
         }
     }
 
@@ -136,6 +173,10 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
         Kind::Clock => board.set_clock(OFFSETS[below(event.random, OFFSETS.len())]),
         Kind::SwapCards => swap(lab, event.board),
         Kind::LargeObjects => large::make(board),
+        Kind::Busy => board
+            .sh(&["sh", "-c", BUSY, "sh", &event.lasts.as_secs().to_string()])
+            .ok()
+            .map(drop),
     }
 }
 
@@ -157,7 +198,7 @@ pub fn end(lab: &Lab, event: &Event) -> Result<()> {
         Kind::DiskReadOnly => board.power_off().and_then(|()| board.start()),
         Kind::Clock => board.set_clock("+0"),
         Kind::LargeObjects => large::remove(board),
-        Kind::Address | Kind::AddressAll | Kind::DiskSlow | Kind::SwapCards => Ok(()),
+        Kind::Address | Kind::AddressAll | Kind::DiskSlow | Kind::SwapCards | Kind::Busy => Ok(()),
     }
 }
 
