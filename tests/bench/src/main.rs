@@ -11,6 +11,7 @@ use system::System;
 use table::Table;
 
 mod bare;
+mod failover;
 mod lists;
 mod many;
 mod measure;
@@ -34,6 +35,7 @@ Examples:
   cargo lab bench                                   all, some five minutes
   cargo lab bench -- --only bramble --rounds 5      no Swarm beside it, more rounds
   cargo lab bench -- --idle 600                     ten idle minutes
+  cargo lab bench -- --failover                     only the loss of a board
   cargo lab bench -- --network                      what virtual addresses and the mesh cost
   cargo lab bench -- --networks 50x20               50 networks with 20 services each
   cargo lab bench -- --lists 1000x5000x100          1,000 containers, 5,000 tasks and 100 large configs
@@ -71,6 +73,9 @@ struct Arguments {
     /// Measure writes to volumes instead, on boards that are machines (tests/vm/README.md)
     #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network", "networks", "lists", "pull", "rules"])]
     volumes: bool,
+    /// Measure only how long a lost board's tasks take to run elsewhere
+    #[arg(long, conflicts_with_all = ["replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes"])]
+    failover: bool,
 }
 
 fn main() -> Result<()> {
@@ -92,15 +97,21 @@ fn main() -> Result<()> {
         .into_iter()
         .filter(|one| arguments.only.is_none_or(|only| only == *one))
         .collect();
-    let has_bare = arguments.pull.is_none() && arguments.only.is_none();
+    let has_bare = arguments.pull.is_none() && arguments.only.is_none() && !arguments.failover;
     let columns = systems.iter().map(ToString::to_string);
     let mut table = Table::new(columns.chain(has_bare.then(|| BARE.to_owned())));
     for (column, system) in systems.iter().enumerate() {
-        let lab = system.up(if arguments.pull.is_some() { pull::BOARDS } else { 3 })?;
-        let tell = |what: &str, value: String| {
+        let mut tell = |what: &str, value: String| {
             println!("{system}: {what}: {value}");
             table.add(column, what, value);
         };
+        if arguments.pull.is_none() {
+            failover::all(*system, arguments.rounds, &mut tell)?;
+        }
+        if arguments.failover {
+            continue;
+        }
+        let lab = system.up(if arguments.pull.is_some() { pull::BOARDS } else { 3 })?;
         match arguments.pull {
             Some(megabytes) => pull::all(&lab, megabytes, tell)?,
             None => measure::all(&lab, &arguments, tell)?,
