@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use bramble_e2e::{TIMEOUT, contains, docker, insist, leader, settled, until};
 use lab::{Board, Lab};
 use std::fs;
+use std::io::Read as _;
 
 /// The size of the boards' cards: enough for the lab's images many times over.
 pub const MEGABYTES: u64 = 600;
@@ -55,7 +56,9 @@ pub fn a_board_whose_card_fails_comes_back_by_itself(lab: &Lab) -> Result<()> {
     // The leader's is full to the last byte, and the reserve for its store is used up.
     fs::create_dir_all(asked.hardware())?;
     let large = asked.hardware().join("large");
-    fs::write(&large, "x".repeat(400_000))?;
+    // Random, as the store compresses its log.
+    let mut random = fs::File::open("/dev/urandom")?.take(400_000);
+    std::io::copy(&mut random, &mut fs::File::create(&large)?)?;
     let large = large.display().to_string();
     let reserve = ill.state_dir().join("raft/reserve").display().to_string();
     ill.sh(&["rm", &reserve]).ok()?;

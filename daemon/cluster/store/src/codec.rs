@@ -11,6 +11,28 @@ use state::Format;
 pub(crate) const JSON: u8 = Format::First as u8;
 /// JSON that names a snapshot's file instead of containing the snapshot. Earlier releases refuse to open such a store, with an explanation.
 pub(crate) const SNAPSHOT_RECORD: u8 = 2;
+/// Another encoding, compressed with zstd, after its length. Only on disk, since the journal. Earlier releases refuse such a store.
+const PACKED: u8 = 128;
+/// The largest encoding that is unpacked, in bytes: many times the largest transaction.
+const MAX_UNPACKED: usize = 64 << 20;
+
+/// Compresses an encoding.
+pub(crate) fn pack(encoded: &[u8]) -> Result<Vec<u8>, String> {
+    let length = u32::try_from(encoded.len()).map_err(|error| error.to_string())?;
+    let packed = zstd::bulk::compress(encoded, 1).map_err(|error| error.to_string())?;
+    Ok([&[PACKED][..], &length.to_be_bytes(), &packed].concat())
+}
+
+/// Reverses [`pack`]; other bytes stay as they are.
+pub(crate) fn unpack(bytes: Vec<u8>) -> Result<Vec<u8>, Unreadable> {
+    let Some((&[PACKED, a, b, c, d], packed)) = bytes.split_first_chunk() else {
+        return Ok(bytes);
+    };
+    let length = usize::try_from(u32::from_be_bytes([a, b, c, d])).unwrap_or(MAX_UNPACKED);
+    zstd::bulk::decompress(packed, length.min(MAX_UNPACKED))
+        .map_err(|error| Unreadable::Malformed(error.to_string()))
+}
+
 /// Encodes a value.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
     encode_as(JSON, value)

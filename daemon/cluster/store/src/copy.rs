@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// # Errors
 /// [`OpenError`]
 pub fn write_copy(dir: &Path, seal: Arc<dyn Seal>, view: &View) -> Result<(), OpenError> {
-    let disk = Disk::open(dir, seal, Arc::new(|| true))?;
+    let disk = Disk::open(dir, seal, Arc::new(|_| true))?;
     let last = LogId::new(CommittedLeaderId::new(1, 0), view.index());
     let meta = SnapshotMeta {
         last_log_id: Some(last),
@@ -60,7 +60,7 @@ mod tests {
             Some((me.clone(), transaction))
         });
         assert_eq!(goes_on.unwrap(), me);
-        let disk = Disk::open(&dir, Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(&dir, Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         assert_eq!(disk.some_entries(8.., 1 << 20).unwrap().len(), 2);
     }
 }

@@ -1,9 +1,13 @@
-//! The database: log entries, and a few facts (the vote, and what was purged, committed and kept in a snapshot), all sealed.
+//! The database: log entries, and a few facts (the vote, and what was purged, committed and kept in a snapshot), all sealed. The newest entries are in
+//! the [`journal`] beside it.
 
 mod entries;
+mod journal;
 mod snapshot;
 mod thread;
 
+#[cfg(test)]
+pub(crate) use journal::FILE as JOURNAL_FILE;
 pub(crate) use thread::DiskThread;
 
 use crate::codec;
@@ -13,7 +17,9 @@ use crate::reserve::{self, Reserve};
 use crate::seal::{self, Seal};
 use crate::snapshot::Files;
 use crate::types::{LogId, Vote};
-use redb::{Database, ReadableDatabase as _, TableDefinition};
+use journal::{COMMITTED, Journal, Values};
+use parking_lot::Mutex;
+use redb::{Database, ReadableDatabase as _, TableDefinition, WriteTransaction};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
@@ -22,6 +28,13 @@ use std::sync::atomic::AtomicU64;
 
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
 const FACTS: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("facts");
+
+/// The format of the store's folder whose snapshots are files of their own.
+pub const SNAPSHOT_FILES: u32 = 2;
+/// The format that adds the journal, and compresses entries.
+pub const JOURNAL: u32 = 3;
+/// The fact that names the journal's lap.
+const LAP: &str = "journal";
 
 /// Memory for pages of the file, in bytes. Entries are read again only for a manager that lags; redb would take as much as many boards
 /// have.
@@ -34,9 +47,12 @@ const COMPACT_ABOVE: u64 = 32 << 20;
 pub(crate) struct Disk {
     database: Arc<Database>,
     seal: Arc<dyn Seal>,
+    dir: PathBuf,
+    reserve: Arc<Reserve>,
+    /// None in a store of an earlier format.
+    journal: Arc<Mutex<Option<Journal>>>,
     /// Snapshots' files, beside the database.
     files: Files,
-    /// True once files may have the newest format.
     newest_format: NewestFormat,
     /// Bytes of entries that were found or written since the log was last cut short.
     log_bytes: Arc<AtomicU64>,
@@ -44,8 +60,8 @@ pub(crate) struct Disk {
     snapshot_bytes: Arc<AtomicU64>,
 }
 
-/// Is asked before a snapshot is written, whether the release before may stop reading the store.
-pub type NewestFormat = Arc<dyn Fn() -> bool + Send + Sync>;
+/// Is asked before a format is written whether releases that lack the format may stop reading the store.
+pub type NewestFormat = Arc<dyn Fn(u32) -> bool + Send + Sync>;
 
 /// True if there is a store in `dir`, whatever its condition. A file without a byte, as a power cut can leave one, is none:
 /// it would be opened as a store that never voted.
@@ -120,15 +136,21 @@ impl Disk {
         if length > COMPACT_ABOVE && used(&database)? < length / 2 {
             database.compact().map_err(failed)?;
         }
-        let files = Files::new(dir.to_owned(), seal.clone(), reserve);
+        let files = Files::new(dir.to_owned(), seal.clone(), reserve.clone());
         let disk = Self {
             database: Arc::new(database),
             seal,
+            dir: dir.to_owned(),
+            reserve,
+            journal: Arc::default(),
             files,
             newest_format,
             log_bytes: Arc::default(),
             snapshot_bytes: Arc::default(),
         };
+        if let Some(lap) = disk.fact(LAP)? {
+            *disk.journal.lock() = Some(disk.open_journal(lap)?);
+        }
         disk.remove_abandoned_snapshots()?;
         Ok(disk)
     }
@@ -142,8 +164,9 @@ impl Disk {
         seal::seal(&*self.seal, aad, &codec::encode(value).map_err(Failure::Damaged)?)
     }
 
-    fn opened<T: DeserializeOwned>(&self, aad: &[u8], sealed: &[u8]) -> Result<T> {
-        Ok(codec::decode(&seal::open(&*self.seal, aad, sealed)?)?)
+    /// A value as it was encoded.
+    fn opened(&self, aad: &[u8], sealed: &[u8]) -> Result<Vec<u8>> {
+        Ok(codec::unpack(seal::open(&*self.seal, aad, sealed)?)?)
     }
 
     /// A fact as it was encoded, if it was ever written.
@@ -152,7 +175,7 @@ impl Disk {
         let table = transaction.open_table(FACTS).map_err(failed)?;
         let sealed = table.get(name).map_err(failed)?;
         sealed
-            .map(|sealed| seal::open(&*self.seal, name.as_bytes(), sealed.value()))
+            .map(|sealed| self.opened(name.as_bytes(), sealed.value()))
             .transpose()
     }
 
@@ -185,11 +208,64 @@ impl Disk {
 
     /// An entry that was committed when one was last written; later ones may be. It saves waiting after a restart.
     pub fn committed(&self) -> Result<Option<LogId>> {
-        self.fact("committed")
+        let sealed = match self.journal.lock().as_ref() {
+            Some(journal) => journal.values().get(&COMMITTED).cloned(),
+            None => None,
+        };
+        let encoded = match sealed {
+            Some(sealed) => Some(self.opened(b"committed", &sealed)?),
+            None => self.fact_bytes("committed")?,
+        };
+        encoded.map_or(Ok(None), |encoded| Ok(codec::decode(&encoded)?))
+    }
+
+    fn open_journal(&self, lap: u64) -> Result<Journal> {
+        Journal::open(&self.dir, self.seal.clone(), self.reserve.clone(), lap)
+    }
+
+    /// Begins the journal if its format may be written. The next transaction names its first lap.
+    fn begin_journal(&self) {
+        let mut journal = self.journal.lock();
+        if journal.is_some() || !(self.newest_format)(JOURNAL) {
+            return;
+        }
+        match self.open_journal(rand::random()) {
+            Ok(new) => journal.insert(new).end_lap(),
+            Err(error) => tracing::debug!(%error, "creating the store's journal failed"),
+        }
+    }
+
+    /// Commits a transaction that changes the log. The journal's values go in first.
+    fn write(&self, change: impl FnOnce(&WriteTransaction) -> Result<()>) -> Result<()> {
+        let (mut journal, lap) = (self.journal.lock(), rand::random());
+        let transaction = self.database.begin_write().map_err(failed)?;
+        if let Some(journal) = journal.as_mut() {
+            // A commit that fails may have named the new lap all the same.
+            journal.end_lap();
+            put_values(&transaction, journal.values())?;
+            put_fact(&transaction, LAP, &self.sealed(LAP.as_bytes(), &lap)?)?;
+        }
+        change(&transaction)?;
+        transaction.commit().map_err(failed)?;
+        if let Some(journal) = journal.as_mut() {
+            journal.begin_lap(lap);
+        }
+        Ok(())
     }
 }
 
-fn put_fact(transaction: &redb::WriteTransaction, name: &str, sealed: &[u8]) -> Result<()> {
+fn put_values(transaction: &WriteTransaction, values: &Values) -> Result<()> {
+    let mut log = transaction.open_table(LOG).map_err(failed)?;
+    for (key, sealed) in values {
+        match *key {
+            COMMITTED => put_fact(transaction, "committed", sealed)?,
+            index => drop(log.insert(index, sealed.as_slice()).map_err(failed)?),
+        }
+    }
+    Ok(())
+}
+
+fn put_fact(transaction: &WriteTransaction, name: &str, sealed: &[u8]) -> Result<()> {
     let mut table = transaction.open_table(FACTS).map_err(failed)?;
     table.insert(name, sealed).map(drop).map_err(failed)
 }

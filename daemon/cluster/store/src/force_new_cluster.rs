@@ -30,7 +30,7 @@ pub fn force_new_cluster(
     seal: Arc<dyn Seal>,
     first: impl FnOnce(&View) -> Option<(Member, Transaction)>,
 ) -> Result<Member, OpenError> {
-    let disk = Disk::open(dir, seal, Arc::new(|| false))?;
+    let disk = Disk::open(dir, seal, Arc::new(|_| false))?;
     let (last, view) = newest(&disk)?;
     let nothing = || OpenError::Corrupt("the store contains no cluster".to_owned());
     let (last, (me, transaction)) = (last.ok_or_else(nothing)?, first(&view).ok_or_else(nothing)?);

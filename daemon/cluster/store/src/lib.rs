@@ -42,7 +42,7 @@ mod types;
 
 pub use commit::Committed;
 pub use copy::write_copy;
-pub use disk::{NewestFormat, exists};
+pub use disk::{JOURNAL, NewestFormat, SNAPSHOT_FILES, exists};
 pub use error::{CommitError, HandleError, MembershipError, OpenError, TransportError, Unavailable};
 pub use force_new_cluster::force_new_cluster;
 pub use options::{Options, Timing};

@@ -55,7 +55,7 @@ pub struct Options {
     pub transport: Arc<dyn Transport>,
     /// Raft's clock and patience.
     pub timing: Timing,
-    /// True once what is written may have a format that the release before can't read: asked before each snapshot.
+    /// Says whether a format that the release before can't read may be written.
     pub newest_format: NewestFormat,
 }
 
@@ -68,7 +68,7 @@ impl Options {
             me,
             transport,
             timing: Timing::default(),
-            newest_format: Arc::new(|| true),
+            newest_format: Arc::new(|_| true),
         }
     }
 }

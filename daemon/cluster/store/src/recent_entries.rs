@@ -6,10 +6,10 @@ use std::collections::VecDeque;
 
 /// Small ones beyond so many are cheap to read.
 const MAX_ENTRIES: usize = 32;
-/// Bytes on disk of those that are kept.
+/// Encoded bytes of those that are kept.
 const MAX_BYTES: usize = 4 << 20;
 
-/// The last entries without a gap, each with its size on disk.
+/// The last entries without a gap, each with its encoded size.
 #[derive(Default)]
 pub(crate) struct RecentEntries(VecDeque<(Entry, usize)>);
 

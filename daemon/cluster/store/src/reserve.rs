@@ -44,7 +44,7 @@ impl Reserve {
     }
 
     /// Fills the reserve if the disk has plenty of space. Without a reserve the store works until the disk is full.
-    fn fill(&self) {
+    pub fn fill(&self) {
         let mut refill = self.refill.lock();
         if refill.is_none_or(|at| at > Instant::now()) {
             return;

@@ -257,7 +257,7 @@ mod tests {
     #[tokio::test]
     async fn objects_that_a_snapshot_lacks_count_as_removed() {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         let after = View::default().apply(1, &create_service("kept")).unwrap();
         let draft = snapshot::write(disk.files(), &after).unwrap();
         let before = AppliedState {

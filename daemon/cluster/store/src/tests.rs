@@ -5,6 +5,7 @@ mod disk;
 mod elections;
 mod force_new_cluster;
 mod formats;
+mod journal;
 mod membership;
 mod replication;
 mod snapshots;

@@ -81,7 +81,7 @@ impl Quorum {
         ));
         let mut options = store::Options::new(files::dir(&self.node.board.state), seal, me, transport);
         let (state, root) = (self.node.board.state.clone(), self.node.config.board_root.clone());
-        options.newest_format = Arc::new(move || formats::store_is_newest(&state, &root));
+        options.newest_format = Arc::new(move |format| formats::store_may_have(&state, &root, format));
         Store::open_once_closed(options, CLOSE_TIMEOUT)
             .await
             .context("opening the store")

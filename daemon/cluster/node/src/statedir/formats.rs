@@ -20,8 +20,8 @@ use std::path::Path;
 const FILE: &str = "formats.json";
 /// The format of state without this file.
 const FIRST: u32 = 1;
-/// The store's folder, and its format whose snapshots are in files of their own.
-const STORE: (&str, u32) = ("raft", 2);
+/// The store's folder, and its newest format.
+const STORE: (&str, u32) = ("raft", store::JOURNAL);
 /// Files and folders of the state folder, and the newest format that this release reads.
 const KNOWN: [(&str, u32); 18] = [
     ("board.json", 1),
@@ -88,19 +88,19 @@ fn set_aside(state: &Path, why: &anyhow::Error) -> String {
     text
 }
 
-/// True once the store may be written in its newest format, which is then recorded. While the running system is on trial, that requires
+/// True once the store may be written in a format, which is then recorded. While the running system is on trial, that requires
 /// the format to be recorded already, as the previous system must be able to read it.
-pub fn store_is_newest(state: &Path, board_root: &Path) -> bool {
-    let (name, newest) = STORE;
+pub fn store_may_have(state: &Path, board_root: &Path, wanted: u32) -> bool {
+    let name = STORE.0;
     let known = read(state).ok().flatten();
     let known = known.and_then(|known| known.formats.get(name).copied());
-    if known.is_some_and(|format| format >= newest) {
+    if known.is_some_and(|format| format >= wanted) {
         return true;
     }
     if appliance::slots::running(&appliance::slots::Paths::below(board_root)).trial {
         return false;
     }
-    let noted = note(state, STORE);
+    let noted = note(state, (name, wanted));
     if let Err(error) = &noted {
         tracing::warn!(error = format!("{error:#}"), "the store keeps its old format");
     }
@@ -124,10 +124,12 @@ fn note(state: &Path, (name, format): (&str, u32)) -> anyhow::Result<()> {
 /// If the disk can't be written.
 pub fn write_copied(to: &Path) -> anyhow::Result<()> {
     let formats = KNOWN.map(|(name, format)| (name.to_owned(), format));
-    let formats = Formats {
+    let mut formats = Formats {
         release: env!("CARGO_PKG_VERSION").to_owned(),
         formats: formats.into(),
     };
+    // A copy has no log, so releases without the journal can restore it.
+    formats.formats.insert(STORE.0.to_owned(), store::SNAPSHOT_FILES);
     write(to, &formats)
 }
 
@@ -195,10 +197,10 @@ mod tests {
     fn state_of_a_newer_release_is_refused_and_left_as_it_is() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join(FILE);
-        let newer = r#"{"release": "9.1.0", "formats": {"raft": 3, "replicas": 1}}"#;
+        let newer = r#"{"release": "9.1.0", "formats": {"raft": 4, "replicas": 1}}"#;
         std::fs::write(&path, newer).unwrap();
         let error = format!("{:#}", check(dir.path()).unwrap_err());
-        for part in ["left as it is", "raft is in format 3", "Bramble 9.1.0", "install"] {
+        for part in ["left as it is", "raft is in format 4", "Bramble 9.1.0", "install"] {
             assert!(error.contains(part), "{error}");
         }
         assert_eq!(std::fs::read_to_string(&path).unwrap(), newer);
@@ -224,18 +226,19 @@ mod tests {
         std::fs::create_dir_all(&firmware).unwrap();
         std::fs::write(firmware.join("partition"), [0, 0, 0, 3]).unwrap();
         std::fs::write(firmware.join("tryboot"), [0, 0, 0, 1]).unwrap();
-        assert!(!store_is_newest(state.path(), board.path()));
+        assert!(!store_may_have(state.path(), board.path(), 2));
         assert_eq!(noted(), 1);
         std::fs::write(firmware.join("tryboot"), [0; 4]).unwrap();
-        assert!(store_is_newest(state.path(), board.path()));
+        assert!(store_may_have(state.path(), board.path(), 2));
         assert_eq!(noted(), 2);
         check(state.path()).unwrap();
         assert_eq!(noted(), 2, "a restart leaves it");
         std::fs::write(firmware.join("tryboot"), [0, 0, 0, 1]).unwrap();
         assert!(
-            store_is_newest(state.path(), board.path()),
+            store_may_have(state.path(), board.path(), 2),
             "the system before this one wrote it"
         );
+        assert!(!store_may_have(state.path(), board.path(), 3));
     }
 
     /// A later release could change none of them otherwise: this one would take what it can't read for missing.

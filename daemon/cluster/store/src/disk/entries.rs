@@ -1,13 +1,14 @@
 //! Log entries on disk, by index.
 
-use super::{Disk, LOG};
+use super::journal::{COMMITTED, Journal, Values};
+use super::{Disk, LOG, put_fact, put_values};
 use crate::codec::{self, JSON};
 use crate::failure::{Failure, Result, failed};
 use crate::seal;
 use crate::types::{Entry, LogId, Vote};
 use openraft::EntryPayload;
 use redb::{ReadableDatabase as _, ReadableTable as _, WriteTransaction};
-use std::ops::RangeBounds;
+use std::ops::{ControlFlow, RangeBounds};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -24,9 +25,40 @@ impl Disk {
     pub fn last(&self) -> Result<Option<Entry>> {
         let transaction = self.database.begin_read().map_err(failed)?;
         let table = transaction.open_table(LOG).map_err(failed)?;
-        let last = table.last().map_err(failed)?;
-        last.map(|(index, sealed)| self.opened(&index.value().to_be_bytes(), sealed.value()))
-            .transpose()
+        let stored = table.last().map_err(failed)?.map(|(index, _)| index.value());
+        let newer = self.journal.lock().as_ref().and_then(|journal| {
+            let mut entries = journal.values().range(..COMMITTED);
+            entries.next_back().map(|(index, _)| *index)
+        });
+        newer
+            .or(stored)
+            .map_or(Ok(None), |index| Ok(self.entries(index..)?.pop()))
+    }
+
+    /// Passes the encoded entries of a range to `each` in order: those of the database, then those of the journal.
+    fn visit(
+        &self,
+        range: impl RangeBounds<u64>,
+        mut each: impl FnMut(&[u8]) -> Result<ControlFlow<()>>,
+    ) -> Result<()> {
+        let range = (range.start_bound().cloned(), range.end_bound().cloned());
+        let mut pass = |index: u64, sealed: &[u8]| each(&self.opened(&index.to_be_bytes(), sealed)?);
+        let journal = self.journal.lock();
+        let transaction = self.database.begin_read().map_err(failed)?;
+        let table = transaction.open_table(LOG).map_err(failed)?;
+        for found in table.range::<u64>(range).map_err(failed)? {
+            let (index, sealed) = found.map_err(failed)?;
+            if pass(index.value(), sealed.value())?.is_break() {
+                return Ok(());
+            }
+        }
+        let newer = journal.iter().flat_map(Journal::values);
+        for (index, sealed) in newer.filter(|(key, _)| **key != COMMITTED && range.contains(*key)) {
+            if pass(*index, sealed)?.is_break() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Passes every entry to `each`, in order, so that a corrupt or missing entry is detected when the store is opened rather than when
@@ -40,22 +72,19 @@ impl Disk {
             ));
         }
         let mut next = held.map_or(0, |held| held.index + 1);
-        let transaction = self.database.begin_read().map_err(failed)?;
-        let table = transaction.open_table(LOG).map_err(failed)?;
-        for found in table.iter().map_err(failed)? {
-            let (index, sealed) = found.map_err(failed)?;
-            let entry = self.opened(&index.value().to_be_bytes(), sealed.value())?;
-            if index.value() > next {
+        self.visit(.., |encoded| {
+            let entry: Entry = codec::decode(encoded)?;
+            if entry.log_id.index > next {
                 return Err(Failure::Damaged(format!("log entry {next} is missing")));
             }
-            next = next.max(index.value() + 1);
-            self.log_bytes.fetch_add(sealed.value().len() as u64, Relaxed);
+            next = next.max(entry.log_id.index + 1);
+            self.log_bytes.fetch_add(encoded.len() as u64, Relaxed);
             each(entry);
-        }
-        Ok(())
+            Ok(ControlFlow::Continue(()))
+        })
     }
 
-    /// The size of the entries read or written. Reset to 0 by the code that compacts the log.
+    /// The uncompressed size of the entries read or written. Reset to 0 by the code that compacts the log.
     pub fn log_bytes(&self) -> Arc<AtomicU64> {
         self.log_bytes.clone()
     }
@@ -67,65 +96,76 @@ impl Disk {
 
     /// The first entries of a range, by index: at least one, and no more once they are larger than `most` bytes.
     pub fn some_entries(&self, range: impl RangeBounds<u64>, most: usize) -> Result<Vec<Entry>> {
-        let range = (range.start_bound().cloned(), range.end_bound().cloned());
-        let transaction = self.database.begin_read().map_err(failed)?;
-        let table = transaction.open_table(LOG).map_err(failed)?;
         let (mut entries, mut size) = (Vec::new(), 0);
-        for found in table.range::<u64>(range).map_err(failed)? {
-            let (index, sealed) = found.map_err(failed)?;
-            size += sealed.value().len();
+        self.visit(range, |encoded| {
+            size += encoded.len();
             if size > most && !entries.is_empty() {
-                break;
+                return Ok(ControlFlow::Break(()));
             }
-            entries.push(self.opened(&index.value().to_be_bytes(), sealed.value())?);
-        }
+            entries.push(codec::decode(encoded)?);
+            Ok(ControlFlow::Continue(()))
+        })?;
         Ok(entries)
     }
 
-    /// Durably appends entries, with the commit index before them. Returns their sizes on disk.
+    /// Durably appends entries, with the commit index before them. Returns their uncompressed sizes.
     pub fn append(&self, entries: &[Entry], committed: Option<&LogId>) -> Result<Vec<usize>> {
+        self.begin_journal();
+        let (mut values, sizes) = self.sealed_entries(entries)?;
+        // Earlier releases would miss the journal's entries. The packed commit index makes them refuse the store.
         let committed = committed
-            .map(|committed| self.sealed(b"committed", committed))
-            .transpose()?;
-        self.append_with(entries, committed.map(|sealed| ("committed", sealed)))
+            .copied()
+            .map_or_else(|| self.committed(), |id| Ok(Some(id)))?;
+        if committed.is_some() || self.journal.lock().is_some() {
+            let encoded = codec::encode(&committed).map_err(Failure::Damaged)?;
+            values.insert(COMMITTED, self.packed(b"committed", encoded)?);
+        }
+        let is_written = match self.journal.lock().as_mut() {
+            Some(journal) => journal.append(&mut values)?,
+            None => false,
+        };
+        if !is_written {
+            self.write(|transaction| put_values(transaction, &values))?;
+        }
+        Ok(sizes)
     }
 
     /// Atomically appends entries and saves the vote.
     pub fn append_voting(&self, entries: &[Entry], vote: &Vote) -> Result<()> {
-        let vote = self.sealed(b"vote", vote)?;
-        self.append_with(entries, Some(("vote", vote))).map(drop)
+        let (values, vote) = (self.sealed_entries(entries)?.0, self.sealed(b"vote", vote)?);
+        self.write(|transaction| {
+            put_values(transaction, &values)?;
+            put_fact(transaction, "vote", &vote)
+        })
     }
 
-    fn append_with(&self, entries: &[Entry], fact: Option<(&str, Vec<u8>)>) -> Result<Vec<usize>> {
-        let mut sizes = Vec::with_capacity(entries.len());
-        let transaction = self.database.begin_write().map_err(failed)?;
-        {
-            let mut table = transaction.open_table(LOG).map_err(failed)?;
-            for entry in entries {
-                let index = entry.log_id.index;
-                let encoded = codec::encode_as(version(entry), entry).map_err(Failure::Damaged)?;
-                let sealed = seal::seal(&*self.seal, &index.to_be_bytes(), &encoded)?;
-                table.insert(index, sealed.as_slice()).map_err(failed)?;
-                self.log_bytes.fetch_add(sealed.len() as u64, Relaxed);
-                sizes.push(sealed.len());
-            }
-            if let Some((name, sealed)) = fact {
-                super::put_fact(&transaction, name, &sealed)?;
-            }
+    /// Entries as they are stored, and their uncompressed sizes.
+    fn sealed_entries(&self, entries: &[Entry]) -> Result<(Values, Vec<usize>)> {
+        let (mut values, mut sizes) = (Values::new(), Vec::with_capacity(entries.len()));
+        for entry in entries {
+            let index = entry.log_id.index;
+            let encoded = codec::encode_as(version(entry), entry).map_err(Failure::Damaged)?;
+            self.log_bytes.fetch_add(encoded.len() as u64, Relaxed);
+            sizes.push(encoded.len());
+            values.insert(index, self.packed(&index.to_be_bytes(), encoded)?);
         }
-        transaction.commit().map_err(failed)?;
-        Ok(sizes)
+        Ok((values, sizes))
+    }
+
+    /// Seals an encoding, compressed if the store's format allows that.
+    fn packed(&self, aad: &[u8], mut encoded: Vec<u8>) -> Result<Vec<u8>> {
+        if self.journal.lock().is_some() {
+            encoded = codec::pack(&encoded).map_err(Failure::Damaged)?;
+        }
+        seal::seal(&*self.seal, aad, &encoded)
     }
 
     /// Removes entries from `index` on: another leader has written others in their place.
     pub fn truncate(&self, index: u64) -> Result<()> {
-        let transaction = self.database.begin_write().map_err(failed)?;
-        transaction
-            .open_table(LOG)
-            .map_err(failed)?
-            .retain_in(index.., |_, _| false)
-            .map_err(failed)?;
-        transaction.commit().map_err(failed)
+        self.write(|transaction| {
+            let mut log = transaction.open_table(LOG).map_err(failed)?;
+            log.retain_in(index.., |_, _| false).map_err(failed)
+        })
     }
 
     /// Removes entries up to and including `last`, if the snapshot covers them. openraft also requests this while it is still
@@ -134,9 +174,7 @@ impl Disk {
         if self.held()? < Some(*last) {
             return Ok(());
         }
-        let transaction = self.database.begin_write().map_err(failed)?;
-        self.purge_in(&transaction, last)?;
-        transaction.commit().map_err(failed)
+        self.write(|transaction| self.purge_in(transaction, last))
     }
 
     /// Removes entries up to and including `last`, within a transaction.
@@ -147,7 +185,7 @@ impl Disk {
             .map_err(failed)?
             .retain_in(..=last.index, |_, _| false)
             .map_err(failed)?;
-        super::put_fact(transaction, "purged", &sealed)
+        put_fact(transaction, "purged", &sealed)
     }
 }
 
@@ -165,7 +203,7 @@ mod tests {
     #[test]
     fn entries_stay_until_a_snapshot_holds_what_they_did() {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         let id = |index| LogId::new(CommittedLeaderId::new(1, 1), index);
         let entries = [1, 2, 3].map(|index| Entry {
             log_id: id(index),
@@ -199,7 +237,7 @@ mod tests {
     #[test]
     fn a_log_with_a_gap_is_damaged() {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         let append = |index| {
             let entry = Entry {
                 log_id: LogId::new(CommittedLeaderId::new(1, 1), index),
@@ -215,11 +253,24 @@ mod tests {
         assert_eq!(disk.read_entries(drop), Err(missing));
     }
 
+    /// It reads the commit index when it opens a store, and would not see the journal's entries.
+    #[test]
+    fn the_release_before_refuses_a_store_with_a_journal() {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
+        disk.append(&[], None).unwrap();
+        let read = disk.database.begin_read().unwrap();
+        let facts = read.open_table(crate::disk::FACTS).unwrap();
+        let sealed = facts.get("committed").unwrap().unwrap();
+        let bytes = seal::open(&TestSeal, b"committed", sealed.value()).unwrap();
+        assert_eq!(codec::decode::<LogId>(&bytes), Err(codec::Unreadable::Newer(128)));
+    }
+
     /// The release before reads entries and snapshots whose first byte is 1. With another it says that a later release is needed.
     #[test]
     fn the_release_before_refuses_a_store_with_replicated_volumes() {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| false)).unwrap();
         let mut with_volume = Transaction::new();
         with_volume.create(model::ReplicatedVolume::default());
         for (index, transaction, version) in [(1, Transaction::new(), 1), (2, with_volume, 3)] {

@@ -7,7 +7,7 @@
 //!
 //! Releases that know format 1 alone refuse the record by its version byte: without the snapshot, the store would look empty to them.
 
-use super::{Disk, FACTS};
+use super::{Disk, FACTS, SNAPSHOT_FILES};
 use crate::codec::{self, SNAPSHOT_RECORD};
 use crate::failure::{Failure, Result, failed};
 use crate::seal;
@@ -108,7 +108,7 @@ impl Disk {
         {
             return Ok(());
         }
-        let (in_a_file, size) = ((self.newest_format)(), draft.data.size);
+        let (in_a_file, size) = ((self.newest_format)(SNAPSHOT_FILES), draft.data.size);
         let (sealed_meta, data) = if in_a_file {
             let record = Record {
                 meta: meta.clone(),
@@ -123,8 +123,10 @@ impl Disk {
             let sealed = seal::seal(&*self.seal, meta.snapshot_id.as_bytes(), &data)?;
             (self.sealed(META.as_bytes(), meta)?, Some(sealed))
         };
-        let transaction = self.database.begin_write().map_err(failed)?;
-        {
+        self.write(|transaction| {
+            if let Some(last) = purged {
+                self.purge_in(transaction, last)?;
+            }
             let mut table = transaction.open_table(FACTS).map_err(failed)?;
             table.insert(META, sealed_meta.as_slice()).map_err(failed)?;
             match data {
@@ -132,15 +134,12 @@ impl Disk {
                 None => table.remove(DATA).map(drop),
             }
             .map_err(failed)?;
-        }
-        if let Some(last) = purged {
-            self.purge_in(&transaction, last)?;
-        }
-        if in_a_file {
-            // Before the commit, which may be in the database even if it fails. A file that it does not name goes when the store is opened.
-            draft.keep();
-        }
-        transaction.commit().map_err(failed)?;
+            if in_a_file {
+                // Before the commit, which may be in the database even if it fails. A file that it does not name goes when the store is opened.
+                draft.keep();
+            }
+            Ok(())
+        })?;
         self.snapshot_bytes.store(size, Relaxed);
         if let Some(file) = before.and_then(|before| before.file()) {
             self.files.remove(file);
@@ -183,7 +182,7 @@ mod tests {
 
     fn open(dir: &Path, newest: &Arc<AtomicBool>) -> Disk {
         let newest = newest.clone();
-        Disk::open(dir, Arc::new(TestSeal), Arc::new(move || newest.load(SeqCst))).unwrap()
+        Disk::open(dir, Arc::new(TestSeal), Arc::new(move |_| newest.load(SeqCst))).unwrap()
     }
 
     fn write_first_format(disk: &Disk) {
@@ -321,7 +320,7 @@ mod tests {
         let (dir, newest) = (tempfile::tempdir().unwrap(), Arc::new(AtomicBool::new(true)));
         let disk = open(dir.path(), &newest);
         set(&disk, 7);
-        let files = disk.files.clone();
+        let (files, reserve) = (disk.files.clone(), disk.reserve.clone());
         drop(disk);
         let file = std::fs::File::options()
             .read(true)
@@ -337,8 +336,11 @@ mod tests {
         let disk = Disk {
             database: Arc::new(Database::builder().create_with_backend(backend).unwrap()),
             seal: Arc::new(TestSeal),
+            dir: dir.path().to_owned(),
+            reserve,
+            journal: Arc::default(),
             files,
-            newest_format: Arc::new(|| true),
+            newest_format: Arc::new(|_| true),
             log_bytes: Arc::default(),
             snapshot_bytes: Arc::default(),
         };

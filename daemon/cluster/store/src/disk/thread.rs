@@ -144,7 +144,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_disk_that_hangs_counts_as_failing_until_it_answers() {
         let dir = tempfile::tempdir().unwrap();
-        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         let disk = DiskThread::start(disk).unwrap();
         let mut hang = disk.hang();
         let (answer, answered) = std::sync::mpsc::channel::<()>();

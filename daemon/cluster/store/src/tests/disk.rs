@@ -27,7 +27,8 @@ async fn a_store_comes_back_from_disk_and_the_disk_tells_nothing() {
     first.close().await;
     drop(first);
     cluster.stores.lock().unwrap().clear();
-    let bytes = std::fs::read(dir.path().join("1/raft.redb")).unwrap();
+    let read = |file| std::fs::read(dir.path().join("1").join(file)).unwrap();
+    let bytes = [read("raft.redb"), read(crate::disk::JOURNAL_FILE)].concat();
     let secret = b"plainly-written-secret";
     assert!(!bytes.windows(secret.len()).any(|window| window == secret));
     let again = cluster.reopen(dir.path(), 1).await;
@@ -42,7 +43,7 @@ async fn a_damaged_file_is_called_damaged() {
     async fn open_after(damage: fn(&mut Vec<u8>)) -> Result<Store, OpenError> {
         let dir = tempfile::tempdir().unwrap();
         assert!(!exists(dir.path()).unwrap());
-        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).unwrap();
+        let disk = Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).unwrap();
         disk.set_vote(&openraft::Vote::default()).unwrap();
         drop(disk);
         assert!(exists(dir.path()).unwrap());
@@ -89,7 +90,8 @@ fn no_damage_makes_the_daemon_end() {
     type Damage<'a> = &'a dyn Fn(&mut Vec<u8>);
     const PAGE: usize = 4096;
     let dir = tempfile::tempdir().unwrap();
-    let open = |path: &Path| Disk::open(path, Arc::new(TestSeal), Arc::new(|| true));
+    // Without a journal, so that the database has all entries.
+    let open = |path: &Path| Disk::open(path, Arc::new(TestSeal), Arc::new(|_| false));
     let disk = open(dir.path()).unwrap();
     for begin in (0..400).step_by(20) {
         let entry = |index: u64| Entry {

@@ -207,14 +207,20 @@ async fn a_new_leader_has_all_acknowledged_entries() {
     assert!(again.view().service(&"s299".into()).is_some());
 }
 
+fn copy_store(from: &std::path::Path, to: &std::path::Path) {
+    std::fs::create_dir_all(to).unwrap();
+    for file in ["raft.redb", crate::disk::JOURNAL_FILE] {
+        std::fs::copy(from.join(file), to.join(file)).unwrap();
+    }
+}
+
 /// Its card was restored from an image while all were off: it knows the term in which it led, and less than the others wrote in it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_was_set_back_gets_what_it_lacks() {
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
     let stores = cluster.three_with(dir.path(), one_leader()).await;
     let image = dir.path().join("image");
-    std::fs::create_dir_all(image.join("1")).unwrap();
-    std::fs::copy(dir.path().join("1/raft.redb"), image.join("1/raft.redb")).unwrap();
+    copy_store(&dir.path().join("1"), &image.join("1"));
     stores[0].commit(create_service("after")).await.unwrap();
     for store in &stores {
         wait_for_service(store, "after").await;
@@ -241,8 +247,7 @@ async fn a_follower_that_was_set_back_gets_what_it_lacks() {
     first.commit(create_service("before")).await.unwrap();
     wait_for_service(&second, "before").await;
     let image = dir.path().join("image");
-    std::fs::create_dir_all(image.join("2")).unwrap();
-    std::fs::copy(dir.path().join("2/raft.redb"), image.join("2/raft.redb")).unwrap();
+    copy_store(&dir.path().join("2"), &image.join("2"));
     first.commit(create_service("after")).await.unwrap();
     wait_for_service(&second, "after").await;
     second.close().await;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 fn a_file_of_a_later_release_is_left_as_it_is() {
     use std::os::unix::fs::FileExt as _;
     let dir = tempfile::tempdir().unwrap();
-    let open = || Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|| true)).map(drop);
+    let open = || Disk::open(dir.path(), Arc::new(TestSeal), Arc::new(|_| true)).map(drop);
     open().unwrap();
     let file = std::fs::OpenOptions::new()
         .read(true)
