@@ -29,15 +29,26 @@ pub enum Access {
 
 /// What the store takes from `node`.
 pub fn access(view: &View, node: &Node) -> Access {
-    let is_trusted = |node: &Node| node.is_trusted_by(view.cluster().map(|cluster| &**cluster));
+    trusted_access(view).min(most_access(view, node))
+}
+
+/// What the store takes from trusted nodes.
+pub fn trusted_access(view: &View) -> Access {
+    let holds_up_adoption = |node: &Node| is_outdated(node) && most_access(view, node) > Access::Read;
     if view.manager_before(Format::ImageNames).is_some() {
         Access::None
-    } else if !is_trusted(node) {
-        Access::Read
-    } else if view.nodes().any(|other| is_outdated(other) && is_trusted(other)) {
+    } else if view.nodes().any(|node| holds_up_adoption(node)) {
         Access::Write
     } else {
         Access::Adopt
+    }
+}
+
+/// What the store takes from `node` once all nodes are updated.
+pub fn most_access(view: &View, node: &Node) -> Access {
+    match node.is_trusted_by(view.cluster().map(|cluster| &**cluster)) {
+        true => Access::Adopt,
+        false => Access::Read,
     }
 }
 

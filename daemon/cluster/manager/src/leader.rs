@@ -76,6 +76,7 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
             () = terms.end() => {}
             () = plan_and_commit(&manager) => {}
             () = expire(&manager) => {}
+            () = crate::dispatcher::feed::publish(&manager) => {}
             () = crate::reachability::watch(&manager) => {}
             () = crate::role_manager::reconcile(&manager) => {}
             () = crate::root_rotation::reconcile(&manager) => {}

@@ -1,5 +1,6 @@
 //! A manager of this board: made when its store opens, ended before it closes.
 
+use crate::dispatcher::feed::Feed;
 use crate::dispatcher::log_broker::LogBroker;
 use crate::dispatcher::network_state::NetworkStates;
 use crate::dispatcher::sessions::Sessions;
@@ -35,6 +36,7 @@ impl Manager {
             clock,
             sessions: Sessions::default(),
             witnesses: Witnesses::default(),
+            feed: Feed::default(),
             logs: LogBroker::default(),
             network_states: NetworkStates::default(),
             claims: tokio::sync::Mutex::default(),
@@ -92,6 +94,7 @@ pub(crate) struct ManagerContext {
     pub(crate) reported: ReportedState,
     pub(crate) sessions: Sessions,
     pub(crate) witnesses: Witnesses,
+    pub(crate) feed: Feed,
     pub(crate) logs: LogBroker,
     pub(crate) network_states: NetworkStates,
     /// Held from read to commit while subnets, VNIs, addresses or ports are allocated, so that the second of two concurrent requests

@@ -29,7 +29,7 @@ pub(super) struct SentAssignments {
 /// The boards' networks, as far as the end of a task depends on them.
 pub(super) struct Connections<'a> {
     /// True if a board may still send new connections to the task.
-    pub reaches: &'a (dyn Fn(&TaskId) -> bool + Sync),
+    pub reaches: &'a (dyn Fn(&Task) -> bool + Sync),
     /// The time.
     pub now: Instant,
 }
@@ -146,7 +146,7 @@ impl SentAssignments {
         let ends = |state: TaskState| state >= TaskState::Shutdown;
         let known = self.tasks.get(&task.id)?;
         let ends_now = ends(task.desired_state) && !ends(*known);
-        if !ends_now || task.held().is_empty() || !(connections.reaches)(&task.id) {
+        if !ends_now || task.held().is_empty() || !(connections.reaches)(task) {
             return None;
         }
         let since = self.held.get(&task.id).copied().unwrap_or(connections.now);

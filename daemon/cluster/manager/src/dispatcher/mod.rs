@@ -13,7 +13,9 @@
 
 mod assignment_messages;
 mod assignments;
+mod common;
 mod confirmation;
+pub mod feed;
 mod file_contents;
 mod incoming;
 pub mod log_broker;
@@ -29,7 +31,7 @@ mod session;
 pub mod sessions;
 mod volumes;
 
-use crate::{Manager, adoption};
+use crate::{ManagerContext, adoption};
 use model::errdefs::Reason;
 use rpc::Caller;
 use rpc::proto::sessions_server::Sessions;
@@ -94,8 +96,8 @@ impl Sessions for Service {
 }
 
 /// The managers and their addresses, leader first.
-pub(crate) fn manager_addresses(manager: &Manager) -> Vec<ManagerAddress> {
-    let standing = manager.inner.store.status().borrow().clone();
+pub(crate) fn manager_addresses(manager: &ManagerContext) -> Vec<ManagerAddress> {
+    let standing = manager.store.status().borrow().clone();
     let mut managers: Vec<_> = standing
         .members
         .iter()

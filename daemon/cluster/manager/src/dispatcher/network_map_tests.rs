@@ -1,12 +1,22 @@
 use super::*;
 use model::{
     Driver, Endpoint as Given, EndpointSpec, IpamConfig, IpamOptions, NetworkAttachment,
-    NetworkAttachmentConfig, Replicated, TaskStatus, VXLAN_OPTION, VirtualIp,
+    NetworkAttachmentConfig, Node, PortConfig, Replicated, Service, TaskState, TaskStatus, VXLAN_OPTION,
+    VirtualIp,
 };
-use plan::NodeReport;
+use plan::{NodeReport, Reports};
 use state::Transaction;
 
-fn network(id: &str, subnet: &str, vni: u32, ingress: bool) -> Network {
+/// A node's map, made from nothing.
+pub(in crate::dispatcher) fn node_map(view: &View, reports: &Reports, me: &NodeId) -> NodeMap {
+    NodeMap::of(&Topology::default().advanced(view, reports), me)
+}
+
+fn of_node(view: &View, reports: &Reports, me: &NodeId) -> NetworkMap {
+    node_map(view, reports, me).whole(0)
+}
+
+pub(super) fn network(id: &str, subnet: &str, vni: u32, ingress: bool) -> Network {
     let mut network = Network {
         id: id.into(),
         driver_state: Some(Driver {
@@ -27,7 +37,7 @@ fn network(id: &str, subnet: &str, vni: u32, ingress: bool) -> Network {
     network
 }
 
-fn node(id: &str, places: &[(&str, [u8; 4])]) -> Node {
+pub(super) fn node(id: &str, places: &[(&str, [u8; 4])]) -> Node {
     let place = |(id, address): &(&str, [u8; 4])| (NetworkId::from(*id), Ipv4Addr::from(*address));
     Node {
         id: id.into(),
@@ -36,7 +46,7 @@ fn node(id: &str, places: &[(&str, [u8; 4])]) -> Node {
     }
 }
 
-fn task(id: &str, node: &str, networks: &[(&Network, &str)]) -> Task {
+pub(super) fn task(id: &str, node: &str, networks: &[(&Network, &str)]) -> Task {
     let attachment = |(network, address): &(&Network, &str)| NetworkAttachment {
         network: (*network).clone(),
         addresses: Some(vec![(*address).to_owned()]),
@@ -56,7 +66,7 @@ fn task(id: &str, node: &str, networks: &[(&Network, &str)]) -> Task {
 }
 
 /// Two boards in the mesh, one of them with a task in another network as well.
-fn world() -> (View, Reports) {
+pub(in crate::dispatcher) fn world() -> (View, Reports) {
     let mesh = network("mesh", "10.0.0.0/24", 4096, true);
     let mut net = network("net", "10.0.1.0/24", 4097, false);
     let given = net.ipam_options.as_mut().and_then(|ipam| ipam.configs.as_mut());

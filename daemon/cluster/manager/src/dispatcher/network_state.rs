@@ -5,10 +5,10 @@
 //! still send new connections to. The end of a task is sent to its node only once no node does any more. Of a node that has lost
 //! its session, or has not found a new leader yet, that is not known: for [`TIMEOUT`] it may send wherever it did.
 
-use model::network_map::NetworkMap;
-use model::{NodeId, TaskId};
+use super::network_map::NodeMap;
+use model::{NodeId, Task};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -38,21 +38,12 @@ struct Inner {
 struct NetworkState {
     /// The session that it belongs to.
     session: u64,
-    /// Sent last, and when.
-    sent: Option<(Arc<NetworkMap>, Instant)>,
+    /// Sent last, with its number.
+    sent: Option<(Arc<NodeMap>, u64)>,
     /// Acknowledged last.
-    applied: Option<Arc<NetworkMap>>,
-}
-
-/// The next step for a node.
-#[derive(Debug, Default, PartialEq)]
-pub(super) struct Update {
-    /// To be sent now.
-    pub send: Option<Arc<NetworkMap>>,
-    /// The one that was sent before it in this session.
-    pub before: Option<Arc<NetworkMap>>,
-    /// Look again then, though nothing has changed.
-    pub look_again: Option<Instant>,
+    applied: Option<Arc<NodeMap>>,
+    /// Takes the number of that map.
+    acknowledged: watch::Sender<u64>,
 }
 
 impl NetworkStates {
@@ -68,8 +59,9 @@ impl NetworkStates {
         inner.away = new.map(|id| (id, now)).collect();
     }
 
-    /// Begins a session: its node has applied nothing of it yet. Returns the session's number.
-    pub(super) fn open(&self, node: &NodeId) -> u64 {
+    /// Begins a session: its node has applied nothing of it yet. Returns the session's number, and the numbers of the maps that it acknowledges.
+    pub(super) fn open(&self, node: &NodeId) -> (u64, watch::Receiver<u64>) {
+        let (acknowledged, acknowledgements) = watch::channel(0);
         let mut inner = self.inner.lock();
         inner.number += 1;
         let session = inner.number;
@@ -77,10 +69,11 @@ impl NetworkStates {
             session,
             sent: None,
             applied: None,
+            acknowledged,
         };
         inner.states.insert(node.clone(), state);
         inner.away.remove(node);
-        session
+        (session, acknowledgements)
     }
 
     /// Ends the node's session.
@@ -98,20 +91,15 @@ impl NetworkStates {
         self.changed.send_modify(|count| *count += 1);
     }
 
-    /// Decides what to send to a node that is to have `network_map` now.
-    pub(super) fn update(
-        &self,
-        node: &NodeId,
-        session: u64,
-        network_map: NetworkMap,
-        now: Instant,
-    ) -> Update {
+    /// Notes that a map is about to be sent, and returns its number.
+    pub(super) fn send(&self, node: &NodeId, session: u64, map: Arc<NodeMap>) -> u64 {
         let mut inner = self.inner.lock();
         let Inner { number, states, .. } = &mut *inner;
-        match states.get_mut(node).filter(|state| state.session == session) {
-            Some(state) => state.update(network_map, number, now),
-            None => Update::default(),
+        *number += 1;
+        if let Some(state) = states.get_mut(node).filter(|state| state.session == session) {
+            state.sent = Some((map, *number));
         }
+        *number
     }
 
     /// Notes that a node has applied a map.
@@ -123,74 +111,39 @@ impl NetworkStates {
     }
 
     /// True if a node may still send new connections to the task. Those that are gone for good are not waited for.
-    pub(super) fn reaches(&self, task: &TaskId, gone: &BTreeSet<NodeId>, now: Instant) -> bool {
+    pub(super) fn reaches(&self, task: &Task, is_gone: &dyn Fn(&NodeId) -> bool, now: Instant) -> bool {
         let mut inner = self.inner.lock();
+        if inner
+            .away
+            .iter()
+            .any(|(id, since)| *since + TIMEOUT > now && !is_gone(id))
+        {
+            return true;
+        }
         inner.away.retain(|_, since| *since + TIMEOUT > now);
-        let away = inner.away.keys().any(|id| !gone.contains(id));
-        let mut states = inner.states.iter().filter(|(id, _)| !gone.contains(*id));
-        away || states.any(|(_, state)| state.reaches(task))
+        inner
+            .states
+            .iter()
+            .any(|(id, state)| state.reaches(task) && !is_gone(id))
     }
 }
 
 impl NetworkState {
-    fn update(&mut self, mut network_map: NetworkMap, number: &mut u64, now: Instant) -> Update {
-        if let Some((sent, at)) = &self.sent {
-            network_map.number = sent.number;
-            if network_map == **sent {
-                return Update::default();
-            }
-            let until = *at + TIMEOUT;
-            if self.is_on_its_way() && until > now {
-                return Update {
-                    look_again: Some(until),
-                    ..Update::default()
-                };
-            }
-        }
-        *number += 1;
-        network_map.number = *number;
-        let network_map = Arc::new(network_map);
-        let before = self.sent.replace((network_map.clone(), now));
-        Update {
-            send: Some(network_map),
-            before: before.map(|(before, _)| before),
-            look_again: None,
-        }
-    }
-
     fn acknowledge(&mut self, number: u64) {
-        if let Some((sent, _)) = self.sent.as_ref().filter(|(sent, _)| sent.number == number) {
+        if let Some((sent, _)) = self.sent.as_ref().filter(|(_, sent)| *sent == number) {
             self.applied = Some(sent.clone());
+            self.acknowledged.send_replace(number);
         }
-    }
-
-    fn is_on_its_way(&self) -> bool {
-        let applied = self.applied.as_ref().map(|network_map| network_map.number);
-        self.sent
-            .as_ref()
-            .is_some_and(|(sent, _)| Some(sent.number) != applied)
     }
 
     /// A map on its way may be in effect already, and the one that it replaces may be still. Before the first acknowledgement
     /// nobody knows which is: a session or a leader before this one may have sent it.
-    fn reaches(&self, task: &TaskId) -> bool {
-        if self.applied.is_none() {
+    fn reaches(&self, task: &Task) -> bool {
+        let (Some((sent, _)), Some(applied)) = (&self.sent, &self.applied) else {
             return true;
-        }
-        let sent = self.sent.as_ref().map(|(sent, _)| sent);
-        [sent, self.applied.as_ref()]
-            .into_iter()
-            .flatten()
-            .any(|network_map| accepts_connections(network_map, task))
+        };
+        applied.accepts_connections(task) || !Arc::ptr_eq(sent, applied) && sent.accepts_connections(task)
     }
-}
-
-/// True if new connections may go to the task.
-fn accepts_connections(network_map: &NetworkMap, task: &TaskId) -> bool {
-    let networks = network_map.networks.iter().chain(&network_map.lans);
-    networks
-        .flat_map(|network| &network.endpoints)
-        .any(|endpoint| endpoint.accepts_connections && endpoint.task == *task)
 }
 
 #[cfg(test)]

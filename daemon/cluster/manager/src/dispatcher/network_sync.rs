@@ -1,84 +1,60 @@
 //! Sends network maps to one node, for as long as its session lasts.
 
 use super::confirmation::Confirmation;
-use super::network_map;
+use super::feed::Subscription;
+use super::network_map::NodeMap;
+use super::network_state::TIMEOUT;
+use super::outgoing::send;
+use super::sessions::Out;
 use crate::ManagerContext;
-use model::NodeId;
-use model::network_map::{NetworkMap, NetworkMapChange};
-use rpc::proto::{self, FromLeader, from_leader};
+use rpc::proto::{NetworkUpdate, from_leader};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
-use tokio::time::Instant;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until, timeout};
 use tonic::Status;
 
 /// Changes are gathered for so long: thirty tasks that come up together are one network map.
 const BATCH_DELAY: Duration = Duration::from_millis(10);
 
-/// Of a large cluster the gathering takes longer: of all time, at most one part in so many is spent on seeing what differs.
-const SHARE: u32 = 6;
-
-/// Begins once it is confirmed that this manager leads; until then the node goes on with the map that it has. Ends when the store does, or
-/// nobody listens.
+/// Sends the whole map, and then its changes if the node takes them. Begins once it is confirmed that this manager leads; until then the
+/// node goes on with the map that it has. Ends when nobody listens.
 pub(super) async fn run(
     inner: &ManagerContext,
-    node: &NodeId,
-    out: &mpsc::Sender<Result<FromLeader, Status>>,
-    (session, takes_changes): (u64, bool),
+    feed: &Subscription<'_>,
+    out: &Out,
+    (session, mut acknowledged): (u64, watch::Receiver<u64>),
+    takes_changes: bool,
     confirmed: Confirmation<'_>,
 ) -> Status {
     confirmed.await;
-    let mut views = inner.store.watch();
-    let mut reports = inner.reported.changes();
-    let mut network_states = inner.network_states.changes();
+    let oldest = inner.store.view().index();
+    let mut sent: Option<(Arc<NodeMap>, u64)> = None;
     loop {
-        let view = views.borrow_and_update().clone();
-        reports.mark_unchanged();
-        network_states.mark_unchanged();
-        let begun = Instant::now();
-        let network_map = network_map::of_node(&view, &inner.reported.reports(), node);
-        let next = inner
-            .network_states
-            .update(node, session, network_map, Instant::now());
-        let update = next
-            .send
-            .map(|network_map| message(&network_map, next.before.as_deref().filter(|_| takes_changes)));
-        let gather = BATCH_DELAY.max(begun.elapsed() * SHARE);
-        if let Some(update) = update
-            && let Err(status) = super::outgoing::send(out, from_leader::Message::NetworkUpdate(update)).await
-        {
-            return status;
+        let moment = feed.since(oldest).await;
+        let map = Arc::new(NodeMap::of(&moment.topology, feed.node()));
+        let rested = Instant::now() + moment.pause();
+        drop(moment);
+        let difference = sent.as_ref().and_then(|(before, _)| map.since(before));
+        if sent.is_none() || difference.is_some() {
+            let number = inner.network_states.send(feed.node(), session, map.clone());
+            let mut update = NetworkUpdate {
+                number,
+                ..NetworkUpdate::default()
+            };
+            match difference.zip(sent).filter(|_| takes_changes) {
+                Some((difference, (_, before))) => {
+                    (update.change, update.before) = (rpc::encode(&difference.change(number)), before);
+                }
+                None => update.network_map = rpc::encode(&map.whole(number)),
+            }
+            sent = Some((map, number));
+            if let Err(status) = send(out, from_leader::Message::NetworkUpdate(update)).await {
+                return status;
+            }
+            let _ = timeout(TIMEOUT, acknowledged.wait_for(|applied| *applied == number)).await;
         }
-        tokio::select! {
-            changed = views.changed() => if changed.is_err() { return Status::unavailable("the store is closed") },
-            changed = reports.changed() => if changed.is_err() { return Status::unavailable("closing") },
-            changed = network_states.changed() => if changed.is_err() { return Status::unavailable("closing") },
-            () = until(next.look_again) => {}
-        }
-        tokio::time::sleep(gather).await;
-    }
-}
-
-/// The map, whole the first time and then as its differences from the one before.
-fn message(network_map: &NetworkMap, before: Option<&NetworkMap>) -> proto::NetworkUpdate {
-    let mut update = proto::NetworkUpdate {
-        number: network_map.number,
-        ..proto::NetworkUpdate::default()
-    };
-    match before {
-        Some(before) => {
-            let change = NetworkMapChange::between(before, network_map);
-            update.change = rpc::encode(&change);
-            update.before = before.number;
-        }
-        None => update.network_map = rpc::encode(network_map),
-    }
-    update
-}
-
-/// Never, if there is no such time.
-pub(super) async fn until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at).await,
-        None => std::future::pending().await,
+        feed.networks_changed().await;
+        sleep_until(rested.max(Instant::now() + BATCH_DELAY)).await;
     }
 }

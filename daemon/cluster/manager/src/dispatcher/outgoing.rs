@@ -2,18 +2,20 @@
 //! confirmed that this manager leads.
 
 use super::assignments::{self, AssignmentChanges, Connections, SentAssignments};
+use super::common::Common;
 use super::confirmation::Confirmation;
+use super::feed::{Moment, Subscription};
 use super::sessions::{Out, QUEUE};
-use super::{assignment_messages, file_contents, network_sync, volumes};
-use crate::reported_state::heartbeat_period;
-use crate::{Manager, ManagerContext};
+use super::{assignment_messages, file_contents, volumes};
+use crate::ManagerContext;
 use controlapi::image_names::{self, Access};
-use model::{Hidden, ImageName, Node, NodeId, TaskId, TaskState, VolumeAssignment};
+use model::{Hidden, ImageName, Node, NodeId, Task, TaskId, TaskState, VolumeAssignment};
 use rpc::proto::{self, FromLeader, from_leader};
 use state::{Kind as _, Table, View};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::{Instant, MissedTickBehavior, sleep_until, timeout_at};
 use tonic::Status;
 
 /// For the confirmation, before a node gets what it needs without orders.
@@ -22,20 +24,13 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(1);
 /// Sends what changes for a node. `known`: the desired states that it has from an earlier session; `set_back`: the number in Raft whose
 /// store it has to give up. Ends when the node is removed, or nobody listens.
 pub(super) async fn run(
-    manager: &Manager,
-    node: &NodeId,
+    inner: &ManagerContext,
+    feed: &Subscription<'_>,
     (known, set_back): (BTreeMap<TaskId, TaskState>, Option<u64>),
     out: &Out,
     confirmed: Confirmation<'_>,
 ) -> Status {
-    let inner = &manager.inner;
-    let (mut views, mut raft) = (inner.store.watch(), inner.store.status());
-    let (mut network_states, mut reports) = (inner.network_states.changes(), inner.reported.changes());
-    let reaches = |task: &TaskId| {
-        inner
-            .network_states
-            .reaches(task, &inner.reported.unreachable(), Instant::now())
-    };
+    let (mut network_states, mut moments) = (inner.network_states.changes(), feed.moments());
     let mut state = SentState {
         is_confirmed: tokio::time::timeout(CONFIRM_TIMEOUT, confirmed.clone())
             .await
@@ -43,39 +38,50 @@ pub(super) async fn run(
         ..SentState::default()
     };
     let (mut assigned, mut number) = (SentAssignments::before(known), 0);
+    let mut oldest = inner.store.view().index();
     loop {
-        let view = views.borrow_and_update().clone();
-        raft.mark_unchanged();
         network_states.mark_unchanged();
-        reports.mark_unchanged();
-        let Some(known) = view.node(node) else {
+        moments.mark_unchanged();
+        let moment = feed.since(oldest).await;
+        let (view, looked) = (moment.topology.view(), Instant::now());
+        let Some(node) = view.node(feed.node()) else {
             return Status::not_found("this node was removed from the cluster");
         };
-        for message in state.update(manager, &view, known, set_back) {
+        for message in state.update(&moment, node, set_back) {
             if let Err(status) = send(out, message).await {
                 return status;
             }
         }
         let mut look_again = None;
         if state.is_confirmed {
+            let is_gone = |node: &NodeId| moment.topology.is_unreachable(node);
             let connections = Connections {
-                reaches: &reaches,
-                now: Instant::now(),
+                reaches: &|task: &Task| inner.network_states.reaches(task, &is_gone, looked),
+                now: looked,
             };
-            let changes = assignments::changes(&view, node, &mut assigned, &connections);
-            if let Err(status) = assign(&view, &changes, &mut number, out).await {
+            let changes = assignments::changes(view, &node.id, &mut assigned, &connections);
+            if let Err(status) = assign(view, &changes, &mut number, out).await {
                 return status;
             }
             look_again = changes.look_again;
         }
+        let rested = looked + moment.pause();
+        // An idle session must not keep an old view in memory.
+        drop(moment);
+        // The end of a task waits for other nodes' acknowledgements, or for news that they are gone.
+        let news_of_others = async {
+            sleep_until(rested).await;
+            tokio::select! {
+                _ = network_states.changed() => {}
+                _ = moments.changed() => {}
+            }
+        };
         tokio::select! {
-            changed = views.changed() => if changed.is_err() { return Status::unavailable("the store is closed") },
-            () = confirmed.clone(), if !state.is_confirmed => state.is_confirmed = true,
-            changed = raft.changed() => if changed.is_err() { return Status::unavailable("the store is closed") },
-            // Only of interest while the end of a task waits for it.
-            _ = network_states.changed(), if look_again.is_some() => {}
-            _ = reports.changed(), if look_again.is_some() => {}
-            () = network_sync::until(look_again) => {}
+            () = feed.orders_changed() => {}
+            () = confirmed.clone(), if !state.is_confirmed => {
+                (state.is_confirmed, oldest) = (true, inner.store.view().index());
+            }
+            _ = timeout_at(look_again.unwrap_or(rested), news_of_others), if look_again.is_some() => {}
         }
     }
 }
@@ -129,14 +135,12 @@ pub(super) async fn heartbeats(inner: &ManagerContext, node: &NodeId, out: &Out)
 #[derive(Default)]
 struct SentState {
     heartbeat_period: Option<Duration>,
-    trust: Option<proto::Trust>,
+    /// None until it is confirmed that this manager leads.
+    common: Option<Arc<Common>>,
     role: Option<proto::Role>,
-    standing: Option<proto::Standing>,
     join_key: Option<Hidden<String>>,
-    managers: Vec<proto::Manager>,
     /// Copies of replicated volumes, and whether the list was confirmed.
     volumes: Option<(Vec<VolumeAssignment>, bool)>,
-    volume_names: Option<Vec<String>>,
     image_names: Option<(Table<ImageName>, Access)>,
     /// True once it is confirmed that this manager leads.
     is_confirmed: bool,
@@ -144,15 +148,10 @@ struct SentState {
 
 impl SentState {
     /// Messages for all that has changed since; without orders until it is confirmed that this manager leads.
-    fn update(
-        &mut self,
-        manager: &Manager,
-        view: &View,
-        node: &Node,
-        set_back: Option<u64>,
-    ) -> Vec<from_leader::Message> {
+    fn update(&mut self, moment: &Moment, node: &Node, set_back: Option<u64>) -> Vec<from_leader::Message> {
+        let (view, common) = (moment.topology.view(), &moment.common);
         let mut messages = Vec::new();
-        let heartbeat_period = heartbeat_period(view);
+        let heartbeat_period = common.heartbeat_period;
         if self.heartbeat_period.replace(heartbeat_period) != Some(heartbeat_period) {
             messages.push(from_leader::Message::Welcome(proto::Welcome {
                 protocol: model::Protocol::CURRENT.0,
@@ -163,23 +162,11 @@ impl SentState {
         if !self.is_confirmed {
             return messages;
         }
+        let before = self.common.replace(common.clone());
         // Before the role: by that, nodes know that they have heard of all volumes.
-        let names: Vec<String> = view.volumes().map(|volume| volume.spec.name.clone()).collect();
-        if self.volume_names.as_ref() != Some(&names) {
-            self.volume_names = Some(names.clone());
-            messages.push(from_leader::Message::VolumeNames(proto::VolumeNames { names }));
-        }
-        if let Some(trust) = trust(view).filter(|trust| self.trust.as_ref() != Some(trust)) {
-            self.trust = Some(trust.clone());
-            messages.push(from_leader::Message::Trust(trust));
-        }
-        let standing = crate::standing(view);
-        if self.standing.as_ref() != Some(&standing) {
-            self.standing = Some(standing.clone());
-            messages.push(from_leader::Message::Standing(standing));
-        }
+        messages.extend(common.messages_since(before.as_deref()));
         messages.extend(self.update_join_key(view, node));
-        messages.extend(self.update_image_names(view, node));
+        messages.extend(self.update_image_names(view, node, common));
         let role = proto::Role {
             // It has a number until it is out of the quorum: to close its store before would lose its vote.
             manager: node.membership.raft_id.is_some(),
@@ -189,16 +176,13 @@ impl SentState {
         if self.role.replace(role) != Some(role) {
             messages.push(from_leader::Message::Role(role));
         }
-        let managers = super::manager_addresses(manager);
-        if self.managers != managers {
-            self.managers.clone_from(&managers);
+        if before.is_none_or(|before| before.managers != common.managers) {
+            let managers = common.managers.clone();
             messages.push(from_leader::Message::Managers(proto::Managers { managers }));
         }
         messages
     }
-}
 
-impl SentState {
     /// The rotated join key, if the node joined by a join key and was not sent this one.
     fn update_join_key(&mut self, view: &View, node: &Node) -> Option<from_leader::Message> {
         let keys = view.cluster_keys()?;
@@ -214,8 +198,14 @@ impl SentState {
     }
 
     /// Tells the node to read the image names: at the start of its session, and when the names or its access to them have changed.
-    fn update_image_names(&mut self, view: &View, node: &Node) -> Option<from_leader::Message> {
-        let (names, access) = (ImageName::table(view), image_names::access(view, node));
+    fn update_image_names(
+        &mut self,
+        view: &View,
+        node: &Node,
+        common: &Common,
+    ) -> Option<from_leader::Message> {
+        let access = common.image_access.min(image_names::most_access(view, node));
+        let names = ImageName::table(view);
         let sent = self.image_names.replace((names.clone(), access));
         let is_known = sent.is_some_and(|sent| sent.0.ptr_eq(names) && sent.1 == access);
         (!is_known).then_some(from_leader::Message::ImageNamesChanged(
@@ -235,16 +225,6 @@ impl SentState {
         self.volumes = Some(assigned);
         Some(from_leader::Message::Volumes(message))
     }
-}
-
-/// The root that nodes are to trust, and the one that is to have signed their certificates.
-fn trust(view: &View) -> Option<proto::Trust> {
-    let cluster = view.cluster()?;
-    let keys = cluster.keys.as_ref()?;
-    Some(proto::Trust {
-        root: keys.ca_certificate.clone(),
-        issuer: cluster.tls_info.cert_issuer_public_key.clone(),
-    })
 }
 
 #[cfg(test)]

@@ -74,10 +74,11 @@ async fn a_leader_that_is_cut_off_gives_no_orders() {
         }
     };
     let confirmed = confirmation(&manager.inner);
-    let map_session = (manager.inner.network_states.open(&node), true);
+    let map_session = manager.inner.network_states.open(&node);
+    let feed = manager.inner.feed.subscribe(&node);
     tokio::select! {
-        ended = outgoing::run(&manager, &node, (known, None), &out, confirmed.clone()) => panic!("{ended}"),
-        ended = network_sync::run(&manager.inner, &node, &out, map_session, confirmed.clone()) => panic!("{ended}"),
+        ended = outgoing::run(&manager.inner, &feed, (known, None), &out, confirmed.clone()) => panic!("{ended}"),
+        ended = network_sync::run(&manager.inner, &feed, &out, map_session, true, confirmed.clone()) => panic!("{ended}"),
         orders = orders => panic!("{orders:?}"),
         // It takes its time to find out that nobody confirms.
         view = first.read() => assert!(view.is_err()),

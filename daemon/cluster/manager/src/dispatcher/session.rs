@@ -113,16 +113,17 @@ async fn serve(
     inner
         .reported
         .note_heartbeat(&node, heartbeat.0, heartbeat.1.as_ref());
-    let map_session = inner.network_states.open(&node);
+    let (map_session, acknowledged) = inner.network_states.open(&node);
+    let feed = inner.feed.subscribe(&node);
     let confirmed = confirmation(&inner);
     let (sender, descriptions) = watch::channel(NodeDescription::default());
     tracing::info!("session started");
     let ended = tokio::select! {
         ended = incoming::run(&inner, &node, &handle, heartbeat, &sender, incoming) => ended,
         ended = registration::record_changes(&inner, &node, known, descriptions) => ended,
-        ended = outgoing::run(&manager, &node, (before.known, before.set_back), &out, confirmed.clone()) => ended,
+        ended = outgoing::run(&inner, &feed, (before.known, before.set_back), &out, confirmed.clone()) => ended,
         ended = outgoing::heartbeats(&inner, &node, &out) => ended,
-        ended = network_sync::run(&inner, &node, &out, (map_session, before.takes_changes), confirmed) => ended,
+        ended = network_sync::run(&inner, &feed, &out, (map_session, acknowledged), before.takes_changes, confirmed) => ended,
         () = readdressed(&inner, &node, known) => Status::aborted("this board's address has changed"),
         ended = handle.ended() => ended,
         () = inner.epoch_over() => Status::unavailable("this manager is no longer the leader"),

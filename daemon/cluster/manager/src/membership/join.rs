@@ -64,7 +64,7 @@ pub(super) async fn join(
             certificate,
             node: node.id.to_string(),
             cluster_id: founded(view)?.id.to_string(),
-            managers: dispatcher::manager_addresses(manager),
+            managers: dispatcher::manager_addresses(&manager.inner),
         };
         Ok((enter(view, node, &is_there, now), reply))
     });

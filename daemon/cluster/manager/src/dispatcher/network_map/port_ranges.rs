@@ -1,10 +1,9 @@
 //! Ranges of ports for a node of an earlier release, which would take a range for its first port. Such a node can join after the store took ranges.
 
 use model::network_map::{BoundPort, MeshPort, NetworkMap, Target};
-use state::View;
 
-/// Lists the ports of ranges one by one. If they are too many, ranges are left out, and the node has the condition `ranges-unserved`.
-pub(super) fn for_earlier_release(view: &View, network_map: &mut NetworkMap) {
+/// Lists the ports of ranges one by one. Unless they fit, ranges are left out, and the node has the condition `ranges-unserved`.
+pub(super) fn for_earlier_release(fits: bool, network_map: &mut NetworkMap) {
     let bound = network_map.bound_ports.iter().map(|bound| &bound.port);
     let ranges = network_map
         .ports
@@ -15,7 +14,6 @@ pub(super) fn for_earlier_release(view: &View, network_map: &mut NetworkMap) {
     if ranges.is_empty() {
         return;
     }
-    let fits = model::ranges_fit_unfolded(view.services().map(|service| &**service));
     let singles = |port: &MeshPort| -> Vec<MeshPort> {
         let offsets = (0..=port.following).take_while(|_| fits || port.following == 0);
         let single = |offset| MeshPort {

@@ -1,117 +1,84 @@
 use super::*;
-use model::network_map::{Endpoint, Overlay};
-use std::net::Ipv4Addr;
+use crate::dispatcher::network_map::tests::{node_map, world};
+use model::TaskState;
+use state::Transaction;
 
-fn network_map(accepts_connections: Option<bool>) -> NetworkMap {
-    let endpoint = |accepts_connections| Endpoint {
-        task: "t".into(),
-        name: "web.1.t".into(),
-        hostname: None,
-        service: "s".into(),
-        node: "n".into(),
-        address: Ipv4Addr::new(10, 0, 1, 3),
-        accepts_connections,
-        targets: Vec::new(),
-    };
-    let network = Overlay {
-        endpoints: accepts_connections.map(endpoint).into_iter().collect(),
-        ..Overlay::default()
-    };
-    NetworkMap {
-        networks: vec![network],
-        ..NetworkMap::default()
+/// A task, and a map in which it takes connections or does not.
+fn task_and_map(accepts_connections: bool) -> (Task, Arc<NodeMap>) {
+    let (view, reports) = world();
+    let mut task = (**view.task(&"t".into()).unwrap()).clone();
+    if !accepts_connections {
+        task.desired_state = TaskState::Shutdown;
     }
+    let view = view.apply(2, Transaction::new().update(task.clone())).unwrap();
+    (task, Arc::new(node_map(&view, &reports, &"b".into())))
 }
 
-#[tokio::test]
-async fn one_network_map_is_on_its_way_at_a_time() {
-    let (states, node, now) = (NetworkStates::default(), NodeId::from("n"), Instant::now());
-    let session = states.open(&node);
-    let first = states
-        .update(&node, session, network_map(None), now)
-        .send
-        .unwrap();
-    // The same again is nothing new; another waits for the acknowledgement …
-    assert_eq!(
-        states.update(&node, session, network_map(None), now),
-        Update::default()
-    );
-    let waits = states.update(&node, session, network_map(Some(true)), now);
-    assert_eq!((waits.send, waits.look_again), (None, Some(now + TIMEOUT)));
-    states.acknowledge(&node, first.number + 7);
-    assert!(
-        states
-            .update(&node, session, network_map(Some(true)), now)
-            .send
-            .is_none()
-    );
-    states.acknowledge(&node, first.number);
-    let second = states
-        .update(&node, session, network_map(Some(true)), now)
-        .send
-        .unwrap();
-    assert!(second.number > first.number);
-    // … but not for ever.
-    let late = states.update(&node, session, network_map(None), now + TIMEOUT);
-    assert!(late.send.is_some());
-    // What an older session has to say is of no interest.
-    let next = states.open(&node);
-    assert_eq!(
-        states.update(&node, session, network_map(None), now),
-        Update::default()
-    );
-    states.close(&node, session, now);
-    assert!(states.update(&node, next, network_map(None), now).send.is_some());
+fn map(accepts_connections: bool) -> Arc<NodeMap> {
+    task_and_map(accepts_connections).1
 }
 
-#[tokio::test]
-async fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
-    let (states, now, task) = (NetworkStates::default(), Instant::now(), TaskId::from("t"));
+#[test]
+fn only_the_newest_map_of_the_newest_session_is_acknowledged() {
+    let (states, node) = (NetworkStates::default(), NodeId::from("n"));
+    let (former, _) = states.open(&node);
+    let (session, acknowledged) = states.open(&node);
+    let first = states.send(&node, session, map(true));
+    let second = states.send(&node, session, map(false));
+    let stale = states.send(&node, former, map(true));
+    states.close(&node, former, Instant::now());
+    for number in [first, stale, stale + 1] {
+        states.acknowledge(&node, number);
+        assert_eq!(*acknowledged.borrow(), 0);
+    }
+    states.acknowledge(&node, second);
+    assert_eq!(*acknowledged.borrow(), second);
+}
+
+#[test]
+fn a_task_is_reached_until_all_that_know_it_acknowledged_otherwise() {
+    let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     let nodes = [NodeId::from("a"), NodeId::from("b")];
-    let none = BTreeSet::new();
-    let reaches = |now| states.reaches(&task, &none, now);
-    let sessions = nodes.clone().map(|node| states.open(&node));
-    let update = |at: usize, accepts_connections| {
-        let sent = states
-            .update(&nodes[at], sessions[at], network_map(accepts_connections), now)
-            .send;
-        sent.map(|network_map| network_map.number).unwrap()
-    };
+    let reaches = |now| states.reaches(&task, &|_| false, now);
+    let sessions = nodes.clone().map(|node| states.open(&node).0);
+    let send =
+        |at: usize, accepts_connections| states.send(&nodes[at], sessions[at], map(accepts_connections));
     assert!(reaches(now), "the map of an earlier session is not known");
-    let (a, b) = (update(0, None), update(1, None));
+    let (a, b) = (send(0, false), send(1, false));
     states.acknowledge(&nodes[0], a);
     states.acknowledge(&nodes[1], b);
     assert!(!reaches(now));
-    let (a, b) = (update(0, Some(true)), update(1, Some(true)));
+    let (a, b) = (send(0, true), send(1, true));
     assert!(reaches(now), "it may be in effect before it is acknowledged");
     states.acknowledge(&nodes[0], a);
     states.acknowledge(&nodes[1], b);
-    let (a, b) = (update(0, Some(false)), update(1, None));
+    let (a, b) = (
+        send(0, false),
+        states.send(&nodes[1], sessions[1], Arc::default()),
+    );
     assert!(reaches(now));
     states.acknowledge(&nodes[0], a);
     assert!(reaches(now), "b still sends to it");
     states.acknowledge(&nodes[1], b);
     assert!(!reaches(now));
     // A node that has lost its session is waited for only so long, and not at all if its board is gone.
-    update(1, Some(true));
-    let gone = BTreeSet::from([nodes[1].clone()]);
-    assert!(reaches(now) && !states.reaches(&task, &gone, now));
+    send(1, true);
+    let is_gone = |node: &NodeId| *node == nodes[1];
+    assert!(reaches(now) && !states.reaches(&task, &is_gone, now));
     states.close(&nodes[1], sessions[1], now);
-    assert!(reaches(now) && !states.reaches(&task, &gone, now));
+    assert!(reaches(now) && !states.reaches(&task, &is_gone, now));
     assert!(!reaches(now + TIMEOUT));
 }
 
-#[tokio::test]
-async fn a_new_leader_waits_for_those_that_have_not_found_it() {
-    let (states, now, task) = (NetworkStates::default(), Instant::now(), TaskId::from("t"));
+#[test]
+fn a_new_leader_waits_for_those_that_have_not_found_it() {
+    let (states, now, task) = (NetworkStates::default(), Instant::now(), task_and_map(false).0);
     let nodes = [NodeId::from("a"), NodeId::from("b")];
-    let none = BTreeSet::new();
     states.expect(nodes.iter().cloned(), now);
     for node in &nodes {
-        assert!(states.reaches(&task, &none, now));
-        let session = states.open(node);
-        let sent = states.update(node, session, network_map(None), now).send.unwrap();
-        states.acknowledge(node, sent.number);
+        assert!(states.reaches(&task, &|_| false, now));
+        let (session, _) = states.open(node);
+        states.acknowledge(node, states.send(node, session, map(false)));
     }
-    assert!(!states.reaches(&task, &none, now));
+    assert!(!states.reaches(&task, &|_| false, now));
 }

@@ -1,0 +1,69 @@
+//! What all nodes are told alike. It takes a look at every node, so sessions share it.
+
+use crate::reported_state::heartbeat_period;
+use controlapi::image_names::{self, Access};
+use model::{Node, ReplicatedVolume};
+use rpc::proto::{self, from_leader::Message};
+use state::{Kind as _, View};
+use std::time::Duration;
+
+/// What all nodes are told alike.
+#[derive(Debug, PartialEq)]
+pub(super) struct Common {
+    pub heartbeat_period: Duration,
+    pub managers: Vec<proto::Manager>,
+    /// Of trusted nodes.
+    pub image_access: Access,
+    volume_names: Vec<String>,
+    trust: Option<proto::Trust>,
+    standing: proto::Standing,
+}
+
+impl Common {
+    pub fn of(view: &View, managers: Vec<proto::Manager>) -> Self {
+        Self {
+            heartbeat_period: heartbeat_period(view),
+            managers,
+            image_access: image_names::trusted_access(view),
+            volume_names: view.volumes().map(|volume| volume.spec.name.clone()).collect(),
+            trust: trust(view),
+            standing: crate::standing(view),
+        }
+    }
+
+    /// True if it is the same by both views.
+    pub fn is_unchanged(old: &View, new: &View) -> bool {
+        old.cluster() == new.cluster()
+            && Node::table(old).ptr_eq(Node::table(new))
+            && ReplicatedVolume::table(old).ptr_eq(ReplicatedVolume::table(new))
+    }
+
+    /// The names of volumes, the root certificate and the standing of nodes, as far as they have changed.
+    pub fn messages_since(&self, before: Option<&Self>) -> Vec<Message> {
+        let mut messages = Vec::new();
+        if before.is_some_and(|before| std::ptr::eq(before, self)) {
+            return messages;
+        }
+        if before.is_none_or(|before| before.volume_names != self.volume_names) {
+            let names = self.volume_names.clone();
+            messages.push(Message::VolumeNames(proto::VolumeNames { names }));
+        }
+        if before.is_none_or(|before| before.trust != self.trust) {
+            messages.extend(self.trust.clone().map(Message::Trust));
+        }
+        if before.is_none_or(|before| before.standing != self.standing) {
+            messages.push(Message::Standing(self.standing.clone()));
+        }
+        messages
+    }
+}
+
+/// The root that nodes are to trust, and the one that is to have signed their certificates.
+fn trust(view: &View) -> Option<proto::Trust> {
+    let cluster = view.cluster()?;
+    let keys = cluster.keys.as_ref()?;
+    Some(proto::Trust {
+        root: keys.ca_certificate.clone(),
+        issuer: cluster.tls_info.cert_issuer_public_key.clone(),
+    })
+}

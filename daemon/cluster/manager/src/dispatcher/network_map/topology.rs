@@ -1,0 +1,217 @@
+//! The members of all networks, and the mesh's ports, kept up to date by the differences of the store and the reports. Pure.
+
+use super::entries::{Attached, Inputs, Place, PublishedPort};
+use crate::dispatcher::feed::Concerned;
+use imbl::OrdMap;
+use model::network_map::{BoundPort, MeshPort, NetworkService};
+use model::{Network, NetworkId, Node, NodeId, NodeState, Protocol, Service, ServiceId, Task, TaskId};
+use plan::Reports;
+use state::{Kind as _, View, changed};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// All networks at one moment. Cheap to clone: moments share what did not change.
+#[derive(Clone, Debug, Default)]
+pub(in crate::dispatcher) struct Topology {
+    inputs: Inputs,
+    networks: OrdMap<NetworkId, Members>,
+    /// Of services that hold any.
+    published: OrdMap<ServiceId, Arc<Vec<PublishedPort>>>,
+    pub(super) ports: Arc<Ports>,
+    /// False while a node of an earlier release is up, which would drop packets of full size silently.
+    pub(super) full_packets: bool,
+}
+
+/// All that is in one network.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Members {
+    pub places: OrdMap<NodeId, Arc<Place>>,
+    pub endpoints: OrdMap<TaskId, Arc<Attached>>,
+    pub services: OrdMap<ServiceId, Arc<NetworkService>>,
+}
+
+/// The ports of the mesh.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Ports {
+    pub everywhere: Vec<MeshPort>,
+    pub bound: Vec<BoundPort>,
+    pub has_ranges: bool,
+}
+
+/// The objects whose entries may have changed.
+#[derive(Default)]
+struct Stale {
+    nodes: BTreeSet<NodeId>,
+    tasks: BTreeSet<TaskId>,
+    services: BTreeSet<ServiceId>,
+}
+
+impl Topology {
+    /// The store that it follows from.
+    pub fn view(&self) -> &View {
+        &self.inputs.view
+    }
+
+    /// True if the node's board does not answer.
+    pub fn is_unreachable(&self, node: &NodeId) -> bool {
+        self.inputs.is_unreachable(node)
+    }
+
+    pub(super) fn members(&self, network: &NetworkId) -> Members {
+        self.networks.get(network).cloned().unwrap_or_default()
+    }
+
+    /// The topology at a later moment.
+    pub fn advanced(&self, view: &View, reports: &Reports) -> Self {
+        let old = &self.inputs;
+        let ingress = match Network::table(view).ptr_eq(Network::table(&old.view)) {
+            true => old.ingress.as_ref(),
+            false => view.networks().find(|one| one.is_ingress()).map(|one| &one.id),
+        };
+        let new = Inputs {
+            view: view.clone(),
+            nodes: reports.nodes.clone(),
+            statuses: reports.tasks.clone(),
+            ingress: ingress.cloned(),
+        };
+        let (mut next, stale) = (self.clone(), Stale::between(old, &new));
+        for id in &stale.nodes {
+            next.replace(id, old.places(id), new.places(id), |all| &mut all.places);
+        }
+        for id in &stale.tasks {
+            next.replace(id, old.endpoints(id), new.endpoints(id), |all| &mut all.endpoints);
+        }
+        for id in &stale.services {
+            next.replace(id, old.names(id), new.names(id), |all| &mut all.services);
+            match new.ports(id) {
+                ports if ports.is_empty() => next.published.remove(id),
+                ports => next.published.insert(id.clone(), Arc::new(ports)),
+            };
+        }
+        if next.published != self.published {
+            next.ports = Arc::new(Ports::of(next.published.values().flat_map(|ports| ports.iter())));
+        }
+        if !Node::table(view).ptr_eq(Node::table(&old.view)) {
+            next.full_packets = view.nodes().all(|node| accepts_full_packets(node));
+        }
+        next.inputs = new;
+        next
+    }
+
+    /// Replaces the entries of one object in its networks.
+    fn replace<K: Ord + Clone, V: PartialEq>(
+        &mut self,
+        key: &K,
+        old: BTreeMap<NetworkId, V>,
+        new: BTreeMap<NetworkId, V>,
+        table: fn(&mut Members) -> &mut OrdMap<K, Arc<V>>,
+    ) {
+        for network in old.keys().filter(|network| !new.contains_key(*network)) {
+            let Some(members) = self.networks.get_mut(network) else {
+                continue;
+            };
+            table(members).remove(key);
+            if *members == Members::default() {
+                self.networks.remove(network);
+            }
+        }
+        for (network, entry) in new {
+            if old.get(&network) != Some(&entry) {
+                table(self.networks.entry(network).or_default()).insert(key.clone(), Arc::new(entry));
+            }
+        }
+    }
+
+    /// The nodes whose maps may differ from those at an earlier moment.
+    pub fn concerned_since(&self, before: &Self) -> Concerned {
+        if self.ports != before.ports || self.full_packets != before.full_packets {
+            return Concerned::All;
+        }
+        let (old, new) = (before.view(), self.view());
+        let defined = changed(Network::table(old), Network::table(new)).map(|(id, ..)| id);
+        let filled = changed(&before.networks, &self.networks).map(|(id, ..)| id);
+        let mut nodes = BTreeSet::new();
+        for id in defined.chain(filled).collect::<BTreeSet<_>>() {
+            let members = self.members(id);
+            // Nodes have no places in a network on the LAN.
+            let network = new.network(id).or(old.network(id));
+            if network.is_some_and(|network| network.lan().is_some()) {
+                return Concerned::All;
+            }
+            nodes.extend(members.places.keys().cloned());
+        }
+        nodes.extend(changed(Node::table(old), Node::table(new)).map(|(id, ..)| id.clone()));
+        for (_, old, new) in changed(Task::table(old), Task::table(new)) {
+            let attached = old.into_iter().chain(new).filter(|task| !task.held().is_empty());
+            nodes.extend(attached.filter_map(|task| task.node_id.clone()));
+        }
+        Concerned::Nodes(nodes)
+    }
+}
+
+/// A node that is still joining has no tasks.
+fn accepts_full_packets(node: &Node) -> bool {
+    let is_described = node.description.engine.engine_version.is_some();
+    node.protocol() >= Protocol::V2 || !is_described || node.status.state == NodeState::Down
+}
+
+impl Ports {
+    /// Of several services with the same port, the first counts.
+    fn of<'a>(published: impl Iterator<Item = &'a PublishedPort>) -> Self {
+        let (mut ports, mut numbers) = (Self::default(), BTreeSet::new());
+        for (address, port) in published.filter(|(at, port)| numbers.insert((*at, port.span()))) {
+            ports.has_ranges |= port.following > 0;
+            let port = port.clone();
+            match *address {
+                Some(address) => ports.bound.push(BoundPort { address, port }),
+                None => ports.everywhere.push(port),
+            }
+        }
+        ports
+    }
+}
+
+impl Stale {
+    fn between(old: &Inputs, new: &Inputs) -> Self {
+        let (mut stale, view) = (Self::default(), &new.view);
+        if old.ingress != new.ingress {
+            stale.services.extend(view.services().map(|one| one.id.clone()));
+            stale.tasks.extend(view.tasks().map(|one| one.id.clone()));
+        }
+        for (id, before, after) in changed(Node::table(&old.view), Node::table(view)) {
+            // Tasks' host names may be made of the description.
+            let with_tasks = before.map(|node| &node.description) != after.map(|node| &node.description);
+            stale.add_node(view, id, with_tasks);
+        }
+        for (id, ..) in changed(&old.nodes, &new.nodes) {
+            stale.add_node(view, id, old.is_unreachable(id) != new.is_unreachable(id));
+        }
+        for (id, before, after) in changed(Service::table(&old.view), Service::table(view)) {
+            stale.services.insert(id.clone());
+            if before.map(|one| &one.endpoint.ports) != after.map(|one| &one.endpoint.ports) {
+                stale
+                    .tasks
+                    .extend(view.tasks_of_service(id).map(|task| task.id.clone()));
+            }
+        }
+        let stored = changed(Task::table(&old.view), Task::table(view));
+        let stored = stored.flat_map(|(_, before, after)| before.into_iter().chain(after));
+        let reported = changed(&old.statuses, &new.statuses).filter_map(|(id, ..)| view.task(id));
+        for task in stored.chain(reported) {
+            let is_standalone = |service: &Arc<Service>| service.standalone.is_some();
+            if !task.held().is_empty() || view.service(&task.service_id).is_some_and(is_standalone) {
+                stale.tasks.insert(task.id.clone());
+                stale.services.insert(task.service_id.clone());
+            }
+        }
+        stale
+    }
+
+    fn add_node(&mut self, view: &View, id: &NodeId, with_tasks: bool) {
+        self.nodes.insert(id.clone());
+        if with_tasks {
+            self.tasks
+                .extend(view.tasks_of_node(id).map(|task| task.id.clone()));
+        }
+    }
+}
