@@ -76,8 +76,23 @@ pub(crate) async fn connect(
     clock: &Clock,
     own: Option<OwnAddresses>,
 ) -> Result<Dialed, DialError> {
+    let stream = crate::segments::connect(address).await;
+    let stream = stream.map_err(|error| DialError::Io(address, error))?;
+    handshake(stream, address, config, clock, own).await
+}
+
+/// Begins TLS and HTTP/2 on a TCP connection to `address`.
+///
+/// # Errors
+/// [`DialError`]: all of them may pass.
+pub async fn handshake(
+    stream: TcpStream,
+    address: SocketAddr,
+    config: Arc<rustls::ClientConfig>,
+    clock: &Clock,
+    own: Option<OwnAddresses>,
+) -> Result<Dialed, DialError> {
     let io = |error| DialError::Io(address, error);
-    let stream = crate::segments::connect(address).await.map_err(io)?;
     prepare(&stream).map_err(io)?;
     let from = stream.local_addr().map_err(io)?.ip().to_canonical();
     // Nodes are identified by their keys: the server name is ignored.

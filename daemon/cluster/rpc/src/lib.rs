@@ -20,6 +20,7 @@ mod pool;
 mod probe;
 mod protocol;
 mod refusal;
+mod reserved;
 mod segments;
 mod server;
 
@@ -27,7 +28,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 pub use caller::Caller;
-pub use connection::{DialError, Dialed, OwnAddresses};
+pub use connection::{DialError, Dialed, OwnAddresses, handshake};
 pub use dial::{Dialer, dial};
 pub use pool::{Pool, PoolError};
 pub use probe::{Probed, probe};

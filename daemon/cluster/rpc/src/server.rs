@@ -8,6 +8,7 @@
 //! Each of the three has an HTTP/2 server of its own, as streams and windows are settings of a server. `daemon/docs/reference/boards.md` lists the limits.
 
 use crate::Caller;
+use crate::reserved::{Reservation, Reserved};
 use admission::{Limited, Overflow, Pool, Source};
 use futures::FutureExt as _;
 use model::LastMessage;
@@ -50,8 +51,10 @@ pub struct Limits {
     pub handshakes: admission::Limits,
     /// Of callers that are no members.
     pub strangers: admission::Limits,
-    /// Of members.
+    /// Of members, beyond their reserved connections.
     pub members: admission::Limits,
+    /// Connections that each member has for itself: by default one for its session, and one for its requests.
+    pub reserved: usize,
 }
 
 impl Default for Limits {
@@ -72,6 +75,7 @@ impl Default for Limits {
                 bytes: Some(STRANGER_BYTES),
             },
             members: admission::Limits::trusted(512, 128),
+            reserved: 2,
         }
     }
 }
@@ -144,6 +148,11 @@ pub async fn serve(
             limits.strangers,
         ),
         members: Pool::new("connections from cluster members", limits.members),
+        sessions: Pool::new(
+            "reserved connections from cluster members",
+            admission::Limits::trusted(usize::MAX, limits.members.per_source),
+        ),
+        reserved: (Reserved::default(), limits.reserved),
         to_members,
         to_strangers,
         to_refused,
@@ -188,6 +197,10 @@ struct Gate {
     handshakes: Pool,
     strangers: Pool,
     members: Pool,
+    /// Limits the reserved connections by address.
+    sessions: Pool,
+    /// Limits them by node.
+    reserved: (Reserved, usize),
     to_members: mpsc::Sender<Connection>,
     to_strangers: mpsc::Sender<Connection>,
     to_refused: mpsc::Sender<Connection>,
@@ -226,12 +239,17 @@ async fn accept(mut listeners: Listeners, tls: watch::Receiver<Arc<rustls::Serve
 
 impl Gate {
     /// Hands a connection to the server for its kind of caller.
-    async fn pass(&self, connection: Connection) {
+    async fn pass(&self, mut connection: Connection) {
         let peer = connection.caller.member_or_expired();
-        let (pool, server) = match peer.is_some_and(|peer| !(self.trust.barred)(&peer.node_id)) {
-            true => (&self.members, &self.to_members),
-            false => (&self.strangers, &self.to_strangers),
+        let member = peer.filter(|peer| !(self.trust.barred)(&peer.node_id));
+        let (reserved, most) = &self.reserved;
+        let reservation = member.map(|member| reserved.take(&member.node_id, *most));
+        let (pool, server) = match reservation {
+            Some(Some(_)) => (&self.sessions, &self.to_members),
+            Some(None) => (&self.members, &self.to_members),
+            None => (&self.strangers, &self.to_strangers),
         };
+        connection._reservation = reservation.flatten();
         let ticket = connection.stream.get_ref().0.ticket().clone();
         let server = match ticket.move_to(pool, Duration::ZERO).await {
             Ok(()) => server,
@@ -262,6 +280,7 @@ async fn handshake(
             address,
             trust: trust.clone(),
         },
+        _reservation: None,
     })
 }
 
@@ -269,6 +288,7 @@ async fn handshake(
 struct Connection {
     stream: Box<TlsStream<Limited<TcpStream>>>,
     caller: Caller,
+    _reservation: Option<Reservation>,
 }
 
 impl Connected for Connection {

@@ -13,6 +13,7 @@ type Client = Arc<rustls::ClientConfig>;
 struct Board {
     address: SocketAddr,
     member: Client,
+    other_member: Client,
     removed: Client,
     stranger: Client,
 }
@@ -38,6 +39,7 @@ async fn board(limits: Limits) -> Board {
     let board = Board {
         address: listeners.first.local_addr().unwrap(),
         member: client("member"),
+        other_member: client("other"),
         removed: client("removed"),
         stranger: pki::tls::bootstrap_client_config(None, &clock, &[crate::ALPN]).unwrap(),
     };
@@ -107,6 +109,19 @@ async fn strangers_at_their_limit_are_refused_and_members_are_served() {
     assert_eq!(board.call(&board.stranger).await, Code::ResourceExhausted);
     assert_eq!(board.call(&board.removed).await, Code::ResourceExhausted);
     assert_eq!(board.call(&board.member).await, Code::Unimplemented);
+}
+
+#[tokio::test]
+async fn a_member_at_the_limit_of_all_members_locks_out_no_other() {
+    let mut limits = Limits::default();
+    limits.members.total = 1;
+    let board = board(limits).await;
+    let mut held = Vec::new();
+    for from in 2..5 {
+        held.push(board.idle(from, &board.member).await);
+    }
+    assert_eq!(board.call(&board.member).await, Code::ResourceExhausted);
+    assert_eq!(board.call(&board.other_member).await, Code::Unimplemented);
 }
 
 #[tokio::test]
