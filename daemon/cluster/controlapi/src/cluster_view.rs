@@ -3,7 +3,7 @@
 use crate::{PublicView, conditions, nodes, volumes};
 use model::{
     Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation, OperationSpec, Progress,
-    Reachability, ReplicatedVolume, StepEvent, Task, Timestamp, VolumeId, VolumeReport,
+    Reachability, ReplicatedVolume, StepEvent, Task, TaskStatus, Timestamp, VolumeId, VolumeReport,
 };
 use plan::{Reports, with_unstored};
 use rand::SeedableRng as _;
@@ -37,13 +37,24 @@ impl ClusterView {
 
     /// A task with its newest status.
     pub fn task(&self, task: &Task) -> Task {
-        let mut shown = task.clone();
-        if let Some(status) = self.reports.tasks.get(&task.id)
-            && (status.state, status.timestamp) > (shown.status.state, shown.status.timestamp)
-        {
-            shown.status = status.clone();
+        Task {
+            status: self.newer_status(task).unwrap_or(&task.status).clone(),
+            ..task.clone()
         }
-        shown
+    }
+
+    /// The same, shared with the store if that has the newest status.
+    pub(crate) fn shared_task(&self, task: &Arc<Task>) -> Arc<Task> {
+        match self.newer_status(task) {
+            Some(_) => Arc::new(self.task(task)),
+            None => task.clone(),
+        }
+    }
+
+    fn newer_status(&self, task: &Task) -> Option<&TaskStatus> {
+        let reported = self.reports.tasks.get(&task.id);
+        reported
+            .filter(|status| (status.state, status.timestamp) > (task.status.state, task.status.timestamp))
     }
 
     /// A node with its reported state and its part in the quorum.

@@ -6,8 +6,8 @@
 use crate::{ClusterView, access, conditions, image_names, key_rotation};
 use model::errdefs::Error;
 use model::{
-    Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, Operation, ReplicatedVolume,
-    Secret, Service, Task, backup_secret,
+    Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, NodeId, Operation,
+    ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId, backup_secret,
 };
 use std::sync::Arc;
 
@@ -40,18 +40,44 @@ impl PublicView {
 
     /// All services, including those of standalone containers, without their registry credentials.
     pub fn services(&self) -> Vec<Service> {
-        let redacted = self.0.view.services().map(|service| Service {
-            registry_auth: None,
-            previous_registry_auth: None,
-            spec_since: None,
-            ..(**service).clone()
-        });
-        redacted.collect()
+        self.0.view.services().map(|service| redacted(service)).collect()
+    }
+
+    /// The service that has exactly this id or, failing that, this name.
+    pub fn service(&self, wanted: &str) -> Option<Service> {
+        let view = &self.0.view;
+        let found = view
+            .service(&wanted.into())
+            .or_else(|| view.service_named(wanted));
+        found.map(|service| redacted(service))
     }
 
     /// All tasks, with their newest statuses.
-    pub fn tasks(&self) -> Vec<Task> {
-        self.0.view.tasks().map(|task| self.0.task(task)).collect()
+    pub fn tasks(&self) -> Vec<Arc<Task>> {
+        self.0.view.tasks().map(|task| self.0.shared_task(task)).collect()
+    }
+
+    /// The task with this id.
+    pub fn task(&self, id: &TaskId) -> Option<Arc<Task>> {
+        self.0.view.task(id).map(|task| self.0.shared_task(task))
+    }
+
+    /// The tasks of a service.
+    pub fn tasks_of_service(&self, id: &ServiceId) -> Vec<Arc<Task>> {
+        self.0
+            .view
+            .tasks_of_service(id)
+            .map(|task| self.0.shared_task(task))
+            .collect()
+    }
+
+    /// The tasks that were placed on a node.
+    pub fn tasks_of_node(&self, id: &NodeId) -> Vec<Arc<Task>> {
+        self.0
+            .view
+            .tasks_of_node(id)
+            .map(|task| self.0.shared_task(task))
+            .collect()
     }
 
     /// All networks.
@@ -125,6 +151,15 @@ impl PublicView {
         let mut secrets = self.0.view.secrets();
         let secret = secrets.find(|secret| secret.spec.name == backup_secret::NAME)?;
         Some((**secret).clone())
+    }
+}
+
+fn redacted(service: &Service) -> Service {
+    Service {
+        registry_auth: None,
+        previous_registry_auth: None,
+        spec_since: None,
+        ..service.clone()
     }
 }
 

@@ -59,15 +59,15 @@ impl Containers {
     async fn of_service(&self, name: &str) -> Result<Option<ClusterContainer>, Error> {
         let tasks = self.cluster.view().await?.tasks().into_iter();
         let tasks = tasks.filter(|task| !task.is_standalone() && task.node_id.is_some());
-        let containers: Vec<(String, Task)> = tasks.map(|task| (container_id(&task.id), task)).collect();
-        let Some((id, task)) = find_by(containers, name, |(id, task)| (id.as_str(), task))? else {
+        let containers: Vec<_> = tasks.map(|task| (container_id(&task.id), task)).collect();
+        let Some((id, task)) = find_by(containers, name, |(id, task)| (id.as_str(), &**task))? else {
             return Ok(None);
         };
         let mut members = self.cluster.members().await?.into_iter();
         let node = members.find(|node| task.node_id.as_ref() == Some(&node.id));
         Ok(node.map(|node| ClusterContainer {
             id,
-            task,
+            task: Task::clone(&task),
             standalone: Standalone::default(),
             here: self.cluster.is_me(&node),
             node: Arc::new(node),

@@ -1,11 +1,10 @@
 //! `/services/{id}/logs` and `/tasks/{id}/logs`: Docker's framed streams.
 
 use crate::Error;
-use crate::find::find;
 use crate::http::body::stream;
 use crate::http::hijack::{Framing, frame};
 use crate::http::{HttpError, Query};
-use crate::routes::swarm::services;
+use crate::routes::swarm::{services, tasks};
 use crate::state::ApiState;
 use axum::extract::{Path, State};
 use axum::http::header;
@@ -21,7 +20,7 @@ pub(crate) async fn of_service(
     query: Query,
 ) -> Result<Response, HttpError> {
     let options = options(&query)?;
-    let service = find(services::all(&state.backend.view().await?), &id)?;
+    let service = services::one(&state.backend.view().await?, &id)?;
     let format = Format::read(&query, &service.spec.task_template);
     let selector = LogSelector::Service(service.id);
     Ok(answer(&state, selector, options, format).await?)
@@ -34,9 +33,9 @@ pub(crate) async fn of_task(
     query: Query,
 ) -> Result<Response, HttpError> {
     let options = options(&query)?;
-    let task = find(state.backend.view().await?.tasks(), &id)?;
+    let task = tasks::one(&state.backend.view().await?, &id)?;
     let format = Format::read(&query, &task.spec);
-    let selector = LogSelector::Task(task.id);
+    let selector = LogSelector::Task(task.id.clone());
     Ok(answer(&state, selector, options, format).await?)
 }
 

@@ -20,13 +20,20 @@ use model::{
     Timestamp,
 };
 use serde_json::{Value, json};
-use std::collections::HashMap;
 
 /// All services that users know as such.
 pub(crate) fn all(view: &PublicView) -> Vec<Service> {
     let mut services = view.services();
     services.retain(|service| service.standalone.is_none());
     services
+}
+
+/// Finds one of them, without a look at the others if its id or name is given in full.
+pub(crate) fn one(view: &PublicView, wanted: &str) -> Result<Service, Error> {
+    let exact = view
+        .service(wanted)
+        .filter(|service| service.standalone.is_none());
+    exact.map_or_else(|| find(all(view), wanted), Ok)
 }
 
 /// `GET /services`
@@ -45,14 +52,9 @@ pub(crate) async fn list(
             && filters.labels("label", &service.spec.labels)
     });
     if query.flag("status") {
-        let tasks = view.tasks();
-        let mut by_service: HashMap<&ServiceId, Vec<&Task>> = HashMap::new();
-        for task in &tasks {
-            by_service.entry(&task.service_id).or_default().push(task);
-        }
         for service in &mut services {
-            let own = by_service.remove(&service.id).unwrap_or_default();
-            service.service_status = Some(status(service, own.into_iter()));
+            let own = view.tasks_of_service(&service.id);
+            service.service_status = Some(status(service, own.iter().map(|task| &**task)));
         }
     }
     Ok(JsonList(services.into_iter().map(shown).map(Unfolded).collect()))
@@ -185,7 +187,7 @@ pub(crate) async fn inspect(
     Path(id): Path<String>,
     query: Query,
 ) -> Result<Json<Unfolded<Service>>, HttpError> {
-    let mut service = shown(find(all(&state.backend.view().await?), &id)?);
+    let mut service = shown(one(&state.backend.view().await?, &id)?);
     if query.flag("insertDefaults") {
         service.spec = with_defaults(service.spec);
     }
@@ -250,7 +252,7 @@ pub(crate) async fn update(
     let mut spec = (source == SpecSource::Given)
         .then(|| spec_in(&body))
         .transpose()?;
-    let service = find(all(&state.backend.view().await?), &id)?;
+    let service = one(&state.backend.view().await?, &id)?;
     let settle = |spec| unconfirmed_images::settle(&headers, spec, Some(&service));
     let unconfirmed = spec.as_mut().and_then(settle);
     match (&mut spec, &service.previous_spec) {
@@ -285,7 +287,7 @@ pub(crate) async fn update(
 
 /// `DELETE /services/{id}`
 pub(crate) async fn remove(State(state): State<ApiState>, Path(id): Path<String>) -> Result<(), HttpError> {
-    let service = find(all(&state.backend.view().await?), &id)?;
+    let service = one(&state.backend.view().await?, &id)?;
     let request = controlapi::Request::RemoveService(service.id);
     Ok(state.submit_to_swarm(request).await?)
 }

@@ -8,16 +8,18 @@ use crate::routes::swarm::unfolded::Unfolded;
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, State};
+use controlapi::PublicView;
 use model::errdefs::Reason;
 use model::{Node, NodeId, Service, ServiceId, Task, TaskState};
 use spec::Filters;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 /// `GET /tasks`
 pub(crate) async fn list(
     State(state): State<ApiState>,
     query: Query,
-) -> Result<JsonList<Unfolded<Task>>, HttpError> {
+) -> Result<JsonList<Unfolded<Arc<Task>>>, HttpError> {
     let known = [
         "id",
         "name",
@@ -35,10 +37,38 @@ pub(crate) async fn list(
         }
     }
     let view = state.backend.view().await?;
-    let (services, nodes, mut tasks) = (services::all(&view), view.nodes(), view.tasks());
+    let is_given = |filter| filters.values(filter).next().is_some();
+    let services = match is_given("_up-to-date") && !is_given("service") {
+        true => services::all(&view),
+        false => named_services(&view, &filters)?,
+    };
+    let nodes = match is_given("_up-to-date") || is_given("node") {
+        true => view.nodes(),
+        false => Vec::new(),
+    };
     let filter = TaskFilter::new(&filters, &services, &nodes)?;
+    let mut tasks = filter.candidates(&view);
     tasks.retain(|task| !task.is_standalone() && filter.matches(task));
-    Ok(JsonList(tasks.into_iter().map(shown).map(Unfolded).collect()))
+    Ok(JsonList(tasks.into_iter().map(Unfolded).collect()))
+}
+
+/// The services that the filter `service` names, as far as they exist.
+fn named_services(view: &PublicView, filters: &Filters) -> Result<Vec<Service>, Error> {
+    let mut found = BTreeMap::new();
+    for wanted in filters.values("service") {
+        match services::one(view, wanted) {
+            Ok(service) => drop(found.insert(service.id.clone(), service)),
+            Err(Error::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(found.into_values().collect())
+}
+
+/// Finds a task, without a look at the others if its id is given in full.
+pub(crate) fn one(view: &PublicView, wanted: &str) -> Result<Arc<Task>, Error> {
+    view.task(&wanted.into())
+        .map_or_else(|| find(view.tasks(), wanted), Ok)
 }
 
 /// The filters of a request, which tasks are compared with.
@@ -61,6 +91,25 @@ impl<'a> TaskFilter<'a> {
             service_ids: ids(services, filters.values("service"))?,
             node_ids: ids(nodes, filters.values("node"))?,
         })
+    }
+
+    /// The tasks that may match, by id: only those of the services or nodes that the filters name.
+    fn candidates(&self, view: &PublicView) -> Vec<Arc<Task>> {
+        let mut tasks: Vec<Arc<Task>> = match (&self.service_ids[..], &self.node_ids[..]) {
+            (ids @ [_, ..], _) => ids
+                .iter()
+                .flat_map(|id| view.tasks_of_service(&(*id).into()))
+                .collect(),
+            // The empty id stands for tasks without a node.
+            ([], ids @ [_, ..]) if !ids.contains(&"") => ids
+                .iter()
+                .flat_map(|id| view.tasks_of_node(&(*id).into()))
+                .collect(),
+            _ => return view.tasks(),
+        };
+        tasks.sort_by(|a, b| a.id.cmp(&b.id));
+        tasks.dedup_by(|a, b| a.id == b.id);
+        tasks
     }
 
     fn matches(&self, task: &Task) -> bool {
@@ -111,17 +160,8 @@ fn ids<'a, T: Named>(all: &'a [T], named: impl Iterator<Item = &'a str>) -> Resu
 pub(crate) async fn inspect(
     State(state): State<ApiState>,
     Path(id): Path<String>,
-) -> Result<Json<Unfolded<Task>>, HttpError> {
-    Ok(Json(Unfolded(shown(find(
-        state.backend.view().await?.tasks(),
-        &id,
-    )?))))
-}
-
-/// Docker's engine shows an empty list of ports for a task that has none.
-fn shown(mut task: Task) -> Task {
-    task.status.port_status.get_or_insert_default();
-    task
+) -> Result<Json<Unfolded<Arc<Task>>>, HttpError> {
+    Ok(Json(Unfolded(one(&state.backend.view().await?, &id)?)))
 }
 
 #[cfg(test)]

@@ -144,7 +144,7 @@ fn ipam_config(config: &IpamConfig) -> Value {
 pub(super) struct Members {
     nodes: Vec<Node>,
     services: Vec<Service>,
-    tasks: Vec<Task>,
+    tasks: Vec<std::sync::Arc<Task>>,
 }
 
 impl Members {
