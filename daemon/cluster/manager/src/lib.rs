@@ -21,6 +21,7 @@ mod leader;
 mod manager;
 mod membership;
 mod operations;
+mod pace;
 mod propose;
 mod reachability;
 mod reported_state;

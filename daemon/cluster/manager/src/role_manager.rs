@@ -44,7 +44,7 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
     let (mut failed, mut errors) = (Vec::<Step>::new(), Vec::<String>::new());
     let mut last_error = LastMessage::default();
     loop {
-        let view = views.borrow_and_update().clone();
+        let (view, begun) = (views.borrow_and_update().clone(), tokio::time::Instant::now());
         reports.mark_unchanged();
         let members = status.borrow_and_update().members.clone();
         // Re-evaluated for each step, as the previous steps may have taken long.
@@ -71,6 +71,9 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
             continue;
         }
         last_error.clear();
+        drop(view);
+        // Each look goes through all nodes, and managers seldom change.
+        crate::pace::rest(begun.elapsed(), 50).await;
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = reports.changed() => if changed.is_err() { return },

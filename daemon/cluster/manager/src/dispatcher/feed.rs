@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// The loop rests so many times as long as it has worked, so a busy leader publishes fewer and larger steps.
+/// The loop rests so many times as long as it has worked.
 const REST: u32 = 3;
 /// See [`Moment::pause`]: all sessions together take at most 2,000 such steps a second.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(500);
@@ -182,7 +182,7 @@ pub(crate) async fn publish(manager: &ManagerContext) {
         feed.newest.send_replace(Some(before.clone()));
         feed.wake(&orders, |signals| &signals.orders);
         feed.wake(&networks, |signals| &signals.networks);
-        tokio::time::sleep(begun.elapsed() * REST).await;
+        crate::pace::rest(begun.elapsed(), REST).await;
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = status.changed() => if changed.is_err() { return },

@@ -9,6 +9,10 @@ use tokio::time::Instant;
 /// Smaller adjustments are routine corrections, not jumps.
 const JUMP: SignedDuration = SignedDuration::from_secs(5);
 
+/// Every heartbeat to a node needs the median of all clocks. The median is used again once for every so many nodes, so that a heartbeat costs
+/// the same in a cluster of any size.
+const NODES_PER_USE: usize = 8;
+
 /// Converts a node's timestamp to our clock. A timestamp in the future was taken before the node's clock was corrected.
 pub(super) fn by_our_clock(noted: Timestamp, ahead: SignedDuration, now: Timestamp) -> Timestamp {
     let moment = match ahead.abs() < JUMP {
@@ -40,6 +44,7 @@ impl Inner {
         for ahead in self.ahead.values_mut() {
             *ahead -= jump;
         }
+        self.usual_ahead = None;
     }
 }
 
@@ -55,7 +60,7 @@ impl ReportedState {
     /// How far a node's clock is ahead of the majority's; zero if there is no majority.
     pub fn ahead(&self, id: &NodeId) -> SignedDuration {
         let now = self.clock.now();
-        let inner = self.inner.lock();
+        let mut inner = self.inner.lock();
         let Some(ahead) = inner.ahead.get(id).copied() else {
             return SignedDuration::ZERO;
         };
@@ -64,14 +69,21 @@ impl ReportedState {
             now.checked_add(*ahead)
                 .is_ok_and(|time| time >= pki::build_time())
         };
+        if let Some((usual, uses @ 1..)) = inner.usual_ahead {
+            inner.usual_ahead = Some((usual, uses - 1));
+            return ahead - usual;
+        }
         // Only count nodes that are currently connected.
         let here = inner.ahead.iter().filter(|(id, _)| inner.heard.contains_key(*id));
         let mut all: Vec<SignedDuration> = here.map(|(_, ahead)| *ahead).filter(believable).collect();
-        all.sort_unstable();
-        match all.as_slice() {
+        match all.as_mut_slice() {
             [] => SignedDuration::ZERO,
             [_, _] if believable(&ahead) => SignedDuration::ZERO,
-            all => ahead - all[all.len() / 2],
+            all => {
+                let usual = *all.select_nth_unstable(all.len() / 2).1;
+                inner.usual_ahead = Some((usual, all.len() / NODES_PER_USE));
+                ahead - usual
+            }
         }
     }
 

@@ -72,6 +72,8 @@ struct Inner {
     contacts: losses::Contacts,
     /// A moment by both clocks: see [`Inner::follow`].
     moment: Option<(Instant, Timestamp)>,
+    /// The median of `ahead`, and how often it may still be used.
+    usual_ahead: Option<(SignedDuration, usize)>,
     /// The lead of each node's clock over ours.
     ahead: HashMap<NodeId, SignedDuration>,
     /// The conditions that boards report of themselves. They are no part of `reports`: no plan depends on them.
