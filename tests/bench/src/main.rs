@@ -16,6 +16,7 @@ mod lists;
 mod many;
 mod measure;
 mod network;
+mod nodes;
 mod pull;
 mod rules;
 mod system;
@@ -39,6 +40,7 @@ Examples:
   cargo lab bench -- --network                      what virtual addresses and the mesh cost
   cargo lab bench -- --networks 50x20               50 networks with 20 services each
   cargo lab bench -- --lists 1000x5000x100          1,000 containers, 5,000 tasks and 100 large configs
+  cargo lab bench -- --nodes 1000                   three managers with 1,000 simulated nodes and 30,000 tasks
   cargo lab bench -- --pull 200                     an image of 200 MB on five boards, by a slow line
   cargo lab bench -- --rules                        what a changed endpoint costs the packet filters
   tests/vm/run volumes                              writes to local, replicated and NFS volumes, on machines")]
@@ -64,6 +66,9 @@ struct Arguments {
     /// Measure docker commands with so many containers, tasks and configs instead, `1000x5000x100`
     #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network", "networks"])]
     lists: Option<lists::Size>,
+    /// Measure managers with so many simulated nodes instead, and 30 tasks for each
+    #[arg(long, exclusive = true, value_parser = clap::value_parser!(u16).range(1..60_000))]
+    nodes: Option<u16>,
     /// Measure how long five boards take to run an image of so many megabytes instead
     #[arg(long, conflicts_with_all = ["replicas", "idle", "rounds", "network", "networks", "lists"])]
     pull: Option<usize>,
@@ -88,6 +93,9 @@ fn main() -> Result<()> {
     }
     if let Some(size) = arguments.lists {
         return lists(size);
+    }
+    if let Some(count) = arguments.nodes {
+        return nodes(count);
     }
     if arguments.network || arguments.networks.is_some() {
         return network(&arguments);
@@ -151,6 +159,19 @@ fn lists(size: lists::Size) -> Result<()> {
     lab.down()?;
     println!("\n{table}");
     Ok(())
+}
+
+fn nodes(count: u16) -> Result<()> {
+    nodes::raise_file_limit()?;
+    let lab = System::Bramble.up(3)?;
+    let mut table = Table::new(["Bramble".to_owned()].into_iter());
+    let measured = nodes::all(&lab, count, |what, value| {
+        println!("{what}: {value}");
+        table.add(0, what, value);
+    });
+    lab.down()?;
+    println!("\n{table}");
+    measured
 }
 
 fn volumes() -> Result<()> {

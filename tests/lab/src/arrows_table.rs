@@ -149,6 +149,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "nftables",
             "netstate",
             "containerd",
+            "pki",
+            "rpc",
         ],
     ),
     (
