@@ -20,10 +20,13 @@ use std::sync::Arc;
 const SETTLE_TIME: SignedDuration = SignedDuration::from_secs(5);
 /// So many subnets that a network had to leave are remembered.
 const REMEMBERED: usize = 16;
+/// The prefix length of a routing mesh that has outgrown its subnet, if the cluster's pools have room.
+const WIDEST_MESH: u8 = 16;
 
 /// Gives other subnets to networks whose addresses a LAN has.
 pub fn apply(draft: &mut Draft<'_>) {
     leave_lans(draft);
+    widen_mesh(draft);
     follow(draft);
 }
 
@@ -54,6 +57,25 @@ fn leave_lans(draft: &mut Draft<'_>) {
         if let Some(to) = free.filter(|to| !lans.overlaps_lans(*to, cluster)) {
             give(draft, &network, subnet, to);
         }
+    }
+}
+
+/// Every board has an address in the routing mesh. Once boards take more than half of its subnet, the mesh gets a larger one.
+fn widen_mesh(draft: &mut Draft<'_>) {
+    let mesh = draft.networks().find(|network| network.is_ingress());
+    let mesh = mesh.filter(|network| !is_chosen_by_user(network) && !network.has_ipv6());
+    let Some((mesh, from)) = mesh.and_then(|mesh| Some((mesh.clone(), mesh.subnet()?))) else {
+        return;
+    };
+    let half = (u32::from(from.last()) - u32::from(from.first())) / 2;
+    if from.prefix() <= WIDEST_MESH || draft.nodes().nth(half as usize + 1).is_none() {
+        return;
+    }
+    let (taken, cluster) = (taken(draft), draft.cluster().map(|cluster| &**cluster));
+    let mut wider = (WIDEST_MESH..from.prefix()).filter_map(|prefix| taken.free_subnet_of(prefix, cluster));
+    if let Some(to) = wider.find(|to| to.prefix() < from.prefix()) {
+        draft.edit_network(&mesh.id, |network| renumber(network, from, to));
+        draft.add_reason(Reason::MeshWidened(to.to_string()));
     }
 }
 
@@ -101,7 +123,7 @@ fn give(draft: &mut Draft<'_>, network: &Network, from: Subnet, to: Subnet) {
     });
 }
 
-/// The address with the same number in another subnet of the same size.
+/// The address with the same number in another subnet that is at least as large.
 fn moved(address: Ipv4Addr, to: Subnet) -> Ipv4Addr {
     let numbers = u32::from(to.first()) ^ u32::from(to.last());
     Ipv4Addr::from(u32::from(to.first()) | u32::from(address) & numbers)

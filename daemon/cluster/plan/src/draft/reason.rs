@@ -103,6 +103,8 @@ pub enum Reason {
         from: String,
         to: String,
     },
+    /// The routing mesh has got this larger subnet.
+    MeshWidened(String),
     /// A replicated volume has another copy or another writer.
     Volume { volume: String, message: String },
     /// An operation has come to another phase or state.
@@ -234,6 +236,7 @@ impl fmt::Display for Reason {
                     "network {network} is renumbered to {to}: a board's LAN overlaps {from}"
                 )
             }
+            Self::MeshWidened(to) => write!(out, "the routing mesh has outgrown its subnet, and gets {to}"),
             Self::Volume { volume, message } => write!(out, "volume {volume}: {message}"),
             Self::Operation { title, message } => write!(out, "{title}: {message}"),
             Self::Orphaned { task, node } => write!(out, "{task} is orphaned: {node} is gone"),

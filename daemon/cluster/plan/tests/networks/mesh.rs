@@ -67,3 +67,32 @@ fn a_mesh_that_a_user_removed_comes_back_by_hand_only() {
             .all(|node| node.places.contains_key(&mine.id))
     );
 }
+
+#[test]
+fn the_mesh_gets_a_larger_subnet_before_boards_fill_it() {
+    let mut simulated = SimulatedNetworks::new(24);
+    simulated.happen(&Event::MakeService(2, vec![], true, true));
+    for (boards, expected) in [(128, "10.0.0.0/24"), (300, "10.1.0.0/16")] {
+        let mut joined = Transaction::new();
+        for number in simulated.view.nodes().count()..boards {
+            joined.create(Node {
+                id: format!("joined-{number}").into(),
+                ..Node::default()
+            });
+        }
+        simulated.commit(&joined);
+        simulated.settle();
+        let view = &simulated.view;
+        let subnet = view.networks().next().unwrap().subnet().unwrap();
+        assert_eq!(subnet.to_string(), expected);
+        let of_boards = view.nodes().flat_map(|node| node.places.values().copied());
+        let of_tasks = view.tasks().filter_map(|task| task.held().first()?.address());
+        let inside = of_boards
+            .chain(of_tasks)
+            .filter(|address| subnet.contains(*address));
+        assert_eq!(
+            inside.collect::<std::collections::BTreeSet<_>>().len(),
+            boards + 2
+        );
+    }
+}
