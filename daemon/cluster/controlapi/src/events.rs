@@ -8,38 +8,52 @@ use std::collections::BTreeMap;
 
 /// The facts about an object that events report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ObjectFacts {
+struct ObjectFacts {
     version: u64,
     name: String,
     /// Facts that are shown when they change (`replicas.old`, `replicas.new`), in Docker's words.
     facts: BTreeMap<&'static str, String>,
 }
 
-/// All objects that have events, by kind and id.
-pub type Objects = BTreeMap<(&'static str, String), ObjectFacts>;
+/// Objects that have events, by kind and id.
+type Objects = BTreeMap<(&'static str, String), ObjectFacts>;
 
-/// Takes a snapshot. Every kind whose objects users create by name has events, unless it is excluded here.
-pub fn snapshot(cluster: &ClusterView) -> Objects {
-    let mut objects = Objects::new();
-    cluster.view.for_each_named(|key, name, version, _| {
-        let facts = match &key {
-            // The events of standalone containers and of volumes come from their boards.
-            Key::Service(id) => cluster
-                .view
-                .service(id)
-                .filter(|one| one.standalone.is_none())
-                .map(|one| service(one)),
-            Key::Volume(_) => None,
-            // A network's version changes with every address that is allocated in it.
-            Key::Network(_) => Some(named(name, 0)),
-            _ => Some(named(name, version.index)),
-        };
-        objects.extend(facts.map(|facts| ((key.noun(), key.id().to_owned()), facts)));
-    });
-    for one in cluster.view.nodes() {
-        objects.insert(("node", one.id.to_string()), node(&cluster.node(one)));
+/// The events between two snapshots. Only objects that have changed are looked at.
+pub fn between(before: &ClusterView, after: &ClusterView) -> Vec<Event> {
+    let mut keys = after.view.changed_since(&before.view);
+    let reported = state::changed(&before.reports.nodes, &after.reports.nodes);
+    keys.extend(reported.map(|(id, ..)| Key::Node(id.clone())));
+    if before.voters != after.voters {
+        let managers = after
+            .view
+            .nodes()
+            .filter(|node| node.membership.raft_id.is_some());
+        keys.extend(managers.map(|node| Key::Node(node.id.clone())));
     }
-    objects
+    let objects = |cluster: &ClusterView| -> Objects {
+        let known = keys.iter().filter_map(|key| Some((key, facts(cluster, key)?)));
+        known
+            .map(|(key, facts)| ((key.noun(), key.id().to_owned()), facts))
+            .collect()
+    };
+    differences(&objects(before), &objects(after), after.now)
+}
+
+/// Nodes have events, and every kind whose objects users create by name, unless it is excluded here.
+fn facts(cluster: &ClusterView, key: &Key) -> Option<ObjectFacts> {
+    let view = &cluster.view;
+    match key {
+        Key::Node(id) => view.node(id).map(|one| node(&cluster.node(one))),
+        // The events of standalone containers and of volumes come from their boards.
+        Key::Service(id) => view
+            .service(id)
+            .filter(|one| one.standalone.is_none())
+            .map(|one| service(one)),
+        Key::Volume(_) => None,
+        // A network's version changes with every address that is allocated in it.
+        Key::Network(_) => Some(named(view.name(key)?, 0)),
+        _ => Some(named(view.name(key)?, view.version(key)?.index)),
+    }
 }
 
 /// An object of which only its name is shown.
@@ -100,8 +114,8 @@ fn word(value: &impl Serialize) -> String {
     }
 }
 
-/// The events between two snapshots.
-pub fn differences(before: &Objects, after: &Objects, at: Timestamp) -> Vec<Event> {
+/// The events between two states of the same objects.
+fn differences(before: &Objects, after: &Objects, at: Timestamp) -> Vec<Event> {
     let event = |(kind, id): &(&'static str, String), action: &str, attributes| Event {
         kind,
         action: action.to_owned(),
@@ -155,7 +169,11 @@ mod tests {
     }
 
     fn events(before: &Objects, after: &Objects) -> Vec<String> {
-        differences(before, after, Timestamp::UNIX_EPOCH)
+        words(differences(before, after, Timestamp::UNIX_EPOCH))
+    }
+
+    fn words(events: Vec<Event>) -> Vec<String> {
+        events
             .into_iter()
             .map(|event| {
                 let attributes: Vec<_> = event
@@ -182,10 +200,10 @@ mod tests {
             ..Service::default()
         });
         let mut cluster = ClusterView::default();
-        let before = snapshot(&cluster);
+        let before = cluster.clone();
         cluster.view = cluster.view.apply(1, &objects).unwrap();
         let expected = ["config", "network", "secret"].map(|kind| format!("{kind} create (name=)"));
-        assert_eq!(events(&before, &snapshot(&cluster)), expected);
+        assert_eq!(words(between(&before, &cluster)), expected);
     }
 
     #[test]
@@ -218,11 +236,16 @@ mod tests {
     fn a_nodes_state_gives_events_though_the_store_does_not_know_it() {
         let mut board = Node::default();
         board.description.hostname = "pi".into();
-        let before = objects(&[("node", node(&board))]);
-        board.status.state = model::NodeState::Ready;
-        let after = objects(&[("node", node(&board))]);
+        let mut before = ClusterView::default();
+        before.view = before
+            .view
+            .apply(1, state::Transaction::new().create(board))
+            .unwrap();
+        let mut after = before.clone();
+        let reports = &mut std::sync::Arc::make_mut(&mut after.reports).nodes;
+        reports.entry(Default::default()).or_default().state = model::NodeState::Ready;
         assert_eq!(
-            events(&before, &after),
+            words(between(&before, &after)),
             ["node update (name=pi, state.new=ready, state.old=unknown)"]
         );
     }

@@ -192,6 +192,18 @@ macro_rules! kinds {
                 })
             }
 
+            /// The objects that were created, changed or removed since an earlier view, but for the cluster.
+            pub fn changed_since(&self, before: &Self) -> Vec<Key> {
+                let mut keys = Vec::new();
+                $(keys.extend(crate::changed(&before.tables.$all, &self.tables.$all).map(|(id, ..)| Key::$variant(id.clone())));)*
+                keys
+            }
+
+            /// The name of an object that users create by name.
+            pub fn name(&self, key: &Key) -> Option<&str> {
+                self.tables.name(key)
+            }
+
             /// The number of objects.
             pub fn len(&self) -> usize {
                 usize::from(self.tables.cluster.is_some()) $(+ self.tables.$all.len())*

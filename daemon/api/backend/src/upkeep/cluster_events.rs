@@ -4,10 +4,9 @@
 //! has an answer, also from a new leader.
 
 use crate::Backend;
-use controlapi::events::{differences, snapshot};
+use controlapi::events;
 use exec::events::EventLog;
 use manager::Manager;
-use pki::Clock;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Writes the log of the cluster's events whenever this board is a manager.
 pub async fn follow(backend: Arc<Backend>) {
-    let (log, clock) = (&backend.cluster_events, &backend.node.clock);
+    let log = &backend.cluster_events;
     let mut managers = backend.node.manager.clone();
     loop {
         let manager = managers.borrow_and_update().clone();
@@ -25,7 +24,7 @@ pub async fn follow(backend: Arc<Backend>) {
             Some(manager) => {
                 log.clear();
                 tokio::select! {
-                    () = note_changes(log, &manager, clock) => managers.changed().await,
+                    () = note_changes(log, &manager) => managers.changed().await,
                     end = managers.changed() => end,
                 }
             }
@@ -38,16 +37,16 @@ pub async fn follow(backend: Arc<Backend>) {
 }
 
 /// Looks whenever something changed; ends with the store.
-async fn note_changes(log: &EventLog, manager: &Manager, clock: &Clock) {
+async fn note_changes(log: &EventLog, manager: &Manager) {
     let (mut views, mut reports) = (manager.store().watch(), manager.reported());
-    let mut known = snapshot(&manager.seen());
+    let mut known = manager.seen();
     loop {
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = reports.changed() => if changed.is_err() { return },
         }
-        let seen = snapshot(&manager.seen());
-        for event in differences(&known, &seen, clock.now()) {
+        let seen = manager.seen();
+        for event in events::between(&known, &seen) {
             log.publish(event);
         }
         known = seen;
