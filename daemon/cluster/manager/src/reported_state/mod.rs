@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use pki::Clock;
 use plan::{NodeReport, Reports};
 use state::{Kind as _, View};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -214,17 +214,6 @@ impl ReportedState {
     /// True if any node but the leader's own gave a sign of life within this time, also if its session has ended since.
     pub fn is_reached(&self, time: Duration) -> bool {
         self.inner.lock().reached.is_some_and(|at| at.elapsed() < time)
-    }
-
-    /// Nodes whose boards don't answer.
-    pub fn unreachable(&self) -> BTreeSet<NodeId> {
-        let inner = self.inner.lock();
-        let gone = inner
-            .reports
-            .nodes
-            .iter()
-            .filter(|(_, report)| report.unreachable);
-        gone.map(|(id, _)| id.clone()).collect()
     }
 
     /// Takes statuses from a node. Those of tasks that are not its own, or that would move a task backwards, are left out.
