@@ -251,13 +251,14 @@ impl<T: FnMut(&str, String)> Run<'_, T> {
                     .context("no memory in the status")
             };
             let (now, peak) = (megabytes("VmRSS:")?, megabytes("VmHWM:")?);
+            let private = megabytes("RssAnon:")?;
             let who = match board.name() == self.leader.name() {
                 true => "the leader",
                 false => "a follower",
             };
             (self.tell)(
                 &format!("{who}: memory {when}"),
-                format!("{now:.0} MB, peak {peak:.0}"),
+                format!("{now:.0} MB ({private:.0} private), peak {peak:.0}"),
             );
         }
         Ok(())
