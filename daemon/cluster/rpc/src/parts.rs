@@ -1,12 +1,12 @@
-//! Splitting and reassembly of session messages that are too large to send whole, such as the network map of a cluster with very many
-//! tasks.
+//! Splitting and reassembly of session messages that are too large to send whole, such as a large network map.
 
 use crate::proto::{FromLeader, Part, from_leader};
 use bytes::{Buf as _, Bytes, BytesMut};
 use prost::Message as _;
 
-/// Longer messages go in parts of this length, in bytes.
-const PART: usize = 1 << 20;
+/// Longer messages go in parts of this length, in bytes. A part fits into tonic's buffer of 8 KiB, which would otherwise keep the size of the
+/// largest message for as long as its session lasts.
+const PART: usize = 8_000;
 /// The maximum size of a reassembled message; no working cluster comes close to it.
 const MAX_SIZE: usize = 256 << 20;
 

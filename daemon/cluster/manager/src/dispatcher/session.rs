@@ -10,7 +10,7 @@ use crate::reported_state::RaftReport;
 use crate::{Manager, ManagerContext};
 use futures::stream::{Stream, StreamExt as _, iter};
 use model::{NodeDescription, NodeId, TaskId, TaskState, Timestamp};
-use rpc::proto::{CardHistory, FromLeader, FromNode, from_node};
+use rpc::proto::{CardHistory, FromLeader, FromNode, from_leader, from_node};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -70,7 +70,17 @@ pub(super) async fn open(
     let served = serve(manager, node, (raft_report, unfit), before, incoming, out);
     let task = tracing::Instrument::instrument(served, span);
     tokio::spawn(task);
-    Ok(ReceiverStream::new(stream).flat_map(|message| iter(in_parts(message))))
+    let parts = ReceiverStream::new(stream).flat_map(|message| iter(in_parts(message)));
+    Ok(parts.then(flush_before_part))
+}
+
+/// tonic collects messages in its buffer until the stream is pending.
+async fn flush_before_part(message: Result<FromLeader, Status>) -> Result<FromLeader, Status> {
+    let content = message.as_ref().ok().and_then(|message| message.message.as_ref());
+    if matches!(content, Some(from_leader::Message::Part(_))) {
+        tokio::task::yield_now().await;
+    }
+    message
 }
 
 /// Splits a message that is too long to be sent whole.
