@@ -156,7 +156,10 @@ async fn expire(manager: &ManagerContext) {
     let mut reports = manager.reported.changes();
     loop {
         reports.mark_unchanged();
+        let begun = Instant::now();
         let next = manager.reported.expire();
+        // Each look goes through all nodes, and every status of a task causes one.
+        crate::pace::rest(begun.elapsed(), 20).await;
         tokio::select! {
             () = tokio::time::sleep_until(next) => {}
             changed = reports.changed() => if changed.is_err() { return },

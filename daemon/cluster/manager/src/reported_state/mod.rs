@@ -315,8 +315,7 @@ impl Inner {
         unfit: Option<&Unfit>,
         now: Timestamp,
     ) -> bool {
-        let nodes = &mut Arc::make_mut(&mut self.reports).nodes;
-        let before = nodes.get(id).cloned();
+        let before = self.reports.nodes.get(id).cloned();
         let ready = before.as_ref().filter(|before| before.state == NodeState::Ready);
         let ailment = |unfit: Option<&Unfit>| unfit.map(|unfit| unfit.ailment);
         let as_fit = |before: &&NodeReport| ailment(before.unfit.as_ref()) == ailment(unfit);
@@ -331,7 +330,12 @@ impl Inner {
             unfit: unfit.cloned(),
             unfit_since: unfit_since.unwrap_or(now),
         };
-        nodes.insert(id.clone(), next.clone());
+        // A heartbeat without news must leave the reports shared with their readers, who compare them.
+        if before.as_ref() != Some(&next) {
+            Arc::make_mut(&mut self.reports)
+                .nodes
+                .insert(id.clone(), next.clone());
+        }
         before.map(without_words) != Some(without_words(next))
     }
 }

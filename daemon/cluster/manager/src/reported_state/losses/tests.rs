@@ -147,7 +147,11 @@ async fn a_kernel_that_answers_or_never_did_is_not_lost() {
     let leader = Leader::elected(3, |_, _| {});
     leader.hear(&[1, 2, 3], 2).await;
     leader.probe(LOST, Probed::Silent);
-    assert!(leader.reported.unreachable().is_empty(), "its heartbeats arrive");
+    let reports = leader.reported.reports();
+    assert!(
+        reports.nodes.values().all(|report| !report.unreachable),
+        "its heartbeats arrive"
+    );
     leader.hear(&[1, 3], 6).await;
     assert!(!leader.judge());
 }
