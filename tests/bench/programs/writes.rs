@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! writes FILE synced SECONDS    blocks of 4 KiB, each of them synced, for so many seconds
+//! writes FILE again SECONDS     the same over the blocks of an existing file, as a database writes its log
 //! writes FILE long BLOCKS       so many blocks of 1 MiB, synced at the end
 //! ```
 
@@ -15,14 +16,17 @@ use std::{
 fn main() -> Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let [file, kind, amount] = &arguments[..] else {
-        return Err(Error::other("a file, synced or long, and a number"));
+        return Err(Error::other("a file, synced, again or long, and a number"));
     };
     let amount: u64 = amount.parse().map_err(Error::other)?;
-    let mut file = File::create(file)?;
+    let mut file = match kind.as_str() {
+        "again" => File::options().write(true).open(file)?,
+        _ => File::create(file)?,
+    };
     file.sync_all()?;
     let since = Instant::now();
     let mut blocks = 0;
-    if kind == "synced" {
+    if kind != "long" {
         let block = [165_u8; 4 << 10];
         while since.elapsed() < Duration::from_secs(amount) {
             file.write_all(&block)?;

@@ -15,7 +15,7 @@ pub const COLUMNS: [&str; 3] = ["local", "replicated", "nfs"];
 const PROGRAM: &str = include_str!("../programs/writes.rs");
 /// The image with the program.
 const IMAGE: &str = "writes:1";
-/// For file systems to write the tables that they have put off.
+/// For file systems to write the tables that they have put off, and for a copy's bypass to take in new blocks.
 const REST: Duration = Duration::from_secs(20);
 /// The time for which an idle volume is watched.
 const IDLE: Duration = Duration::from_secs(60);
@@ -38,7 +38,7 @@ pub fn all(lab: &Lab, mut tell: impl FnMut(usize, &str, String)) -> Result<()> {
     for (column, volume) in COLUMNS.into_iter().enumerate() {
         let measured = begin(lab, boards, volume).and_then(|process| {
             let mut tell = |what: &str, value: String| tell(column, what, value);
-            speed(boards, process, &mut tell)?;
+            speed(lab, boards, process, &mut tell)?;
             match volume {
                 "replicated" => idle(lab, boards, &mut tell),
                 _ => Ok(()),
@@ -113,17 +113,9 @@ fn serve(board: &Board) -> Result<()> {
     Ok(())
 }
 
-/// Writes of both kinds: how fast they are, and what each card gets for them.
-fn speed(boards: Boards<'_>, process: u32, tell: &mut impl FnMut(&str, String)) -> Result<()> {
-    let (blocks, seconds, [own, other]) = write(boards, process, "synced 10")?;
-    tell(
-        "synced writes of 4 KiB",
-        format!("{:.0} a second", blocks / seconds),
-    );
-    let each = |bytes: f64| format!("{:.1} KB", bytes / blocks / 1e3);
-    tell("for each, to the card of the program's board", each(own));
-    tell("for each, to the other card", each(other));
-
+/// Writes of all kinds: how fast they are, and what each card gets for them.
+fn speed(lab: &Lab, boards: Boards<'_>, process: u32, tell: &mut impl FnMut(&str, String)) -> Result<()> {
+    tell_synced("append", write(boards, process, "synced 10")?, tell);
     let (blocks, seconds, [own, other]) = write(boards, process, "long 256")?;
     let megabytes = blocks * 1.048_576;
     tell(
@@ -133,7 +125,25 @@ fn speed(boards: Boards<'_>, process: u32, tell: &mut impl FnMut(&str, String)) 
     let all = |bytes: f64| format!("{:.0} MB", bytes / 1e6);
     tell("for it, to the card of the program's board", all(own));
     tell("for it, to the other card", all(other));
+
+    rest(lab, REST)?;
+    tell_synced("overwrite", write(boards, process, "again 10")?, tell);
     Ok(())
+}
+
+fn tell_synced(
+    kind: &str,
+    (blocks, seconds, cards): (f64, f64, [f64; 2]),
+    tell: &mut impl FnMut(&str, String),
+) {
+    let rate = format!("{:.0} a second", blocks / seconds);
+    tell(&format!("synced {kind}s of 4 KiB"), rate);
+    let [own, other] = cards.map(|bytes| format!("{:.1} KB", bytes / blocks / 1e3));
+    tell(
+        &format!("for each {kind}, to the card of the program's board"),
+        own,
+    );
+    tell(&format!("for each {kind}, to the other card"), other);
 }
 
 /// Measures what both boards write to a volume's copies while its program does nothing.

@@ -1,4 +1,4 @@
-//! A copy's files on the board's data partition, and the loop devices that expose them to the kernel.
+//! A copy's files on the board's data partition.
 //!
 //! ```text
 //!  STATE/replicated/ID/data       what the volume's device has, of the volume's whole size from the beginning
@@ -10,22 +10,27 @@
 //!             kept-ID/            the same of a copy that the managers don't know ([`kept`])
 //! ```
 
+use crate::bypass::Bypass;
 use crate::device::{Device, Disk};
 use crate::drbd::{Drbd, load};
-use crate::program::{LONG_TIMEOUT, SHORT_TIMEOUT, run};
+use crate::loop_device::LoopDevice;
 use crate::{kept, removed};
 use exec::Error;
 use fsutil::threads::run_blocking;
-use nix::fcntl::{FallocateFlags, OFlag, fallocate};
+use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::statvfs::statvfs;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 
 /// DRBD's metadata have a bit for each 4 KiB. The file has room for those of 1 TiB, of which the card has only what is needed.
 const METADATA: u64 = 33 << 20;
+/// The name of the file with the volume's blocks.
+const DATA: &str = "data";
 /// The marker file that exists while the other copy is ahead.
 const BEHIND: &str = "behind";
 /// The marker file that exists until these files have been fully synced for the first time.
@@ -36,8 +41,6 @@ const INCARNATION: &str = "incarnation";
 const ASSIGNED: &str = "assigned";
 /// The facts of the last assignment of files that have nothing.
 pub(crate) const EMPTY: (u64, bool) = (0, false);
-/// Bytes that a card reads at once at least.
-const BLOCK: usize = 4096;
 /// The byte offset of the ext4 magic number in the data.
 const MAGIC: u64 = 1080;
 /// The prefix of a folder that is being created. No volume ID starts with it.
@@ -47,15 +50,22 @@ const UNFINISHED: &str = ".half-";
 #[derive(Clone, Debug)]
 pub(crate) struct CopyFiles {
     folder: PathBuf,
+    /// Locked while devices of the data are made or removed.
+    bypass: Arc<Mutex<Bypass>>,
 }
 
 impl CopyFiles {
     pub fn new(all: &Path, id: &str) -> Self {
-        Self { folder: all.join(id) }
+        Self::at(all.join(id))
+    }
+
+    fn at(folder: PathBuf) -> Self {
+        let bypass = Arc::new(Mutex::new(Bypass::new(folder.join(DATA))));
+        Self { folder, bypass }
     }
 
     fn data(&self) -> PathBuf {
-        self.folder.join("data")
+        self.folder.join(DATA)
     }
 
     fn metadata(&self) -> PathBuf {
@@ -90,9 +100,7 @@ impl CopyFiles {
     /// Its files while they are being made.
     fn unfinished(&self) -> Self {
         let name = self.folder.file_name().unwrap_or_default().to_string_lossy();
-        Self {
-            folder: self.folder.with_file_name(format!("{UNFINISHED}{name}")),
-        }
+        Self::at(self.folder.with_file_name(format!("{UNFINISHED}{name}")))
     }
 
     /// Makes the files of an empty copy, all or none.
@@ -180,19 +188,29 @@ impl CopyFiles {
         reserve(&self.data(), size)
     }
 
-    /// The loop devices of its data and metadata.
+    /// The paths of the devices of its data and metadata.
     pub async fn attach(&self) -> Result<(String, String), Error> {
-        let data = attach_loop(&self.data()).await?;
-        Ok((data, attach_loop(&self.metadata()).await?))
+        let mut bypass = self.bypass.lock().await;
+        let data = bypass.open(&LoopDevice::of(&self.data()).await?).await;
+        Ok((data, LoopDevice::of(&self.metadata()).await?.path()))
     }
 
     /// Tells the kernel that its file has grown.
     pub async fn refresh(&self) -> Result<(), Error> {
-        match find_loop(&self.data()) {
-            Some(device) => run("losetup", &["--set-capacity", &device], SHORT_TIMEOUT)
-                .await
-                .map(drop),
-            None => Ok(()),
+        if let Some(device) = LoopDevice::find(&self.data()) {
+            device.grow().await?;
+        }
+        self.bypass.lock().await.update().await
+    }
+
+    /// Extends the [`Bypass`] to the blocks that were written since. That waits for the card, so it happens in the background.
+    pub fn update_bypass(&self) {
+        if let Ok(mut bypass) = self.bypass.clone().try_lock_owned() {
+            tokio::spawn(async move {
+                if let Err(error) = bypass.update().await {
+                    tracing::debug!(%error, "updating a copy's bypass failed, retrying");
+                }
+            });
         }
     }
 
@@ -281,12 +299,15 @@ impl CopyFiles {
 
     /// Detaches the files from the kernel.
     pub async fn detach(&self) -> Result<(), Error> {
-        for path in [self.data(), self.metadata()] {
-            if let Some(device) = find_loop(&path) {
-                run("losetup", &["--detach", &device], SHORT_TIMEOUT).await?;
-            }
+        let mut bypass = self.bypass.lock().await;
+        if let Some(device) = LoopDevice::find(&self.data()) {
+            bypass.close(&device).await?;
+            device.detach().await?;
         }
-        Ok(())
+        match LoopDevice::find(&self.metadata()) {
+            Some(device) => device.detach().await,
+            None => Ok(()),
+        }
     }
 
     async fn remove(&self) -> Result<(), Error> {
@@ -319,9 +340,9 @@ fn metadata_size(size: u64) -> u64 {
 async fn format(metadata: &Path, drbd: &Drbd) -> Result<(), Error> {
     // Without the module of loop devices, losetup finds none.
     load().await?;
-    let device = attach_loop(metadata).await?;
-    let formatted = drbd.format(&device).await;
-    run("losetup", &["--detach", &device], SHORT_TIMEOUT).await?;
+    let device = LoopDevice::of(metadata).await?;
+    let formatted = drbd.format(&device.path()).await;
+    device.detach().await?;
     formatted
 }
 
@@ -341,54 +362,8 @@ fn no_room(error: io::Error) -> Error {
 /// True if the kernel has the files of any copy.
 pub(crate) fn any_attached(copies: &Path) -> bool {
     let folders = std::fs::read_dir(copies).into_iter().flatten().flatten();
-    let mut files = folders.map(|folder| folder.path().join("data"));
-    files.any(|file| find_loop(&file).is_some())
-}
-
-/// Finds the loop device of a file.
-fn find_loop(file: &Path) -> Option<String> {
-    let devices = std::fs::read_dir("/sys/block").ok()?.flatten();
-    let mut names = devices.filter_map(|device| device.file_name().into_string().ok());
-    let backs = |name: &String| {
-        let backing = std::fs::read_to_string(format!("/sys/block/{name}/loop/backing_file"));
-        backing.is_ok_and(|backing| Path::new(backing.trim_end()) == file)
-    };
-    names.find(backs).map(|name| format!("/dev/{name}"))
-}
-
-/// True if the file can be read past the kernel's cache.
-fn reads_directly(file: &Path) -> bool {
-    let mut options = File::options();
-    let Ok(file) = options.read(true).custom_flags(OFlag::O_DIRECT.bits()).open(file) else {
-        return false;
-    };
-    // The buffer must be block-aligned too.
-    let mut memory = vec![0; 2 * BLOCK];
-    let begin = memory.as_ptr().align_offset(BLOCK);
-    let block = memory.get_mut(begin..begin + BLOCK);
-    block.is_some_and(|block| file.read_exact_at(block, 0).is_ok())
-}
-
-/// Gives a file to the kernel as a device, unless it has it.
-async fn attach_loop(file: &Path) -> Result<String, Error> {
-    if let Some(device) = find_loop(file) {
-        return Ok(device);
-    }
-    let path = file.display().to_string();
-    let made = run("losetup", &["--find", "--show", &path], LONG_TIMEOUT).await?;
-    let device = made.trim().to_owned();
-    // Use direct I/O, or all writes would be cached twice. Not all file systems support it, and the kernel doesn't check.
-    let file = file.to_owned();
-    if run_blocking(move || reads_directly(&file)).await? {
-        run("losetup", &["--direct-io=on", &device], SHORT_TIMEOUT).await?;
-    }
-    // Space that the volume's file system does not use stays allocated to the volume, as it is reserved.
-    let name = device.trim_start_matches("/dev/");
-    let discards = format!("/sys/block/{name}/queue/discard_max_bytes");
-    if let Err(error) = tokio::fs::write(discards, "0").await {
-        tracing::debug!(%error, "a loop device goes on taking discards");
-    }
-    Ok(device)
+    let mut files = folders.map(|folder| folder.path().join(DATA));
+    files.any(|file| LoopDevice::find(&file).is_some())
 }
 
 #[cfg(test)]

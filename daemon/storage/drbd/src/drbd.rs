@@ -124,7 +124,7 @@ impl Drbd {
             .map(drop)
     }
 
-    /// Gives a copy's files to the kernel, by their loop devices.
+    /// Gives a copy's files to the kernel, by their devices.
     pub async fn attach(&self, data: &str, metadata: &str) -> Result<(), Error> {
         // What a try before this one left.
         self.down().await;

@@ -32,6 +32,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a copy is kept after a leader omits it: a lagging leader corrects its list within this time.
 const LEFT_OUT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The interval between updates of the copy's bypass.
+const BYPASS_INTERVAL: Duration = Duration::from_secs(15);
 /// Failures of one kind are reported from this count on, as the first ones are usually transient.
 const REPORTED: u32 = 3;
 
@@ -62,6 +64,7 @@ pub(crate) struct Driver {
     was_in_step: bool,
     connected: Option<Instant>,
     opening: Option<Instant>,
+    bypass_updated: Instant,
     failures: u32,
     /// The last error of looking at the copy or removing it.
     last_error: LastMessage,
@@ -95,6 +98,7 @@ impl Driver {
             was_in_step: false,
             connected: None,
             opening: None,
+            bypass_updated: Instant::now(),
             failures: 0,
             last_error: LastMessage::default(),
             report: VolumeReport::default(),
@@ -184,6 +188,10 @@ impl Driver {
             self.save_assigned(want).await;
         }
         let step = next(want, &seen);
+        if matches!(step, Step::Rest | Step::GrowDevice) && self.bypass_updated.elapsed() > BYPASS_INTERVAL {
+            self.bypass_updated = Instant::now();
+            self.copy.update_bypass();
+        }
         let taken = self.take(&step, want).await;
         let error = match (&step, &taken) {
             (Step::Fail(text), _) => Some(text.clone()),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  leader ── agent ── Replicated ── Driver (one for each copy) ── step (pure)
-//!                                     ├─ copy: files on the card, loop devices
+//!                                     ├─ copy: files on the card, as devices by loop_device and bypass
 //!                                     ├─ drbd: the device, its connection to the other board
 //!                                     └─ file_system: mounted where a local volume's folder would be
 //! ```
@@ -14,6 +14,7 @@
 #![deny(missing_docs)]
 
 mod board;
+mod bypass;
 mod copy;
 mod device;
 mod drbd;
@@ -22,6 +23,7 @@ mod file_system;
 mod holders;
 mod kept;
 mod known;
+mod loop_device;
 mod mount_point;
 mod program;
 mod removed;

@@ -4,6 +4,7 @@ use exec::Error;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
 /// Folders of programs; the last two are those of `drbd-utils`.
@@ -15,7 +16,7 @@ const FOLDERS: [&str; 6] = [
     "/lib/drbd",
     "/usr/lib/drbd",
 ];
-/// All programs that are run here, and Debian's packages that have them. Without one of them, a board holds no copies.
+/// The programs that copies need, and Debian's packages that have them. Without one of them, a board holds no copies.
 pub(crate) const PROGRAMS: [(&str, &str); 14] = [
     ("drbdsetup-84", "drbd-utils"),
     ("drbdmeta", "drbd-utils"),
@@ -32,6 +33,8 @@ pub(crate) const PROGRAMS: [(&str, &str); 14] = [
     ("mknod", "coreutils"),
     ("rm", "coreutils"),
 ];
+/// Programs without which copies only write more to the card.
+const OPTIONAL: [&str; 1] = ["dmsetup"];
 /// The timeout for commands that only involve the kernel.
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(15);
 /// The timeout for I/O-heavy commands.
@@ -48,7 +51,17 @@ pub(crate) fn find(name: &str) -> Option<PathBuf> {
 /// # Errors
 /// [`Error::Temporary`] with the program's message if it fails or times out.
 pub(crate) async fn run(name: &str, words: &[&str], limit: Duration) -> Result<String, Error> {
-    let output = output(name, words, limit).await?;
+    run_with_input(name, words, "", limit).await
+}
+
+/// As [`run`], with text on the program's standard input.
+pub(crate) async fn run_with_input(
+    name: &str,
+    words: &[&str],
+    input: &str,
+    limit: Duration,
+) -> Result<String, Error> {
+    let output = exchange(name, words, input, limit).await?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
@@ -71,8 +84,12 @@ fn what(name: &str, words: &[&str]) -> String {
 /// # Errors
 /// [`Error::Temporary`] if it can't be started, or does not end in time.
 pub(crate) async fn output(name: &str, words: &[&str], limit: Duration) -> Result<Output, Error> {
+    exchange(name, words, "", limit).await
+}
+
+async fn exchange(name: &str, words: &[&str], input: &str, limit: Duration) -> Result<Output, Error> {
     debug_assert!(
-        PROGRAMS.iter().any(|(known, _)| *known == name),
+        PROGRAMS.iter().any(|(known, _)| *known == name) || OPTIONAL.contains(&name),
         "{name} is not in the list of programs"
     );
     let what = what(name, words);
@@ -82,9 +99,19 @@ pub(crate) async fn output(name: &str, words: &[&str], limit: Duration) -> Resul
     command
         .args(words)
         .env("LC_ALL", "C")
-        .stdin(Stdio::null())
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
         .kill_on_drop(true);
-    tokio::time::timeout(limit, command.output())
+    let ran = async {
+        let mut child = command.spawn()?;
+        if let Some(mut stdin) = child.stdin.take() {
+            // A program that ends before it has read its input says why in its output.
+            let _ = stdin.write_all(input.as_bytes()).await;
+        }
+        child.wait_with_output().await
+    };
+    tokio::time::timeout(limit, ran)
         .await
         .map_err(|_| Error::Temporary(format!("{what}: timed out after {} s", limit.as_secs())))?
         .map_err(|error| Error::Temporary(format!("{what}: {error}")))

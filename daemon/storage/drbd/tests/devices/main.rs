@@ -6,6 +6,7 @@
     reason = "clippy takes helpers outside test functions for no tests"
 )]
 
+mod card;
 mod container;
 mod pair;
 
@@ -99,6 +100,51 @@ async fn a_volume_outlives_its_board() {
     let acknowledged = container.acknowledged();
     pair.until("goes on", |_| container.acknowledged() > acknowledged + 5)
         .await;
+    drop(container);
+
+    overwrites_bypass_the_cards_file_system(&pair).await;
+}
+
+/// Synced overwrites cause no commits of the card's journal, and leave the copy's file as a release without the bypass expects it.
+async fn overwrites_bypass_the_cards_file_system(pair: &Pair) {
+    const WRITES: usize = 20;
+    let file = File::options().write(true).open(pair.data(A).join("unchanged"));
+    let file = file.unwrap();
+    pair.until("overwrites without commits", |pair| {
+        let before = pair.card.commits();
+        for _ in 0..WRITES {
+            file.write_all_at(b"overwritten", 4 << 20).unwrap();
+            file.sync_data().unwrap();
+        }
+        pair.card.commits() - before < WRITES / 4
+    })
+    .await;
+    file.write_all_at(b"at the very end", 4 << 20).unwrap();
+    drop(file);
+
+    // A trim must not take blocks away from the file, as the bypass would go on writing to them.
+    let (data, copy) = (pair.data(A), pair.copy(A));
+    let (data, copy) = (data.display(), copy.display());
+    let sizes = sh(&format!(
+        "fstrim {data} >&2; du --apparent-size -k {copy}; du -k {copy}"
+    ));
+    let mut sizes = sizes
+        .split_whitespace()
+        .filter_map(|word| word.parse::<u64>().ok());
+    let (size, allocated) = (sizes.next().unwrap(), sizes.next().unwrap());
+    assert!(allocated >= size, "{allocated} of {size} kB are allocated");
+
+    pair.switch_off().await;
+    assert_eq!(sh("dmsetup ls").trim(), "No devices found");
+    pair.card.check();
+    for board in [A, B] {
+        let copy = pair.copy(board);
+        let copy = copy.display();
+        let text = sh(&format!(
+            "e2fsck -fn {copy} >&2 && debugfs -R 'cat /_data/unchanged' {copy}"
+        ));
+        assert_eq!(text.trim_matches('x'), "at the very end");
+    }
 }
 
 /// After a power cut of both boards, most blocks that the writer sends are on the other card already, as here.

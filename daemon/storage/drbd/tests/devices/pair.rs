@@ -1,5 +1,6 @@
 //! Two boards of one machine, and the store that says who may write.
 
+use crate::card::Card;
 use async_trait::async_trait;
 use bramble_drbd::Replicated;
 use exec::{Error, Replication as _, VolumeLeader, VolumeMount};
@@ -49,6 +50,8 @@ impl VolumeLeader for Leader {
 }
 
 pub struct Pair {
+    /// The first board's. The second has its files on another kind of file system.
+    pub card: Card,
     folders: [tempfile::TempDir; 2],
     boards: [Board; 2],
     store: Arc<Mutex<Store>>,
@@ -117,6 +120,7 @@ impl Pair {
             told: (0, true),
         }));
         let mut pair = Self {
+            card: Card::mount(folders[0].path()),
             folders,
             boards,
             store,
@@ -239,6 +243,18 @@ impl Pair {
     pub async fn restart(&mut self, board: usize) {
         self.boards[board] = Board::start(self.folders[board].path()).await;
         self.heal(board);
+    }
+
+    /// Closes both copies, as before a shutdown.
+    pub async fn switch_off(&self) {
+        for board in &self.boards {
+            board.replicated.switch_off().await;
+        }
+    }
+
+    /// The file with a board's copy.
+    pub fn copy(&self, board: usize) -> PathBuf {
+        self.folders[board].path().join("replicated/v1/data")
     }
 
     pub fn data(&self, board: usize) -> PathBuf {
