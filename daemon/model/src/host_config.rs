@@ -215,7 +215,7 @@ impl HostConfig {
         };
         let mut all = fields(self);
         all.extend(fields(change));
-        serde_json::from_value(all.into()).unwrap_or_else(|_| self.clone())
+        crate::json::from_value(&all.into()).unwrap_or_else(|_| self.clone())
     }
 }
 

@@ -50,6 +50,7 @@ mod host_devices;
 pub mod id;
 mod image_name;
 mod ipam;
+pub mod json;
 pub mod kernel;
 mod key_rotation;
 mod lan;

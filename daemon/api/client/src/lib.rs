@@ -226,7 +226,7 @@ impl ApiClient {
         if let Some(error) = answer["error"].as_str() {
             anyhow::bail!("{error}");
         }
-        serde_json::from_value(answer).with_context(|| format!("parsing the response to {path}"))
+        model::json::from_value(&answer).with_context(|| format!("parsing the response to {path}"))
     }
 
     /// Posts a request, and calls `on_data` with each chunk of the response.

@@ -6,9 +6,10 @@
 use crate::View;
 use crate::kinds::Tables;
 use imbl::OrdMap;
-use serde::de::{DeserializeSeed, MapAccess, Visitor};
+use serde::de::{DeserializeOwned, DeserializeSeed, Error as _, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::Result;
+use serde_json::value::RawValue;
 use std::fmt;
 use std::io::{BufReader, Read, Write};
 use std::sync::Arc;
@@ -69,7 +70,7 @@ pub(crate) struct TableSeed<'a, K, V>(pub &'a OrdMap<K, Arc<V>>);
 impl<'de, K, V> DeserializeSeed<'de> for TableSeed<'_, K, V>
 where
     K: Clone + Ord + Deserialize<'de>,
-    V: PartialEq + Deserialize<'de>,
+    V: PartialEq + DeserializeOwned,
 {
     type Value = OrdMap<K, Arc<V>>;
 
@@ -81,7 +82,7 @@ where
 impl<'de, K, V> Visitor<'de> for TableSeed<'_, K, V>
 where
     K: Clone + Ord + Deserialize<'de>,
-    V: PartialEq + Deserialize<'de>,
+    V: PartialEq + DeserializeOwned,
 {
     type Value = OrdMap<K, Arc<V>>;
 
@@ -91,7 +92,9 @@ where
 
     fn visit_map<A: MapAccess<'de>>(self, mut from: A) -> std::result::Result<Self::Value, A::Error> {
         let mut table = OrdMap::new();
-        while let Some((id, object)) = from.next_entry::<K, V>()? {
+        while let Some((id, text)) = from.next_entry::<K, Box<RawValue>>()? {
+            // By `from_slice`, whose code the program has anyway (`model::json`).
+            let object: V = serde_json::from_slice(text.get().as_bytes()).map_err(A::Error::custom)?;
             let same = self.0.get(&id).filter(|before| ***before == object).cloned();
             table.insert(id, same.unwrap_or_else(|| Arc::new(object)));
         }

@@ -98,7 +98,8 @@ impl DryRun {
     async fn note(&self, kind: &str, changes: bool, request: Request) -> Result<Response, Error> {
         let body = read(request.into_body()).await?;
         if kind == "services" {
-            let spec = ServiceSpec::deserialize(&body).map_err(|error| Error::Invalid(error.to_string()))?;
+            let spec = model::any_case::from_value::<ServiceSpec>(body.clone());
+            let spec = spec.map_err(|error| Error::Invalid(error.to_string()))?;
             self.relative_folders.lock().extend(folders::relative(&spec));
             let services: Vec<Service> = self.engine.list("/services").await?;
             if let Some(refused) = refusal(&spec, &services) {

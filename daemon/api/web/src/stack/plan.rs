@@ -28,7 +28,7 @@ impl Step {
     /// `kind`: as in the Engine API's paths. `spec`: what is asked for.
     pub fn new(kind: &str, changes: bool, spec: &Value) -> Self {
         let details = match kind {
-            "services" => serde_json::from_value(spec.clone()).map(|spec| details(&spec)),
+            "services" => model::json::from_value(spec).map(|spec| details(&spec)),
             _ => Ok(Vec::new()),
         };
         Self {

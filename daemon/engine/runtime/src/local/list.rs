@@ -19,7 +19,6 @@ use fsutil::threads::run_blocking;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use model::errdefs::Error;
 use model::{CreateRequest, LocalContainer, LocalHealth, LocalLayers, LocalState, Task};
-use serde::Deserialize;
 use serde_json::Value;
 use std::collections::HashMap;
 use std::error::Error as _;
@@ -194,7 +193,7 @@ impl Local {
             return Box::default();
         };
         let config: Value = serde_json::from_slice(&config).unwrap_or_default();
-        CreateRequest::deserialize(&config["config"])
+        model::json::from_value::<CreateRequest>(&config["config"])
             .unwrap_or_default()
             .into()
     }

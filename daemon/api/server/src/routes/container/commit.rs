@@ -99,7 +99,7 @@ fn changed_config(
     let own = || containers::of_its_image(container, CreateRequest::default());
     let mut said = json!(sent.unwrap_or_else(own));
     changes.apply(&mut said);
-    let said = serde_json::from_value(said).map_err(|error| Error::Invalid(error.to_string()))?;
+    let said = model::any_case::from_value(said).map_err(|error| Error::Invalid(error.to_string()))?;
     Ok(containers::of_its_image(container, said))
 }
 

@@ -115,7 +115,7 @@ pub async fn show_as_manager(State(state): State<ApiState>, request: Request, ne
 }
 
 async fn with_managers(state: &ApiState, mut shown: Value) -> Value {
-    let node: Node = serde_json::from_value(shown.clone()).unwrap_or_default();
+    let node: Node = model::json::from_value(&shown).unwrap_or_default();
     if state.backend.is_me(&node)
         && node.manager_status.is_none()
         && let Some((_, address)) = state.backend.facts().await.managers.first()
