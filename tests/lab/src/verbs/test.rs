@@ -188,7 +188,10 @@ impl Test {
                     let image = image::build(|command| aside.show(command))?;
                     let image = image.to_string_lossy();
                     let boot = Script::of_lab(Part::Image, &["image", "--only", "boot", "--image", &image]);
-                    scope.spawn(|| runner.script(boot));
+                    scope.spawn(|| {
+                        runner.script(Script::new(Part::Image, "image/test", &[]));
+                        runner.script(boot);
+                    });
                     Ok(())
                 });
             }
