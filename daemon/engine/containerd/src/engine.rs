@@ -24,6 +24,8 @@ const STABLE: Duration = Duration::from_secs(60);
 const LOG: &str = "containerd.log";
 const MAX_LOG: u64 = 1 << 20;
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// The growth of containerd's heap at which it collects garbage. Go's default of 100 takes 4 MB more with 20 containers.
+const GARBAGE_PERCENT: &str = "50";
 /// The number of characters quoted from its last line.
 const MAX_LINE: usize = 500;
 
@@ -86,6 +88,7 @@ pub(crate) async fn start(config: &Config, socket: &Path) -> Result<Child, Strin
     let mut child = Command::new("containerd")
         .arg("--config")
         .arg(&path)
+        .env("GOGC", GARBAGE_PERCENT)
         .process_group(0)
         .stdin(std::process::Stdio::null())
         .stdout(log)
