@@ -26,9 +26,6 @@ mod volumes;
 /// The longest time that anything may take before the bench gives up.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The column of containerd by itself.
-const BARE: &str = "bare containerd";
-
 /// Measures three boards with Bramble, then the same boards with Docker Swarm and with containerd alone, and prints a table.
 #[derive(Parser)]
 #[command(after_help = "\
@@ -54,7 +51,7 @@ struct Arguments {
     /// Rounds of speed measurements; the table shows each
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Measure one system and not the other
+    /// Measure one system only
     #[arg(long)]
     only: Option<System>,
     /// Measure the network instead: Bramble's only, as Docker Swarm's needs IPVS in the kernel
@@ -100,20 +97,18 @@ fn main() -> Result<()> {
     if arguments.network || arguments.networks.is_some() {
         return network(&arguments);
     }
-    let both = [System::Bramble, System::Swarm];
-    let systems: Vec<_> = both
+    let systems: Vec<_> = [System::Bramble, System::Swarm, System::Containerd]
         .into_iter()
+        .filter(|one| *one != System::Containerd || arguments.pull.is_none() && !arguments.failover)
         .filter(|one| arguments.only.is_none_or(|only| only == *one))
         .collect();
-    let has_bare = arguments.pull.is_none() && arguments.only.is_none() && !arguments.failover;
-    let columns = systems.iter().map(ToString::to_string);
-    let mut table = Table::new(columns.chain(has_bare.then(|| BARE.to_owned())));
+    let mut table = Table::new(systems.iter().map(ToString::to_string));
     for (column, system) in systems.iter().enumerate() {
         let mut tell = |what: &str, value: String| {
             println!("{system}: {what}: {value}");
             table.add(column, what, value);
         };
-        if arguments.pull.is_none() {
+        if arguments.pull.is_none() && *system != System::Containerd {
             failover::all(*system, arguments.rounds, &mut tell)?;
         }
         if arguments.failover {
@@ -122,16 +117,9 @@ fn main() -> Result<()> {
         let lab = system.up(if arguments.pull.is_some() { pull::BOARDS } else { 3 })?;
         match arguments.pull {
             Some(megabytes) => pull::all(&lab, megabytes, tell)?,
+            None if *system == System::Containerd => bare::all(&lab, &arguments, tell)?,
             None => measure::all(&lab, &arguments, tell)?,
         }
-        lab.down()?;
-    }
-    if has_bare {
-        let lab = System::Bramble.up(3)?;
-        bare::all(&lab, &arguments, |what, value| {
-            println!("{BARE}: {what}: {value}");
-            table.add(systems.len(), what, value);
-        })?;
         lab.down()?;
     }
     println!("\n{table}");

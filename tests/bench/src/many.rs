@@ -54,7 +54,14 @@ pub fn all(lab: &Lab, size: Size, mut tell: impl FnMut(&str, String)) -> Result<
         }
     }
     tell("asked for all", format!("{:.1} s", since.seconds()));
-    running(lab, total)?;
+    // Listing all tasks again and again would cost a daemon more than starting them.
+    let last = format!(
+        "net{}-{}",
+        size.networks.saturating_sub(1),
+        size.services.saturating_sub(1)
+    );
+    running(lab, &of_service(&last), total.min(1))?;
+    running(lab, "%7B%22desired-state%22%3A%5B%22running%22%5D%7D", total)?;
     tell("all run", format!("{:.1} s", since.seconds()));
     Usage::so_far(lab)?.since(&before, total, |what, value| {
         tell(&format!("until all run: {what}"), value);
@@ -96,9 +103,13 @@ fn tasks(lab: &Lab, filters: &str) -> Result<Vec<Value>> {
     Ok(all.as_array().context("the answer is no list")?.clone())
 }
 
-fn running(lab: &Lab, count: usize) -> Result<()> {
+fn of_service(name: &str) -> String {
+    format!("%7B%22service%22%3A%5B%22{name}%22%5D%7D")
+}
+
+fn running(lab: &Lab, filters: &str, count: usize) -> Result<()> {
     lab.wait_for(&format!("{count} tasks"), TIMEOUT, || {
-        let all = tasks(lab, "%7B%22desired-state%22%3A%5B%22running%22%5D%7D")?;
+        let all = tasks(lab, filters)?;
         let running = all.iter().filter(|task| task["Status"]["State"] == "running");
         Ok(Some(()).filter(|()| running.count() == count))
     })
@@ -111,7 +122,7 @@ fn replace(lab: &Lab, round: usize) -> Result<()> {
     post(lab, &path, &spec("net0", 0, round))?;
     let env = json!([format!("ROUND={round}")]);
     lab.wait_for("the new task", TIMEOUT, || {
-        let all = tasks(lab, "%7B%22service%22%3A%5B%22net0-0%22%5D%7D")?;
+        let all = tasks(lab, &of_service("net0-0"))?;
         let runs = |task: &Value| {
             task["Status"]["State"] == "running" && task["Spec"]["ContainerSpec"]["Env"] == env
         };

@@ -1,4 +1,4 @@
-//! The system that is measured: Bramble, or Docker Swarm on the same boards with the same images.
+//! The system that is measured: Bramble, Docker Swarm, or containerd alone, on the same boards with the same images.
 
 use anyhow::Result;
 use lab::{Board, Lab, Options};
@@ -8,6 +8,7 @@ use std::fmt;
 pub enum System {
     Bramble,
     Swarm,
+    Containerd,
 }
 
 impl fmt::Display for System {
@@ -15,6 +16,7 @@ impl fmt::Display for System {
         f.write_str(match self {
             System::Bramble => "Bramble",
             System::Swarm => "Docker Swarm",
+            System::Containerd => "bare containerd",
         })
     }
 }
@@ -23,7 +25,7 @@ impl System {
     /// Boards that all see each other. With Docker Swarm each is a manager; Bramble has three managers on three to six boards.
     pub fn up(self, boards: usize) -> Result<Lab> {
         match self {
-            System::Bramble => Lab::up("bench", boards),
+            System::Bramble | System::Containerd => Lab::up("bench", boards),
             System::Swarm => {
                 let options = Options {
                     daemon: lab::engine(|what| println!("{what}"))?,
