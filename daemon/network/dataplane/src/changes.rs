@@ -1,11 +1,12 @@
 //! Changes of the network around the board, as the kernel reports them.
 
 use futures::{FutureExt as _, StreamExt as _, stream::BoxStream};
-use rtnetlink::{Handle, MulticastGroup};
+use netstate::{desired::address_of_bridge_link, overlay::endpoint_of_link};
+use rtnetlink::{Handle, MulticastGroup, packet_core::NetlinkPayload, packet_route::RouteNetlinkMessage};
 
 use crate::{
     Error,
-    kernel::{Links, neighbours},
+    kernel::{Link, Links, neighbours},
 };
 
 /// Groups of the kernel's messages that are listened for.
@@ -32,6 +33,7 @@ impl Changes {
         let (connection, handle, messages) = rtnetlink::new_multicast_connection(&GROUPS)
             .map_err(Error::kernel("opening", "a netlink socket"))?;
         tokio::spawn(connection);
+        let messages = messages.filter(|(message, _)| std::future::ready(!is_of_task(&message.payload)));
         Ok(Self {
             messages: messages.map(drop).boxed(),
             _handle: handle,
@@ -49,10 +51,43 @@ impl Changes {
     }
 }
 
+/// True for a message about a task's port. Those come with every task, and looking up the board's addresses lists all links.
+fn is_of_task(payload: &NetlinkPayload<RouteNetlinkMessage>) -> bool {
+    let NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewLink(link) | RouteNetlinkMessage::DelLink(link)) =
+        payload
+    else {
+        return false;
+    };
+    let name = Link::from(link).name;
+    address_of_bridge_link(&name).is_some() || endpoint_of_link(&name).is_some()
+}
+
 /// Has the kernel ask anew who has which address: for up to ten seconds it sends to the computer that had it before.
 ///
 /// # Errors
 /// [`Error::Kernel`] if the kernel refuses it.
 pub async fn forget_neighbours() -> Result<(), Error> {
     neighbours::forget(&Links::open()?).await
+}
+
+#[cfg(test)]
+mod tests {
+    use netstate::{desired::bridge_link_name, overlay::endpoint_link_name};
+    use rtnetlink::LinkUnspec;
+
+    use super::*;
+
+    #[test]
+    fn the_ports_of_tasks_are_no_news() {
+        let address = [10, 0, 1, 7].into();
+        for (name, is_task) in [
+            (bridge_link_name(address), true),
+            (endpoint_link_name(0x1001, address), true),
+            ("eth0".to_owned(), false),
+            ("bond0".to_owned(), false),
+        ] {
+            let link = RouteNetlinkMessage::NewLink(LinkUnspec::new_with_name(&name).build());
+            assert_eq!(is_of_task(&NetlinkPayload::InnerMessage(link)), is_task, "{name}");
+        }
+    }
 }

@@ -109,6 +109,11 @@ fn changes_of_members_add_up_to_the_whole_and_leave_other_networks_alone() {
         assert_eq!(changes(&in_steps, &all(&boards.boards[0], task)), "");
 
         let board = &boards.boards[0];
+        let addresses = board.sh("ip -o address");
+        assert!(
+            !addresses.contains(" bt") && !addresses.contains(&format!("b{APP:06x}")),
+            "{addresses}"
+        );
         let neighbours =
             |vni: u32| board.sh(&format!("ip -4 neigh show nud permanent dev bramble-{vni:06x}"));
         board.sh(&format!("ip neigh flush nud permanent dev bramble-{MESH:06x}"));

@@ -15,7 +15,7 @@ use netstate::{
 };
 
 use super::{
-    Link, Links, lan_links,
+    Link, Links, bridge, lan_links,
     links::{Veth, refused},
     namespace::Namespace,
 };
@@ -304,6 +304,8 @@ async fn ensure_pair(board: &Links, task: &Namespace, pair: &Pair) -> Result<(Li
         mtu: pair.mtu,
     };
     board.add_veth(&veth).await?;
+    // The port has no carrier yet, and so no address.
+    bridge::without_addresses(&pair.port).await;
     ends(board, task, pair)
         .await?
         .ok_or_else(|| refused("creating veth", &pair.port, "the new veth pair is missing"))

@@ -73,6 +73,12 @@ pub(super) async fn allow_ipv6(name: &str) -> Result<(), Error> {
     write(PathBuf::from(IPV6).join(name).join("disable_ipv6"), "0").await
 }
 
+/// Keeps a new port from getting a link-local address, which it has no use for. Each new address of the board makes the daemon check the LAN.
+pub(super) async fn without_addresses(port: &str) {
+    // A kernel without IPv6 has no such switch.
+    let _ = write(PathBuf::from(IPV6).join(port).join("addr_gen_mode"), "1").await;
+}
+
 /// True if the kernel has IPv6: it may be started without (`ipv6.disable=1`).
 pub async fn has_ipv6() -> bool {
     tokio::fs::try_exists(IPV6).await.unwrap_or(false)

@@ -7,7 +7,7 @@ use model::network_map::{NetworkMap, Overlay};
 /// What has to be reconciled after a new network map.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
-    /// The tasks, services or published ports in the networks of these numbers. No link has to change.
+    /// The tasks, services, boards or published ports in the networks of these numbers. No link has to change.
     Members(BTreeSet<u32>),
     /// Everything. A map that changes nothing has this scope too: a map is repeated after a failure, and by a new leader.
     Whole,
@@ -25,7 +25,9 @@ impl Scope {
             if old == new && !(new.ingress && has_other_ports) {
                 continue;
             }
-            if without_members(old) != without_members(new) {
+            let has_same_paths =
+                old.peers == new.peers || uses_mesh_paths(old, after) && uses_mesh_paths(new, after);
+            if !has_same_paths || without_members(old) != without_members(new) {
                 return Self::Whole;
             }
             changed.insert(new.vni);
@@ -37,8 +39,23 @@ impl Scope {
     }
 }
 
+/// True if a network's boards need no links, keys or routes beyond those of the routing mesh.
+fn uses_mesh_paths(overlay: &Overlay, network_map: &NetworkMap) -> bool {
+    let mesh = network_map
+        .networks
+        .iter()
+        .filter(|one| one.ingress && !one.encrypted);
+    let known: BTreeSet<_> = mesh
+        .flat_map(|mesh| &mesh.peers)
+        .map(|peer| peer.underlay)
+        .collect();
+    let is_plain = !(overlay.ingress || overlay.encrypted || overlay.full_packets);
+    is_plain && overlay.peers.iter().all(|peer| known.contains(&peer.underlay))
+}
+
 fn without_members(overlay: &Overlay) -> Overlay {
     Overlay {
+        peers: Vec::new(),
         endpoints: Vec::new(),
         services: Vec::new(),
         ..overlay.clone()
@@ -95,5 +112,14 @@ mod tests {
         assert_eq!(scope(&|map| map.networks[6].encrypted = true), Scope::Whole);
         assert_eq!(scope(&|map| map.networks.push(network(51))), Scope::Whole);
         assert_eq!(scope(&|map| map.number += 1), Scope::Whole);
+
+        let mut known = before.clone();
+        known.networks[0].peers.push(peer.clone());
+        assert_eq!(Scope::between(&before, &known), Scope::Whole);
+        let mut joined = known.clone();
+        joined.networks[6].peers.push(peer);
+        assert_eq!(Scope::between(&known, &joined), Scope::Members([7].into()));
+        (known.networks[6].encrypted, joined.networks[6].encrypted) = (true, true);
+        assert_eq!(Scope::between(&known, &joined), Scope::Whole);
     }
 }
