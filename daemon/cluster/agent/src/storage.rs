@@ -1,7 +1,7 @@
 //! The agent's durable state: the tasks assigned to this node, their progress, and the network map.
 //!
 //! A small redb file, and a journal of the changes since its last checkpoint: a commit of redb writes half a dozen pages, and a line of the
-//! journal one or two. Each write is synced, so only essential changes are written: new and removed tasks, and states from `running` on. A
+//! journal usually one. Each write is synced, so only essential changes are written: new and removed tasks, and states from `running` on. A
 //! task in an earlier state is simply started over.
 //!
 //! Earlier releases know no journal. A daemon that stops makes a checkpoint for them. After a crash they find the task list marked as

@@ -11,6 +11,8 @@ use std::path::Path;
 
 /// The most that a generation takes, in bytes.
 const MAX_LENGTH: u64 = 1 << 20;
+/// Lines are padded to whole blocks of so many bytes, so that a torn write can't damage an earlier line.
+pub(super) const BLOCK: usize = 4096;
 
 /// One change. Objects are JSON texts, so that an unreadable object spoils no other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +75,7 @@ impl Journal {
     /// Writes and syncs records, all or none. False if the journal has no room for them.
     pub fn append(&mut self, records: &[Record]) -> io::Result<bool> {
         let mut line = serde_json::to_vec(&(self.generation, records))?;
+        line.resize((line.len() + 1).next_multiple_of(BLOCK) - 1, b' ');
         line.push(b'\n');
         let end = self.length + line.len() as u64;
         if end > MAX_LENGTH {
