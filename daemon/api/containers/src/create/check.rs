@@ -79,7 +79,7 @@ fn modes(host: &HostConfig) -> Result<(), Error> {
     }
     if !matches!(host.runtime.as_str(), "" | "runc" | "io.containerd.runc.v2") {
         return invalid(&format!(
-            "unknown or invalid runtime name: {} (only runc is available)",
+            "unknown or invalid runtime name: {} (the choices are the default, which prefers crun, and runc)",
             host.runtime
         ));
     }
