@@ -17,6 +17,7 @@ mod many;
 mod measure;
 mod network;
 mod nodes;
+mod plan;
 mod pull;
 mod rules;
 mod system;
@@ -39,6 +40,7 @@ Examples:
   cargo lab bench -- --lists 1000x5000x100          1,000 containers, 5,000 tasks and 100 large configs
   cargo lab bench -- --nodes 1000                   three managers with 1,000 simulated nodes and 30,000 tasks
   cargo lab bench -- --pull 200                     an image of 200 MB on five boards, by a slow line
+  cargo lab bench -- --plan 1000x30000              what decisions cost with 1,000 nodes and 30,000 tasks
   cargo lab bench -- --rules                        what a changed endpoint costs the packet filters
   tests/vm/run volumes                              writes to local, replicated and NFS volumes, on machines")]
 struct Arguments {
@@ -69,6 +71,9 @@ struct Arguments {
     /// Measure how long five boards take to run an image of so many megabytes instead
     #[arg(long, conflicts_with_all = ["replicas", "idle", "rounds", "network", "networks", "lists"])]
     pull: Option<usize>,
+    /// Measure the leader's decisions for so many nodes and tasks instead, `1000x30000`, without a lab
+    #[arg(long, exclusive = true)]
+    plan: Option<plan::Size>,
     /// Measure changes of packet filters instead, without a lab
     #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "rounds", "network", "networks", "lists"])]
     rules: bool,
@@ -87,6 +92,9 @@ fn main() -> Result<()> {
     }
     if arguments.rules {
         return rules();
+    }
+    if let Some(size) = arguments.plan {
+        return plan(size);
     }
     if let Some(size) = arguments.lists {
         return lists(size);
@@ -131,6 +139,16 @@ fn rules() -> Result<()> {
     let mut table = Table::new(columns.clone().into_iter());
     rules::all(|column, what, value| {
         println!("{what}: {}: {value}", columns[column]);
+        table.add(column, what, value);
+    })?;
+    println!("\n{table}");
+    Ok(())
+}
+
+fn plan(size: plan::Size) -> Result<()> {
+    let mut table = Table::new(plan::COLUMNS.map(String::from).into_iter());
+    plan::all(size, |column, what, value| {
+        println!("{}: {what}: {value}", plan::COLUMNS[column]);
         table.add(column, what, value);
     })?;
     println!("\n{table}");

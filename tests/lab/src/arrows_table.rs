@@ -151,6 +151,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "containerd",
             "pki",
             "rpc",
+            "plan",
+            "state",
         ],
     ),
     (

@@ -5,8 +5,8 @@
 
 use super::port_ranges;
 use model::errdefs::Error;
-use model::{PortConfig, Service};
-use state::{Change, Key, Object, Transaction, View, size};
+use model::{Node, PortConfig, Service};
+use state::{Change, Key, Kind as _, Object, Transaction, View, size};
 use std::collections::HashMap;
 
 /// Largest object, in bytes of its JSON; of a service, its spec (swarmkit's limit for a transaction).
@@ -151,7 +151,7 @@ fn wanted(view: &View, service: &Service) -> usize {
     let runs = mode.replicated_job.unwrap_or_default().total_completions;
     match service.spec.replicas().or(runs) {
         Some(count) => usize::try_from(count).unwrap_or(usize::MAX),
-        None => view.nodes().count(),
+        None => Node::table(view).len(),
     }
 }
 
@@ -159,10 +159,15 @@ fn wanted(view: &View, service: &Service) -> usize {
 fn copies(view: &View, service: &Service) -> [(usize, &'static str); 4] {
     let (spec, ports) = (&service.spec, &service.endpoint.ports);
     let in_mesh = ports.iter().flatten().any(PortConfig::is_of_mesh);
-    let networks = view.networks().filter(|network| {
-        let mut joined = spec.networks().iter();
-        network.is_ingress() && in_mesh || joined.any(|config| config.target() == network.id.as_str())
-    });
+    let ingress = view
+        .networks()
+        .take_while(|_| in_mesh)
+        .find(|network| network.is_ingress());
+    let joined = spec
+        .networks()
+        .iter()
+        .filter_map(|config| view.network(&config.target().into()));
+    let networks = joined.filter(|network| Some(*network) != ingress).chain(ingress);
     let networks = networks.map(size).fold(0, usize::saturating_add);
     let container = size(&spec.task_template).saturating_add(size(&service.standalone));
     [

@@ -3,12 +3,11 @@
 //! It holds no policy: `plan` decides. The leader's loops end together, when another manager leads or the store is closed.
 
 use crate::ManagerContext;
+use crate::planner::Planner;
 use crate::propose::{NextPlan, Outcome, Proposer};
-use plan::Plan;
-use state::View;
 use std::sync::Arc;
 use std::time::Duration;
-use store::{MemberInfo, RaftStatus};
+use store::RaftStatus;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -93,7 +92,7 @@ async fn plan_and_commit(manager: &ManagerContext) {
     // The status also changes when a manager becomes unreachable or reachable.
     let mut status = manager.store.status();
     let mut reports = manager.reported.changes();
-    let mut proposer = Proposer::default();
+    let (mut planner, mut proposer) = (Planner::default(), Proposer::default());
     loop {
         let claim = manager.claims.lock().await;
         // A plan's writes may still take effect later. The next plan would create the same tasks again, and duplicate a standalone
@@ -103,7 +102,9 @@ async fn plan_and_commit(manager: &ManagerContext) {
                 let view = views.borrow_and_update().clone();
                 let planned_from = *reports.borrow_and_update();
                 let managers = status.borrow_and_update().members.clone();
-                let plan = make_plan(manager, &view, &managers);
+                let Some(plan) = planner.plan(manager, view, &managers).await else {
+                    return;
+                };
                 if !plan.unstored.is_empty()
                     && let Err(conflict) = manager.reported.apply_unstored(&plan.unstored)
                 {
@@ -139,17 +140,6 @@ async fn plan_and_commit(manager: &ManagerContext) {
         }
         tokio::time::sleep(BATCH_DELAY).await;
     }
-}
-
-fn make_plan(manager: &ManagerContext, view: &View, managers: &[MemberInfo]) -> Plan {
-    let _span = tracing::debug_span!("plan", index = view.index()).entered();
-    manager.reported.prune(view, managers);
-    let reports = manager.reported.reports();
-    let plan = plan::plan(view, &reports, manager.clock.now(), &mut rand::rng());
-    for reason in &plan.because {
-        tracing::info!(%reason, "decided");
-    }
-    plan
 }
 
 async fn expire(manager: &ManagerContext) {

@@ -22,6 +22,7 @@ mod manager;
 mod membership;
 mod operations;
 mod pace;
+mod planner;
 mod propose;
 mod reachability;
 mod reported_state;

@@ -7,7 +7,7 @@ use crate::platforms;
 use crate::scheduler::generic_resources::GenericResources;
 use model::{Availability, Node, NodeId, NodeState, Service, Task, TaskId, TaskState};
 use spec::fits;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// True if one of the task's networks is encrypted.
@@ -81,21 +81,22 @@ fn meets_spec(draft: &Draft<'_>, service: &Service, node: &Node) -> bool {
 /// Tasks for which their board, which has become smaller, has no room any more: the youngest of those that reserve
 /// something. As with constraints, boards that are paused, or of which nothing is known, keep what they have.
 pub(crate) fn without_room(draft: &Draft<'_>) -> BTreeSet<TaskId> {
-    let mut reserving: BTreeMap<&NodeId, Vec<&Arc<Task>>> = BTreeMap::new();
-    for task in draft.tasks().filter(|task| task.is_wanted()) {
-        // A task that waits for its predecessor uses nothing yet.
-        let there = task.status.state >= TaskState::Assigned
+    // A task that waits for its predecessor uses nothing yet.
+    let takes_room = |task: &Task| {
+        reserves(task)
+            && task.is_wanted()
+            && task.status.state >= TaskState::Assigned
             && !task.status.state.is_final()
-            && !handover::is_waiting(draft, task);
-        if let Some(node) = task.node_id.as_ref().filter(|_| there && reserves(task)) {
-            reserving.entry(node).or_default().push(task);
-        }
-    }
+            && !handover::is_waiting(draft, task)
+    };
+    let due = draft.due_tasks(takes_room);
+    let nodes: BTreeSet<&NodeId> = due.iter().filter_map(|task| task.node_id.as_ref()).collect();
     let mut without = BTreeSet::new();
-    for (id, mut tasks) in reserving {
+    for id in nodes {
         let Some(node) = draft.node(id).filter(|node| draft::takes_tasks(node)) else {
             continue;
         };
+        let mut tasks: Vec<&Arc<Task>> = draft.tasks_on(id).filter(|task| takes_room(task)).collect();
         tasks.sort_by(|a, b| (a.meta.created_at, &a.id).cmp(&(b.meta.created_at, &b.id)));
         let has = &node.description.resources;
         // A board that can't read how much it has did not become smaller.
@@ -122,7 +123,7 @@ pub(crate) fn without_room(draft: &Draft<'_>) -> BTreeSet<TaskId> {
 }
 
 /// Billionths of a processor and bytes of memory that a task reserves.
-fn reserved(task: &Task) -> (i64, i64) {
+pub(crate) fn reserved(task: &Task) -> (i64, i64) {
     let resources = task.spec.resources.as_ref();
     let reserved = resources.and_then(|resources| resources.reservations.as_ref());
     let of = |field: Option<i64>| field.unwrap_or(0);
@@ -131,7 +132,8 @@ fn reserved(task: &Task) -> (i64, i64) {
     })
 }
 
-fn reserves(task: &Task) -> bool {
+/// True if a task reserves anything.
+pub(crate) fn reserves(task: &Task) -> bool {
     reserved(task) != (0, 0)
         || task
             .assigned_generic_resources

@@ -1,9 +1,9 @@
 //! Service dependencies (`bramble.depends_on`): a service's tasks are not placed until each dependency is running or, for a job,
 //! completed. Running tasks are never stopped: they must tolerate a dependency's outage.
 
-use crate::draft::Draft;
+use crate::draft::{Draft, Subject};
 use crate::new_task::iteration;
-use crate::slots::{Slot, slots};
+use crate::slots::Slot;
 use model::{Service, ServiceSpec, TaskState, Timestamp};
 use spec::LabelOptions;
 use std::collections::BTreeSet;
@@ -23,6 +23,13 @@ pub(crate) fn waits_for(
 ) -> Option<String> {
     let unmet = met_since(draft, spec, label_options).err();
     unmet.map(|unmet| unmet.why)
+}
+
+/// Keeps a service with dependencies due: a change of their tasks does not make it due.
+pub(crate) fn watch(draft: &mut Draft<'_>, service: &Service) {
+    if !draft.label_options(&service.id).depends_on.is_empty() {
+        draft.retry(Subject::Service(service.id.clone()));
+    }
 }
 
 /// For each dependency of the service, the time since which it has been running or completed.
@@ -132,7 +139,7 @@ fn done_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
 /// True if the job's last iteration is done.
 fn is_done(draft: &Draft<'_>, service: &Service) -> bool {
     let current = iteration(service);
-    let places = slots(draft, service);
+    let places = draft.slots(&service.id);
     let ours = places
         .values()
         .filter(|slot| slot.0.iter().any(|task| task.job_iteration == current));

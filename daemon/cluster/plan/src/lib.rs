@@ -3,8 +3,9 @@
 //! [`plan`] takes a view of the store and the nodes' newest reports, and runs every rule in order until none has anything left to do. It
 //! returns the changes, their reasons, and the time at which it must run again. [`parts`] makes transactions of the changes.
 //!
-//! Nothing is kept between two calls: what a rule must remember is in the objects, so a new leader goes on where the old one stopped. This
-//! crate must not know async, clocks, sockets or logs.
+//! What a rule must remember is in the objects, so a new leader goes on where the old one stopped. A [`PlanCache`] only saves work: with it,
+//! rules look at what has changed since the last plan and at what time has made due (`draft::agenda`). This crate must not know async, clocks,
+//! sockets or logs.
 //!
 //! ```text
 //! local volumes  which boards have the data of which programs
@@ -46,8 +47,8 @@ mod volumes;
 pub use allocator::renumber::with_free_subnet;
 pub use dependencies::dependency_cycle;
 pub use draft::{
-    Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, Reason, Reports, StepReport, parts,
-    with_unstored,
+    Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, PlanCache, Reason, Reports,
+    StepReport, parts, with_unstored,
 };
 pub use local_volumes::{DataWait, after_fire, data_waits, saved_volumes};
 pub use operations::{check_operation, volumes_saved_by};
@@ -55,7 +56,7 @@ pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use scheduler::move_obstacle;
 
-use draft::{Draft, Planner};
+use draft::{Draft, Planner, Subject};
 use model::Timestamp;
 use rand::Rng;
 use state::View;
@@ -64,48 +65,80 @@ use state::View;
 /// half a plan is still a valid transaction.
 const MAX_ROUNDS: usize = 24;
 
-/// Decides what the cluster is to do next.
+/// Decides what the cluster is to do next, by a look at all of it.
 ///
 /// `rng` is only for the identifiers of new tasks and for the strategy `random`. The same arguments always give the same plan.
 pub fn plan(view: &View, reports: &Reports, now: Timestamp, rng: &mut impl Rng) -> Plan {
-    let mut draft = Draft::new(view, reports, now, rng);
-    draft.turn_of(Planner::Volumes);
-    local_volumes::apply(&mut draft);
-    let observed = draft.edits();
-    draft.turn_of(Planner::Operations);
-    operations::apply(&mut draft);
-    // No task may follow an operation's commit before the store has it: a user may cancel the operation in this moment.
-    if draft.edits() != observed {
-        return draft.finish();
+    PlanCache::default().plan(view, reports, now, rng)
+}
+
+impl PlanCache {
+    /// Decides the same as [`plan`], at the cost of what has changed since this cache's last plan. That plan may have been committed in whole,
+    /// in part or not at all.
+    pub fn plan(&mut self, view: &View, reports: &Reports, now: Timestamp, rng: &mut dyn Rng) -> Plan {
+        let mut draft = Draft::resume(std::mem::take(self), view, reports, now, rng);
+        apply_rules(&mut draft);
+        let (plan, cache) = draft.finish();
+        *self = cache;
+        plan
     }
-    let wake_at = draft.wake_at();
+}
+
+fn apply_rules(draft: &mut Draft<'_>) {
+    if draft.is_due(&Subject::Volumes) {
+        draft.turn_of(Planner::Volumes);
+        local_volumes::apply(draft);
+        let observed = draft.edits();
+        draft.turn_of(Planner::Operations);
+        operations::apply(draft);
+        // No task may follow an operation's commit before the store has it: a user may cancel the operation in this moment.
+        if draft.edits() != observed {
+            return;
+        }
+        draft.keep_wakes();
+    }
     for _ in 0..MAX_ROUNDS {
-        let before = draft.begin_round(wake_at);
-        draft.turn_of(Planner::Allocator);
-        allocator::ports::apply(&mut draft);
-        allocator::networks::apply(&mut draft);
-        allocator::renumber::apply(&mut draft);
-        draft.turn_of(Planner::LostNodes);
-        lost_nodes::apply(&mut draft);
-        draft.turn_of(Planner::Orchestrator);
-        orchestrator::apply(&mut draft);
-        draft.turn_of(Planner::Allocator);
-        allocator::addresses::apply(&mut draft);
-        draft.turn_of(Planner::Volumes);
-        volumes::copies::apply(&mut draft);
-        draft.turn_of(Planner::Scheduler);
-        scheduler::apply(&mut draft);
-        draft.turn_of(Planner::Volumes);
-        volumes::writer::apply(&mut draft);
-        draft.turn_of(Planner::TaskReaper);
-        task_reaper::apply(&mut draft);
-        draft.turn_of(Planner::Quorum);
-        quorum::apply(&mut draft);
+        let before = draft.begin_round();
+        apply_round(draft);
         if draft.edits() == before {
-            return draft.finish();
+            // Local volumes and operations have yet to see what the rounds did.
+            if before > 0 && draft.is_due(&Subject::Volumes) {
+                draft.retry(Subject::Volumes);
+            }
+            return draft.settle();
         }
     }
     draft.add_reason(Reason::Unsettled);
-    draft.wake(now);
-    draft.finish()
+    draft.wake(draft.now);
+}
+
+fn apply_round(draft: &mut Draft<'_>) {
+    draft.turn_of(Planner::Allocator);
+    allocator::ports::apply(draft);
+    if draft.is_due(&Subject::Networks) {
+        allocator::networks::apply(draft);
+        allocator::renumber::leave_lans(draft);
+        allocator::renumber::widen_mesh(draft);
+    }
+    allocator::renumber::follow(draft);
+    draft.turn_of(Planner::LostNodes);
+    lost_nodes::apply(draft);
+    draft.turn_of(Planner::Orchestrator);
+    orchestrator::apply(draft);
+    draft.turn_of(Planner::Allocator);
+    allocator::addresses::apply(draft);
+    if draft.is_due(&Subject::Volumes) {
+        draft.turn_of(Planner::Volumes);
+        volumes::copies::apply(draft);
+    }
+    draft.turn_of(Planner::Scheduler);
+    scheduler::apply(draft);
+    if draft.is_due(&Subject::Volumes) {
+        draft.turn_of(Planner::Volumes);
+        volumes::writer::apply(draft);
+    }
+    draft.turn_of(Planner::TaskReaper);
+    task_reaper::apply(draft);
+    draft.turn_of(Planner::Quorum);
+    quorum::apply(draft);
 }

@@ -9,28 +9,29 @@
 use crate::Reason;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::time::after;
-use crate::draft::{Draft, HostState};
+use crate::draft::{Draft, HostState, Subject};
 use crate::local_volumes::Binding;
 use crate::slots;
 use jiff::SignedDuration;
 use model::{Availability, NodeState, Task, TaskState, TaskStatus};
-use std::sync::Arc;
 
 /// The time for which tasks of a board that is down count as existing.
 const ORPHAN_TIMEOUT: SignedDuration = SignedDuration::from_hours(24);
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
-    let lost: Vec<(Arc<Task>, HostState)> = draft
-        .tasks()
-        .filter(|task| !task.status.state.is_final() && task.status.state >= TaskState::Assigned)
-        .map(|task| (task.clone(), draft.host_state(task)))
-        .filter(|(_, host_state)| matches!(host_state, HostState::Down | HostState::Removed))
-        .collect();
-    for (task, host_state) in lost {
+    // Another board may become able to run them.
+    for task in draft.due_tasks(|task| task.is_wanted() && awaits_board(draft, task)) {
+        draft.retry(Subject::of(&task));
+    }
+    let lost = draft.due_tasks(|task| {
         // A wanted task is first replaced, with the true reason; the next round orphans it.
-        if task.is_wanted() {
-            continue;
-        }
+        !task.is_wanted()
+            && !task.status.state.is_final()
+            && task.status.state >= TaskState::Assigned
+            && matches!(draft.host_state(task), HostState::Down | HostState::Removed)
+    });
+    for task in lost {
+        let host_state = draft.host_state(&task);
         if host_state == HostState::Down {
             if task.is_standalone() {
                 continue;
@@ -38,7 +39,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             let report = task.node_id.as_ref().and_then(|id| draft.reports.nodes.get(id));
             let until = report.map(|report| after(report.since, ORPHAN_TIMEOUT));
             if let Some(until) = until.filter(|until| *until > draft.now) {
-                draft.wake(until);
+                draft.wake_for(Subject::of(&task), until);
                 continue;
             }
         }

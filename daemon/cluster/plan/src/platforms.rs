@@ -22,7 +22,7 @@ struct Support<'d> {
 impl<'d> Support<'d> {
     fn of(draft: &'d Draft<'_>, service: &ServiceId, spec: &TaskSpec) -> Self {
         let mut verdicts = Vec::new();
-        if draft.tasks_of(service).any(|task| is_rejection(task)) {
+        if draft.has_rejections(service) {
             for task in draft.tasks_of(service) {
                 let is_accepted = (TaskState::Ready..=TaskState::Running).contains(&task.status.state);
                 if (is_accepted || is_rejection(task))
@@ -32,7 +32,7 @@ impl<'d> Support<'d> {
                     verdicts.push((&**task, &**node));
                 }
             }
-            verdicts.sort_by_key(|(task, _)| std::cmp::Reverse(task.meta.created_at));
+            verdicts.sort_by_key(|(task, _)| (std::cmp::Reverse(task.meta.created_at), &task.id));
         }
         Self {
             listed: ImagePlatform::listed(spec),
@@ -68,7 +68,7 @@ impl<'d> Support<'d> {
 }
 
 /// True if the task's node has found that it can't run the image.
-fn is_rejection(task: &Task) -> bool {
+pub(crate) fn is_rejection(task: &Task) -> bool {
     task.status.state == TaskState::Rejected && task.status.reason == Some(Reason::UnsupportedPlatform)
 }
 
@@ -88,8 +88,8 @@ pub(crate) fn allow(draft: &Draft<'_>, service: &Service, node: &Node) -> bool {
 
 /// True if the node has a task with the service's image, and so gives a verdict of its own.
 pub(crate) fn is_trying(draft: &Draft<'_>, service: &Service, node: &Node) -> bool {
-    draft.tasks_of(&service.id).any(|task| {
-        task.node_id.as_ref() == Some(&node.id)
+    draft.tasks_on(&node.id).any(|task| {
+        task.service_id == service.id
             && (TaskState::Assigned..=TaskState::Running).contains(&task.status.state)
             && has_same_image(&task.spec, &service.spec.task_template)
     })
@@ -97,6 +97,9 @@ pub(crate) fn is_trying(draft: &Draft<'_>, service: &Service, node: &Node) -> bo
 
 /// The nodes that a task must avoid because of rejections.
 pub(crate) fn rejecting(draft: &Draft<'_>, task: &Task) -> BTreeSet<NodeId> {
+    if !draft.has_rejections(&task.service_id) {
+        return BTreeSet::new();
+    }
     let support = Support::of(draft, &task.service_id, &task.spec);
     let nodes = draft.nodes().filter(|node| support.is_rejected_by(node));
     let rejecting: BTreeSet<NodeId> = nodes.map(|node| node.id.clone()).collect();

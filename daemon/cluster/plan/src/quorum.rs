@@ -42,7 +42,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     let format = draft.store_format();
     let mut candidates: Vec<&Arc<Node>> = boards
         .iter()
-        .filter(|node| is_candidate(node) && useless_since(draft, &node.id).is_none())
+        .filter(|node| good < wanted && is_candidate(node) && useless_since(draft, &node.id).is_none())
         .filter(|node| format.is_read_by(node))
         .collect();
     candidates.sort_by_key(|node| (manager_rank(draft, node), node.id.clone()));

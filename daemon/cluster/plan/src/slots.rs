@@ -3,7 +3,7 @@
 use crate::draft::Draft;
 pub(crate) use crate::draft::SlotKey;
 use crate::orchestrator::restart::policy;
-use model::{Service, Task, TaskState, Timestamp};
+use model::{Task, TaskState, Timestamp};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -19,21 +19,6 @@ pub(crate) struct Slot(pub(crate) Vec<Arc<Task>>);
 
 /// A service's places.
 pub(crate) type Slots = BTreeMap<SlotKey, Slot>;
-
-/// The places of a service, as they are now.
-pub(crate) fn slots(draft: &Draft<'_>, service: &Service) -> Slots {
-    let mut slots = Slots::new();
-    for task in draft.tasks_of(&service.id) {
-        if let Some(slot_key) = SlotKey::of(task) {
-            slots.entry(slot_key).or_default().0.push(task.clone());
-        }
-    }
-    for slot in slots.values_mut() {
-        slot.0
-            .sort_by(|a, b| (a.meta.created_at, &a.id).cmp(&(b.meta.created_at, &b.id)));
-    }
-    slots
-}
 
 impl Slot {
     /// Those wanted to run, oldest first.

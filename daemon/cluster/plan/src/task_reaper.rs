@@ -3,7 +3,7 @@
 
 use crate::draft::{Draft, HostState};
 use crate::orchestrator::restart::policy::MAX_COUNTED;
-use crate::slots::{self, Slot, slots};
+use crate::slots::{self, Slot};
 use crate::{Reason, local_volumes, platforms};
 use model::{Service, Task, TaskState};
 use std::sync::Arc;
@@ -14,15 +14,11 @@ const HISTORY: i64 = 5;
 const MAX_HISTORY: usize = 1_000;
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
-    let leaving: Vec<Arc<Task>> = draft
-        .tasks()
-        .filter(|task| match task.desired_state {
-            TaskState::Remove => is_over(draft, task),
-            // There is nothing that a user could learn from it.
-            _ => never_was(task) && !is_stored_as_wanted(draft, task),
-        })
-        .cloned()
-        .collect();
+    let leaving = draft.due_tasks(|task| match task.desired_state {
+        TaskState::Remove => is_over(draft, task),
+        // There is nothing that a user could learn from it.
+        _ => never_was(task) && !is_stored_as_wanted(draft, task),
+    });
     for task in leaving {
         reap(draft, &task);
     }
@@ -30,13 +26,13 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         .cluster()
         .and_then(|cluster| cluster.spec.orchestration.task_history_retention_limit);
     let limit = history(limit.unwrap_or(HISTORY));
-    for service in draft.services() {
+    for service in draft.due_services() {
         let limit = kept(&service, limit);
-        // Cheap in the usual case: only services with old tasks are sorted into places.
-        if !draft.tasks_of(&service.id).any(|task| is_history(task)) {
+        // Cheap in the usual case: only the slots of services with old tasks are copied.
+        if !draft.due_tasks_of(&service.id).any(|task| is_history(task)) {
             continue;
         }
-        for slot in slots(draft, &service).values() {
+        for slot in draft.due_slots(&service.id).values() {
             trim(draft, slot, limit);
         }
     }

@@ -6,6 +6,7 @@
 
 mod architectures;
 mod backups;
+mod cost;
 mod ending_leader;
 mod fairness;
 mod networks;

@@ -5,40 +5,53 @@
 
 use super::ledger::Ledger;
 use super::memberships::{asked, virtual_in, virtual_wanted, wanted};
-use crate::draft::Draft;
+use crate::draft::{Draft, Subject};
 use model::{NetworkAttachment, NetworkId, Node, NodeId, Service, ServiceId, Task, TaskState, VirtualIp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Allocates missing addresses to services, tasks and boards, and releases unneeded ones.
 pub fn apply(draft: &mut Draft<'_>) {
-    let boards = boards_to_change(draft);
-    let services: Vec<_> = draft
-        .services()
-        .into_iter()
-        .filter(|service| !has_addresses(draft, service))
-        .collect();
-    let mut tasks: Vec<_> = draft
-        .tasks()
-        .filter(|task| task.is_wanted() && may_change(task))
-        .filter(|task| !is_ready(draft, task) || lacks_own_address(task))
-        .cloned()
-        .collect();
-    if boards.is_empty() && services.is_empty() && tasks.is_empty() {
-        return;
+    let mut services = draft.due_services();
+    services.retain(|service| !has_addresses(draft, service));
+    // Releases first: others may have these addresses at once.
+    for service in &services {
+        release_virtual(draft, service);
     }
+    let mut boards = release_places(draft);
+    if reopen_full_networks(draft) {
+        boards = release_places(draft);
+    }
+    let mut tasks = draft.due_tasks(|task| {
+        task.is_wanted() && may_change(task) && (!is_ready(draft, task) || lacks_own_address(task))
+    });
     tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
-    let mut ledger = Ledger::of(draft, &boards);
-    for (id, networks) in boards {
-        for_board(draft, &mut ledger, &id, &networks);
+    let of_boards = boards.values().flatten().cloned();
+    let of_services = services.iter().flat_map(|service| virtual_in(draft, service));
+    let of_tasks = tasks.iter().flat_map(|task| networks_of(draft, task));
+    let mut ledger = Ledger::of(draft, of_boards.chain(of_services).chain(of_tasks).collect());
+    for (id, missing) in boards {
+        for_board(draft, &mut ledger, &id, missing);
     }
+    // Each is retried in case its network is full.
     for service in services {
         for_service(draft, &mut ledger, &service);
+        draft.retry(Subject::Service(service.id.clone()));
     }
     for task in tasks {
         for_task(draft, &mut ledger, &task);
+        draft.retry(Subject::of(&task));
     }
     ledger.close(draft);
+}
+
+/// The networks in which a task is to have an address.
+fn networks_of(draft: &Draft<'_>, task: &Task) -> Vec<NetworkId> {
+    wanted(
+        draft,
+        task.spec.networks.as_deref().unwrap_or_default(),
+        &task.origin.ports,
+    )
 }
 
 /// A task gets its addresses before its board. Only standalone containers come to other networks later.
@@ -49,11 +62,7 @@ fn may_change(task: &Task) -> bool {
 /// True if a task has an address in each of its networks.
 pub fn is_ready(draft: &Draft<'_>, task: &Task) -> bool {
     let given = task.networks_attachments.as_deref().unwrap_or_default();
-    let wanted = wanted(
-        draft,
-        task.spec.networks.as_deref().unwrap_or_default(),
-        &task.origin.ports,
-    );
+    let wanted = networks_of(draft, task);
     wanted.len() == given.len()
         && wanted
             .iter()
@@ -63,9 +72,8 @@ pub fn is_ready(draft: &Draft<'_>, task: &Task) -> bool {
 
 /// True if some networks of a task have no address left for it, and `holder` has an address in each of them.
 pub fn lacks_only_those_of(draft: &Draft<'_>, task: &Task, holder: &Task) -> bool {
-    let ledger = Ledger::of(draft, &BTreeMap::new());
-    let configs = task.spec.networks.as_deref().unwrap_or_default();
-    let mut full = wanted(draft, configs, &task.origin.ports);
+    let mut full = networks_of(draft, task);
+    let ledger = Ledger::of(draft, full.iter().cloned().collect());
     full.retain(|network| !ledger.has(network, 1));
     let is_held = |network: &NetworkId| holder.held().iter().any(|held| held.network.id == *network);
     !full.is_empty() && full.iter().all(is_held)
@@ -86,50 +94,77 @@ fn has_addresses(draft: &Draft<'_>, service: &Service) -> bool {
     virtual_in(draft, service).iter().eq(given)
 }
 
-/// Boards that have an address too many or too few, with the networks that they are to be in.
-fn boards_to_change(draft: &Draft<'_>) -> BTreeMap<NodeId, BTreeSet<NetworkId>> {
-    let ingress = draft
-        .networks()
-        .find(|network| network.is_ingress() && network.subnet().is_some());
-    let everywhere: BTreeSet<NetworkId> = ingress.into_iter().map(|network| network.id.clone()).collect();
-    let mut boards: BTreeMap<&NodeId, BTreeSet<NetworkId>> =
-        draft.nodes().map(|node| (&node.id, everywhere.clone())).collect();
-    for task in draft
-        .tasks()
-        .filter(|task| task.status.state >= TaskState::Assigned)
-    {
-        if let Some(networks) = task.node_id.as_ref().and_then(|node| boards.get_mut(node)) {
-            let carried = task.held().iter().filter(|held| held.network.lan().is_none());
-            networks.extend(carried.map(|held| held.network.id.clone()));
-        }
-    }
-    let differs = |node: &&Arc<Node>| {
-        let networks = boards.get(&node.id).into_iter().flatten();
-        !networks.eq(node.places.keys())
-    };
-    let changed: Vec<NodeId> = draft
-        .nodes()
-        .filter(differs)
-        .map(|node| node.id.clone())
-        .collect();
-    changed
-        .into_iter()
-        .filter_map(|id| boards.remove(&id).map(|networks| (id, networks)))
-        .collect()
+/// Releases a service's virtual addresses in networks that it has left.
+fn release_virtual(draft: &mut Draft<'_>, service: &Service) {
+    let stays = virtual_in(draft, service);
+    let is_kept = |given: &VirtualIp| given.network_id.as_ref().is_some_and(|id| stays.contains(id));
+    draft.edit_service(&service.id, |service| {
+        service
+            .endpoint
+            .virtual_ips
+            .iter_mut()
+            .for_each(|given| given.retain(is_kept));
+    });
 }
 
-fn for_board(draft: &mut Draft<'_>, ledger: &mut Ledger, id: &NodeId, networks: &BTreeSet<NetworkId>) {
-    let Some(node) = draft.node(id) else { return };
-    let mut places = node.places.clone();
-    places.retain(|network, _| networks.contains(network));
-    for network in networks {
-        if places.contains_key(network) {
+/// Releases the addresses of due boards in networks where they have no tasks. Returns the boards that lack addresses, with those networks.
+fn release_places(draft: &mut Draft<'_>) -> BTreeMap<NodeId, Vec<NetworkId>> {
+    let ingress = draft
+        .ingress()
+        .filter(|network| network.subnet().is_some())
+        .cloned();
+    let mut lacking = BTreeMap::new();
+    for node in draft.due_nodes().cloned().collect::<Vec<Arc<Node>>>() {
+        let placed = draft
+            .tasks_on(&node.id)
+            .filter(|task| task.status.state >= TaskState::Assigned);
+        let carried = placed
+            .flat_map(|task| task.held())
+            .filter(|held| held.network.lan().is_none());
+        let mut wanted: BTreeSet<&NetworkId> = carried.map(|held| &held.network.id).collect();
+        wanted.extend(ingress.as_ref().map(|network| &network.id));
+        if wanted.iter().copied().eq(node.places.keys()) {
             continue;
         }
-        let taken = ledger.take_high(network, id.as_str()).map(|(address, _)| address);
-        if let (Some(address), Some(entry)) = (taken, ledger.networks.get_mut(network)) {
+        let mut places = node.places.clone();
+        places.retain(|network, _| wanted.remove(network));
+        if !wanted.is_empty() {
+            lacking.insert(node.id.clone(), wanted.into_iter().cloned().collect());
+        }
+        draft.set_places(&node.id, places);
+    }
+    lacking
+}
+
+/// Makes all boards due, and returns true, if a network that was too full for some has a free address now.
+fn reopen_full_networks(draft: &mut Draft<'_>) -> bool {
+    let mut full = draft.full_networks();
+    full.retain(|id| draft.network(id).is_some());
+    let ledger = Ledger::of(draft, full.iter().cloned().collect());
+    let has_room = ledger.networks.values().any(|entry| entry.pool.free() > 0);
+    if has_room {
+        for id in draft.nodes().map(|node| node.id.clone()).collect::<Vec<_>>() {
+            draft.mark(Subject::Node(id));
+        }
+    } else {
+        full.into_iter()
+            .for_each(|id| draft.retry(Subject::FullNetwork(id)));
+    }
+    has_room
+}
+
+fn for_board(draft: &mut Draft<'_>, ledger: &mut Ledger, id: &NodeId, missing: Vec<NetworkId>) {
+    let Some(node) = draft.node(id) else { return };
+    let mut places = node.places.clone();
+    for network in missing {
+        let taken = ledger
+            .take_high(&network, id.as_str())
+            .map(|(address, _)| address);
+        if let (Some(address), Some(entry)) = (taken, ledger.networks.get_mut(&network)) {
             entry.boards_without = entry.boards_without.saturating_sub(1);
-            places.insert(network.clone(), address);
+            places.insert(network, address);
+        } else {
+            draft.retry(Subject::FullNetwork(network));
         }
     }
     draft.set_places(id, places);
@@ -165,11 +200,7 @@ fn for_service(draft: &mut Draft<'_>, ledger: &mut Ledger, service: &Service) {
 
 /// Allocates all of a task's addresses or none; without them the task waits, and the scheduler reports why.
 fn for_task(draft: &mut Draft<'_>, ledger: &mut Ledger, task: &Task) {
-    let networks = wanted(
-        draft,
-        task.spec.networks.as_deref().unwrap_or_default(),
-        &task.origin.ports,
-    );
+    let networks = networks_of(draft, task);
     let had = |network: &NetworkId| {
         let mut held = task.held().iter();
         held.find(|held| held.network.id == *network)

@@ -1,9 +1,8 @@
 //! The owners of addresses, network by network.
 
-use super::memberships::virtual_in;
 use crate::draft::Draft;
 use crate::ipam::Pool;
-use model::{Network, NetworkId, NodeId, TaskState};
+use model::{Network, NetworkId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -24,60 +23,27 @@ pub(super) struct Entry {
 }
 
 impl Ledger {
-    pub(super) fn of(draft: &Draft<'_>, boards: &BTreeMap<NodeId, BTreeSet<NetworkId>>) -> Self {
-        let mut ledger = Self {
-            networks: BTreeMap::new(),
+    /// The ledger of these networks.
+    pub(super) fn of(draft: &Draft<'_>, networks: BTreeSet<NetworkId>) -> Self {
+        let entry = |id: NetworkId| {
+            let (network, holders) = (draft.network(&id)?.clone(), draft.holders(&id));
+            let mut pool = Pool::of(&network)?;
+            let held = holders.into_iter().flat_map(|holders| holders.addresses());
+            held.for_each(|address| pool.claim(address));
+            let entry = Entry {
+                pool,
+                // On the LAN boards have their own.
+                boards_without: match network.lan() {
+                    Some(_) => 0,
+                    None => draft.nodes().len() - holders.map_or(0, |holders| holders.nodes),
+                },
+                coming: holders.map_or(0, |holders| holders.unplaced_tasks),
+                network,
+            };
+            Some((id, entry))
         };
-        for network in draft.networks() {
-            if let Some(pool) = Pool::of(network) {
-                let entry = Entry {
-                    network: network.clone(),
-                    pool,
-                    // On the LAN boards have their own.
-                    boards_without: match network.lan() {
-                        Some(_) => 0,
-                        None => draft.nodes().count(),
-                    },
-                    coming: 0,
-                };
-                ledger.networks.insert(network.id.clone(), entry);
-            }
-        }
-        for service in draft.services() {
-            let stays = virtual_in(draft, &service);
-            for given in service.endpoint.virtual_ips.iter().flatten() {
-                if let Some(network) = given.network_id.as_ref().filter(|id| stays.contains(id)) {
-                    ledger.claim(network, given.address());
-                }
-            }
-        }
-        for task in draft.tasks() {
-            for held in task.held() {
-                ledger.claim(&held.network.id, held.address());
-                if let Some(entry) = ledger
-                    .networks
-                    .get_mut(&held.network.id)
-                    .filter(|_| task.status.state < TaskState::Assigned)
-                {
-                    entry.coming += 1;
-                }
-            }
-        }
-        for node in draft.nodes() {
-            let stays = |network: &NetworkId| boards.get(&node.id).is_none_or(|stay| stay.contains(network));
-            for (network, address) in node.places.iter().filter(|(network, _)| stays(network)) {
-                ledger.claim(network, Some(*address));
-                if let Some(entry) = ledger.networks.get_mut(network) {
-                    entry.boards_without = entry.boards_without.saturating_sub(1);
-                }
-            }
-        }
-        ledger
-    }
-
-    pub(super) fn claim(&mut self, network: &NetworkId, address: Option<Ipv4Addr>) {
-        if let (Some(entry), Some(address)) = (self.networks.get_mut(network), address) {
-            entry.pool.claim(address);
+        Self {
+            networks: networks.into_iter().filter_map(entry).collect(),
         }
     }
 

@@ -21,7 +21,7 @@ pub(super) fn wanted(
         return Vec::new();
     }
     let mesh = ports.iter().any(PortConfig::is_of_mesh);
-    let ingress = mesh.then(|| draft.networks().find(|network| network.is_ingress()));
+    let ingress = mesh.then(|| draft.ingress());
     // A mesh that is not there yet is a network without addresses.
     let ingress = ingress.map(|found| found.map(|network| network.id.clone()).unwrap_or_default());
     let named = networks.iter().filter(|network| !network.is_local());
@@ -47,13 +47,9 @@ pub(super) fn virtual_in(draft: &Draft<'_>, service: &Service) -> Vec<NetworkId>
         return Vec::new();
     }
     let mut networks = virtual_wanted(draft, service);
-    let alive = draft
-        .tasks_of(&service.id)
-        .filter(|task| !task.status.state.is_final());
-    let attachments = alive.flat_map(|task| task.spec.networks.iter().flatten());
-    for wish in attachments.filter(|wish| !wish.is_local()) {
-        if !networks.iter().any(|known| known.as_str() == wish.target()) {
-            networks.push(wish.target().into());
+    for target in draft.networks_in_use_by(&service.id) {
+        if !networks.iter().any(|known| known.as_str() == target) {
+            networks.push(target.as_str().into());
         }
     }
     networks

@@ -1,6 +1,6 @@
 //! Networks: the routing mesh's is there from the beginning, and each is given a VXLAN number and a subnet.
 
-use crate::draft::{Draft, Reason};
+use crate::draft::{Draft, Reason, Subject};
 use crate::ipam::{INGRESS_VNI, TakenSubnets};
 use model::{
     Driver, DualStack, IpamConfig, IpamOptions, Labels, Meta, Network, NetworkId, NetworkSpec, Subnet,
@@ -23,6 +23,8 @@ pub fn apply(draft: &mut Draft<'_>) {
     if open.is_empty() {
         return;
     }
+    // In case no subnet is free.
+    draft.retry(Subject::Networks);
     // Who asked first is served first; the routing mesh before all others.
     open.sort_by_key(|network| (!network.is_ingress(), network.meta.created_at, network.id.clone()));
     let mut taken = taken(draft);
@@ -147,11 +149,10 @@ fn give(draft: &mut Draft<'_>, network: &Network, configs: Vec<IpamConfig>, vni:
 /// The subnets of other networks, those included that were removed while tasks are still in them.
 pub(super) fn taken(draft: &Draft<'_>) -> TakenSubnets {
     let mut taken = TakenSubnets::by_boards(draft.nodes().map(|node| &**node));
-    let held = draft.tasks().flat_map(|task| task.held());
     let networks = draft
         .networks()
         .map(|network| &**network)
-        .chain(held.map(|held| &held.network));
+        .chain(draft.networks_of_tasks());
     for network in networks {
         taken.add_network(network);
     }
@@ -171,10 +172,7 @@ fn mesh_by_hand(draft: &Draft<'_>) -> bool {
 
 /// Makes the routing mesh's network if there is none, unless a user removed it.
 fn found_ingress(draft: &mut Draft<'_>) {
-    if draft.cluster().is_none()
-        || mesh_by_hand(draft)
-        || draft.networks().any(|network| network.is_ingress())
-    {
+    if draft.cluster().is_none() || mesh_by_hand(draft) || draft.ingress().is_some() {
         return;
     }
     let network = Network {

@@ -3,7 +3,7 @@
 //! Two services that ask for the same port are refused when they are written (`controlapi`); here only free
 //! numbers are chosen, and a number once given stays.
 
-use crate::draft::{Draft, Reason};
+use crate::draft::{Draft, Reason, Subject};
 use model::{PortConfig, PortProtocol, PortSpan, PublishMode, Service};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -17,16 +17,19 @@ type TakenPorts = BTreeSet<(PortProtocol, u16)>;
 
 /// Gives services the published ports that they lack.
 pub fn apply(draft: &mut Draft<'_>) {
-    let services = draft.services();
-    let unsettled: Vec<_> = services.iter().filter(|service| !is_settled(service)).collect();
+    let mut unsettled = draft.due_services();
+    unsettled.retain(|service| !is_settled(service));
     if unsettled.is_empty() {
         return;
     }
+    let services = draft.services();
     let mut taken: TakenPorts = services.iter().flat_map(|service| numbers(service)).collect();
     // A service there would be taken for the web page or the API.
     let own = draft.nodes().flat_map(|node| &node.description.chosen_ports);
     taken.extend(own.map(|number| (PortProtocol::Tcp, *number)));
-    for service in unsettled {
+    for service in &unsettled {
+        // In case no number is free.
+        draft.retry(Subject::Service(service.id.clone()));
         let (ports, reasons) = choose(service, &mut taken);
         draft.edit_service(&service.id, |service| {
             service.endpoint.spec = service.spec.endpoint_spec.clone().unwrap_or_default();

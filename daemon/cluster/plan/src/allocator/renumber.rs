@@ -8,7 +8,7 @@
 //! leaves undone the next one finds and finishes.
 
 use super::networks::taken;
-use crate::draft::{Draft, Reason, time};
+use crate::draft::{Draft, Reason, Subject, time};
 use crate::ipam::TakenSubnets;
 use jiff::SignedDuration;
 use model::{Cluster, Network, NetworkId, Node, NodeState, Subnet, Task};
@@ -23,15 +23,8 @@ const REMEMBERED: usize = 16;
 /// The prefix length of a routing mesh that has outgrown its subnet, if the cluster's pools have room.
 const WIDEST_MESH: u8 = 16;
 
-/// Gives other subnets to networks whose addresses a LAN has.
-pub fn apply(draft: &mut Draft<'_>) {
-    leave_lans(draft);
-    widen_mesh(draft);
-    follow(draft);
-}
-
 /// Gives other subnets to networks that are in the way of a LAN.
-fn leave_lans(draft: &mut Draft<'_>) {
+pub fn leave_lans(draft: &mut Draft<'_>) {
     let present = |node: &&Arc<Node>| node.status.state == NodeState::Ready;
     let boards: Vec<Arc<Node>> = draft.nodes().filter(present).cloned().collect();
     let cluster = draft.cluster().map(|cluster| &**cluster);
@@ -52,6 +45,8 @@ fn leave_lans(draft: &mut Draft<'_>) {
             draft.wake(until);
             continue;
         }
+        // In case no subnet is free.
+        draft.retry(Subject::Networks);
         let free = taken(draft).free_subnet_of(subnet.prefix(), cluster);
         // Where no other is free of LANs either, nothing is won.
         if let Some(to) = free.filter(|to| !lans.overlaps_lans(*to, cluster)) {
@@ -61,16 +56,18 @@ fn leave_lans(draft: &mut Draft<'_>) {
 }
 
 /// Every board has an address in the routing mesh. Once boards take more than half of its subnet, the mesh gets a larger one.
-fn widen_mesh(draft: &mut Draft<'_>) {
-    let mesh = draft.networks().find(|network| network.is_ingress());
+pub fn widen_mesh(draft: &mut Draft<'_>) {
+    let mesh = draft.ingress();
     let mesh = mesh.filter(|network| !is_chosen_by_user(network) && !network.has_ipv6());
     let Some((mesh, from)) = mesh.and_then(|mesh| Some((mesh.clone(), mesh.subnet()?))) else {
         return;
     };
     let half = (u32::from(from.last()) - u32::from(from.first())) / 2;
-    if from.prefix() <= WIDEST_MESH || draft.nodes().nth(half as usize + 1).is_none() {
+    if from.prefix() <= WIDEST_MESH || draft.nodes().len() <= half as usize + 1 {
         return;
     }
+    // In case no subnet is free.
+    draft.retry(Subject::Networks);
     let (taken, cluster) = (taken(draft), draft.cluster().map(|cluster| &**cluster));
     let mut wider = (WIDEST_MESH..from.prefix()).filter_map(|prefix| taken.free_subnet_of(prefix, cluster));
     if let Some(to) = wider.find(|to| to.prefix() < from.prefix()) {
@@ -130,7 +127,7 @@ fn moved(address: Ipv4Addr, to: Subnet) -> Ipv4Addr {
 }
 
 /// Gives an address in their network's subnet to all who have one outside of it.
-fn follow(draft: &mut Draft<'_>) {
+pub fn follow(draft: &mut Draft<'_>) {
     let renumbered = draft.networks().filter(|network| network.left.is_some());
     let networks: BTreeMap<NetworkId, (Arc<Network>, Subnet)> = renumbered
         .filter_map(|network| Some((network.id.clone(), (network.clone(), network.subnet()?))))
@@ -142,7 +139,7 @@ fn follow(draft: &mut Draft<'_>) {
         let (_, subnet) = networks.get(id)?;
         (!subnet.contains(address)).then(|| moved(address, *subnet))
     };
-    let nodes: Vec<Arc<Node>> = draft.nodes().cloned().collect();
+    let nodes: Vec<Arc<Node>> = draft.due_nodes().cloned().collect();
     for node in nodes {
         let mut places = node.places.clone();
         for (id, address) in &mut places {
@@ -150,7 +147,7 @@ fn follow(draft: &mut Draft<'_>) {
         }
         draft.set_places(&node.id, places);
     }
-    for service in draft.services() {
+    for service in draft.due_services() {
         let mut given = service.endpoint.virtual_ips.iter().flatten();
         let strays = |given: &model::VirtualIp| stray(given.network_id.as_ref()?, given.address()?);
         if !given.any(|given| strays(given).is_some()) {
@@ -165,15 +162,14 @@ fn follow(draft: &mut Draft<'_>) {
             }
         });
     }
-    let strays = |task: &&Arc<Task>| {
+    let strays = |task: &Task| {
         let mut held = task.held().iter();
         held.any(|held| {
             let known = networks.get(&held.network.id);
             known.is_some_and(|(network, _)| given(network) != given(&held.network))
         })
     };
-    let tasks: Vec<Arc<Task>> = draft.tasks().filter(strays).cloned().collect();
-    for task in tasks {
+    for task in draft.due_tasks(strays) {
         draft.edit_task(&task.id, |task| {
             for held in task.networks_attachments.iter_mut().flatten() {
                 let (Some((network, subnet)), Some(address)) =

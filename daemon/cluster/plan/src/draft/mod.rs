@@ -3,17 +3,26 @@
 //!
 //! ```text
 //!  View, Reports ──→ Draft ──(planners change it, writers checks that each keeps to its fields)──→ Plan ── parts ──→ transactions
+//!                    ↑   │
+//!                  PlanCache: the objects, their indexes, and the subjects that are due
 //! ```
 //! This module must not know async, clocks, sockets or logs, nor what is decided.
 
+mod address_index;
+mod agenda;
+mod cache;
 mod objects;
 mod parts;
 mod reason;
 mod reports;
 mod slot_key;
+mod task_index;
 pub mod time;
 mod writers;
 
+pub use address_index::Holders;
+pub use agenda::Subject;
+pub use cache::PlanCache;
 pub use objects::{Draft, HostState, MAX_NEW_TASKS, takes_tasks, with_unstored};
 pub use parts::{Limits, Part, parts};
 pub use reason::{Cause, Reason};
@@ -35,4 +44,6 @@ pub struct Plan {
     pub wake_at: Option<Timestamp>,
     /// The reasons, in order: one for each decision.
     pub because: Vec<Reason>,
+    /// The plan's cost: how often its rules have read a task from a list.
+    pub tasks_read: u64,
 }

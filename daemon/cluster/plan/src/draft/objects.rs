@@ -4,26 +4,27 @@
 //! store is decided once, at the end, by `finish`.
 
 mod backup_settings;
+mod due;
 mod edits;
 mod finish;
 mod later_kinds;
+mod tasks;
 
 pub use edits::MAX_NEW_TASKS;
 pub use later_kinds::with_unstored;
 
-use crate::draft::reports::newer;
 use crate::draft::time::{SKEW, after, wait};
 use crate::draft::writers::Planner;
-use crate::draft::{Reason, Reports};
+use crate::draft::{PlanCache, Reason, Reports, Subject};
 use jiff::SignedDuration;
 use model::{
-    Ailment, Availability, Cluster, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation,
-    ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState, Timestamp,
+    Ailment, Availability, Cluster, Network, NetworkId, Node, NodeId, NodeState, ReplicatedVolume, Service,
+    ServiceId, Task, TaskId, TaskState, Timestamp,
 };
 use rand::Rng;
 use spec::LabelOptions;
-use state::{Kind as _, Table, View};
-use std::collections::{BTreeMap, BTreeSet};
+use state::View;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The plan while it is being made.
@@ -34,22 +35,17 @@ pub struct Draft<'a> {
     pub reports: &'a Reports,
     view: &'a View,
     rng: &'a mut dyn Rng,
-    nodes: BTreeMap<NodeId, Arc<Node>>,
-    services: Table<Service>,
-    /// Services' options, parsed once; none of a service without any.
-    label_options: BTreeMap<ServiceId, Arc<LabelOptions>>,
-    networks: Table<Network>,
-    volumes: Table<ReplicatedVolume>,
-    local_volumes: Table<LocalVolume>,
-    operations: Table<Operation>,
+    /// The objects.
+    cache: PlanCache,
     /// The secret of backups, once its labels were changed.
     backup_secret: Option<model::Secret>,
-    tasks: BTreeMap<TaskId, Arc<Task>>,
-    by_service: BTreeMap<ServiceId, BTreeSet<TaskId>>,
     /// Made in this plan, by service.
     new_tasks: BTreeMap<ServiceId, usize>,
+    /// Their sum.
+    all_new_tasks: usize,
     edits: u64,
-    wake_at: Option<Timestamp>,
+    /// The wake-ups that rules have asked for in this round.
+    wakes: Vec<(Subject, Timestamp)>,
     because: Vec<Reason>,
     /// The planner whose changes these are.
     planner: Planner,
@@ -71,58 +67,35 @@ pub enum HostState {
 }
 
 impl<'a> Draft<'a> {
-    /// A draft of the store's moment.
+    /// A draft of the store's moment, in which everything is due.
     pub fn new(view: &'a View, reports: &'a Reports, now: Timestamp, rng: &'a mut dyn Rng) -> Self {
-        let nodes = view
-            .nodes()
-            .map(|node| (node.id.clone(), seen_node(node, reports)))
-            .collect();
-        let label_options = view.services().filter_map(|service| {
-            let options = LabelOptions::checked(&service.spec.labels);
-            (options != LabelOptions::default()).then(|| (service.id.clone(), Arc::new(options)))
-        });
-        let mut draft = Self {
-            label_options: label_options.collect(),
+        Self::resume(PlanCache::default(), view, reports, now, rng)
+    }
+
+    /// A draft of the store's moment, in which only that is due which has changed since the cache's last plan.
+    pub fn resume(
+        mut cache: PlanCache,
+        view: &'a View,
+        reports: &'a Reports,
+        now: Timestamp,
+        rng: &'a mut dyn Rng,
+    ) -> Self {
+        cache.catch_up(view, reports, now);
+        Self {
             now,
             reports,
             view,
             rng,
-            nodes,
-            services: Service::table(view).clone(),
-            networks: Network::table(view).clone(),
-            volumes: ReplicatedVolume::table(view).clone(),
-            local_volumes: with_unstored::<LocalVolume>(view, &reports.unstored),
-            operations: with_unstored::<Operation>(view, &reports.unstored),
+            cache,
             backup_secret: None,
-            tasks: BTreeMap::new(),
-            by_service: BTreeMap::new(),
             new_tasks: BTreeMap::new(),
+            all_new_tasks: 0,
             edits: 0,
-            wake_at: None,
+            wakes: Vec::new(),
             because: Vec::new(),
             planner: Planner::Orchestrator,
             unaddressed: BTreeMap::new(),
-        };
-        for task in view.tasks() {
-            draft
-                .by_service
-                .entry(task.service_id.clone())
-                .or_default()
-                .insert(task.id.clone());
-            draft.tasks.insert(task.id.clone(), seen_task(task, reports, now));
         }
-        draft
-    }
-
-    /// The earliest time to wake up that was asked for so far.
-    pub fn wake_at(&self) -> Option<Timestamp> {
-        self.wake_at
-    }
-
-    /// Starts a round. Only times to wake up from the last round count, and `wake_at` from before the first. Returns how much has been changed so far.
-    pub fn begin_round(&mut self, wake_at: Option<Timestamp>) -> u64 {
-        self.wake_at = wake_at;
-        self.edits
     }
 
     /// Says whose changes follow.
@@ -151,18 +124,18 @@ impl<'a> Draft<'a> {
     }
 
     /// All nodes.
-    pub fn nodes(&self) -> impl Iterator<Item = &Arc<Node>> {
-        self.nodes.values()
+    pub fn nodes(&self) -> impl ExactSizeIterator<Item = &Arc<Node>> {
+        self.cache.nodes.values()
     }
 
     /// A node.
     pub fn node(&self, id: &NodeId) -> Option<&Arc<Node>> {
-        self.nodes.get(id)
+        self.cache.nodes.get(id)
     }
 
     /// True if a board is drained.
     pub fn is_drained(&self, id: &NodeId) -> bool {
-        let node = self.nodes.get(id);
+        let node = self.cache.nodes.get(id);
         node.is_some_and(|node| node.spec.availability == Availability::Drain)
     }
 
@@ -181,6 +154,7 @@ impl<'a> Draft<'a> {
     /// A board's host name, or its id while it has not reported one.
     pub fn node_name(&self, id: &NodeId) -> String {
         let hostname = self
+            .cache
             .nodes
             .get(id)
             .map(|node| node.description.hostname.as_str())
@@ -198,63 +172,58 @@ impl<'a> Draft<'a> {
         node.map(|id| self.node_name(id)).unwrap_or_default()
     }
 
-    /// The services as they are now; rules change them while they go through the list.
+    /// All services, as they are now.
     pub fn services(&self) -> Vec<Arc<Service>> {
-        self.services.values().cloned().collect()
+        self.cache.services.values().cloned().collect()
     }
 
     /// A service.
     pub fn service(&self, id: &ServiceId) -> Option<&Arc<Service>> {
-        self.services.get(id)
+        self.cache.services.get(id)
     }
 
     /// The service or standalone container of this name.
     pub fn service_named(&self, name: &str) -> Option<&Arc<Service>> {
-        self.services.values().find(|service| service.spec.name == name)
+        match self.view.service_named(name) {
+            // An operation may have replaced a standalone container by one of the same name.
+            Some(stored) => self.service(&stored.id).or_else(|| {
+                self.cache
+                    .services
+                    .values()
+                    .find(|service| service.spec.name == name)
+            }),
+            None => None,
+        }
     }
 
     /// A service's options, from its labels that begin with `bramble.`.
     pub fn label_options(&self, service: &ServiceId) -> Arc<LabelOptions> {
-        self.label_options.get(service).cloned().unwrap_or_default()
+        self.cache.label_options.get(service).cloned().unwrap_or_default()
     }
 
     /// All networks.
     pub fn networks(&self) -> impl Iterator<Item = &Arc<Network>> {
-        self.networks.values()
+        self.cache.networks.values()
     }
 
     /// A network.
     pub fn network(&self, id: &NetworkId) -> Option<&Arc<Network>> {
-        self.networks.get(id)
+        self.cache.networks.get(id)
+    }
+
+    /// The routing mesh's network.
+    pub fn ingress(&self) -> Option<&Arc<Network>> {
+        self.network(self.cache.ingress.as_ref()?)
     }
 
     /// Replicated volumes.
     pub fn volumes(&self) -> impl Iterator<Item = &Arc<ReplicatedVolume>> {
-        self.volumes.values()
+        self.cache.volumes.values()
     }
 
     /// The replicated volume of this name.
     pub fn volume_named(&self, name: &str) -> Option<&Arc<ReplicatedVolume>> {
         self.volumes().find(|volume| volume.spec.name == name)
-    }
-
-    /// All tasks.
-    pub fn tasks(&self) -> impl Iterator<Item = &Arc<Task>> {
-        self.tasks.values()
-    }
-
-    /// A task.
-    pub fn task(&self, id: &TaskId) -> Option<&Arc<Task>> {
-        self.tasks.get(id)
-    }
-
-    /// A service's tasks, by id.
-    pub fn tasks_of(&self, service: &ServiceId) -> impl Iterator<Item = &Arc<Task>> {
-        self.by_service
-            .get(service)
-            .into_iter()
-            .flatten()
-            .filter_map(|id| self.tasks.get(id))
     }
 
     /// The task as the store has it: its status before what its node reported last.
@@ -267,7 +236,7 @@ impl<'a> Draft<'a> {
         let Some(id) = &task.node_id else {
             return HostState::Unassigned;
         };
-        match self.nodes.get(id).map(|node| node.status.state) {
+        match self.cache.nodes.get(id).map(|node| node.status.state) {
             None => HostState::Removed,
             Some(NodeState::Down) => HostState::Down,
             Some(_) => HostState::Present,
@@ -295,11 +264,6 @@ impl<'a> Draft<'a> {
         wait(if is_known { since } else { steady }, limit, self.now)
     }
 
-    /// Asks to be woken at `at`, if that is sooner than others ask.
-    pub fn wake(&mut self, at: Timestamp) {
-        self.wake_at = Some(self.wake_at.map_or(at, |already| already.min(at)));
-    }
-
     /// Gives a reason.
     pub fn add_reason(&mut self, reason: Reason) {
         self.because.push(reason);
@@ -309,34 +273,4 @@ impl<'a> Draft<'a> {
 /// True if a board can be given new tasks.
 pub fn takes_tasks(node: &Node) -> bool {
     node.status.state == NodeState::Ready && node.spec.availability == Availability::Active
-}
-
-/// The node with what the leader sees of it; the stored status is another leader's, from another day.
-fn seen_node(node: &Arc<Node>, reports: &Reports) -> Arc<Node> {
-    let report = reports.nodes.get(&node.id);
-    let state = report.map_or(NodeState::Unknown, |report| report.state);
-    let addr = report
-        .and_then(|report| report.addr.clone())
-        .or_else(|| node.status.addr.clone());
-    if node.status.state == state && node.status.addr == addr {
-        return node.clone();
-    }
-    let mut node = (**node).clone();
-    node.status.state = state;
-    node.status.addr = addr;
-    Arc::new(node)
-}
-
-fn seen_task(task: &Arc<Task>, reports: &Reports, now: Timestamp) -> Arc<Task> {
-    match reports
-        .tasks
-        .get(&task.id)
-        .and_then(|reported| newer(&task.status, reported, now))
-    {
-        Some(status) => Arc::new(Task {
-            status,
-            ..(**task).clone()
-        }),
-        None => task.clone(),
-    }
 }

@@ -3,8 +3,8 @@
 use imbl::OrdMap;
 use jiff::SignedDuration;
 use model::{
-    Availability, NodeId, NodeState, OperationId, StepEvent, Task, TaskId, TaskStatus, Timestamp, Unfit,
-    VolumeId, VolumeInventory, VolumeReport,
+    Availability, NodeId, NodeState, OperationId, StepEvent, Task, TaskId, TaskState, TaskStatus, Timestamp,
+    Unfit, VolumeId, VolumeInventory, VolumeReport,
 };
 use state::{Kind as _, View};
 use std::collections::BTreeMap;
@@ -154,10 +154,15 @@ pub(crate) fn newer(stored: &TaskStatus, reported: &TaskStatus, now: Timestamp) 
     Some(status)
 }
 
+/// True if a new leader must find this status in the store: the plan's own words (up to assigned), the first
+/// RUNNING (updates watch from it, back-off measures from it), and final states.
+pub(crate) fn must_be_stored(status: &TaskStatus) -> bool {
+    status.state <= TaskState::Assigned || status.state >= TaskState::Running
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::TaskState;
 
     fn status(state: TaskState, second: i64) -> TaskStatus {
         TaskStatus {

@@ -139,7 +139,7 @@ fn read_by_others<'v>(
         return None;
     }
     let mut others = draft
-        .tasks()
+        .mounting_tasks()
         .filter(|other| other.service_id != task.service_id && is_placed(draft, other));
     let reader = others.find(|other| other.slot.is_some() && other.spec.mounts_volume(&volume.name))?;
     volume

@@ -91,7 +91,7 @@ fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {
         .map(|volume| (volume.name.clone(), Evidence::default()));
     let mut all: BTreeMap<String, Evidence> = known.collect();
     for task in draft
-        .tasks()
+        .mounting_tasks()
         .filter(|task| task.is_wanted() || !task.status.state.is_final())
     {
         for mount in mounts(draft, task) {

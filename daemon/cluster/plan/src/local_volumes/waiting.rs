@@ -39,11 +39,14 @@ impl fmt::Display for DataWait {
 /// All waits for data, one for each service and volume.
 pub fn data_waits(view: &View, reports: &Reports, now: Timestamp, rng: &mut impl Rng) -> Vec<DataWait> {
     let is_pending = |task: &Task| task.is_wanted() && task.status.state < TaskState::Assigned;
-    if !view.tasks().any(|task| is_pending(task)) {
+    if !view
+        .tasks()
+        .any(|task| is_pending(task) && spec::data_mounts(task).next().is_some())
+    {
         return Vec::new();
     }
     let draft = Draft::new(view, reports, now, rng);
-    let pending = draft.tasks().filter(|task| is_pending(task));
+    let pending = draft.mounting_tasks().filter(|task| is_pending(task));
     let waits = pending.filter_map(|task| wait(&draft, task, &Binding::of(&draft, task)));
     let mut waits: Vec<DataWait> = waits.collect();
     waits.sort_by(|a, b| (&a.service, &a.volume, a.since).cmp(&(&b.service, &b.volume, b.since)));

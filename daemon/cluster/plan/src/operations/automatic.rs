@@ -6,7 +6,7 @@
 use super::{followers, lock_holder, moves};
 use crate::constraint_enforcer::can_hold;
 use crate::draft;
-use crate::draft::{Draft, takes_tasks};
+use crate::draft::{Draft, Subject, takes_tasks};
 use crate::local_volumes::Binding;
 use jiff::SignedDuration;
 use model::{
@@ -59,7 +59,11 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
     if draft.local_volumes().next().is_none() {
         return;
     }
-    let tasks: Vec<Arc<Task>> = draft.tasks().filter(|task| is_active(task)).cloned().collect();
+    let tasks: Vec<Arc<Task>> = draft
+        .mounting_tasks()
+        .filter(|task| is_active(task))
+        .cloned()
+        .collect();
     for task in tasks {
         let binding = Binding::of(draft, &task);
         if !is_displaced(draft, &task, &binding) {
@@ -68,6 +72,8 @@ pub(super) fn apply(draft: &mut Draft<'_>) {
         match plan_move(draft, &task, &binding) {
             Ok(spec) => begin(draft, spec),
             Err(_) => {
+                // Any task that ends may make room.
+                draft.retry(Subject::Volumes);
                 let ends = draft
                     .operations()
                     .filter_map(|operation| backoff_end(draft, operation));
@@ -207,7 +213,7 @@ fn choose_board(draft: &Draft<'_>, mut spec: Move) -> Result<Move, String> {
     }
     let load = |node: &NodeId| {
         draft
-            .tasks()
+            .tasks_on(node)
             .filter(|task| is_active(task) && followers::is_on(task, node))
             .count()
     };

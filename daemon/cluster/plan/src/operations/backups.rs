@@ -348,9 +348,7 @@ fn report_unsaved(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) {
             draft.node_name(&node.id)
         );
         // Twins, such as the volumes of a global service, and volumes without a name.
-        let has_tasks = draft
-            .tasks()
-            .any(|task| task.is_standalone() && task.node_id.as_ref() == Some(&node.id));
+        let has_tasks = draft.tasks_on(&node.id).any(|task| task.is_standalone());
         let mut copies = draft
             .local_volumes()
             .filter(|volume| !volume.is_folder())

@@ -14,7 +14,7 @@ mod restores;
 
 pub use backups::volumes_saved_by;
 
-use crate::draft::Draft;
+use crate::draft::{Draft, Subject};
 use crate::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
@@ -101,6 +101,8 @@ pub fn check_operation(
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
+        // Steps wait for all kinds of things.
+        draft.retry(Subject::Volumes);
         let mut operation = (*old).clone();
         advance(draft, &mut operation);
         if let Some(message) = news(&old.status, &operation.status) {
@@ -234,7 +236,7 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
             && !(task.is_standalone() || task.is_job())
             && followers::mounts_any(task, operation.spec.volumes())
     };
-    let starting = draft.tasks().find(is_starting).cloned();
+    let starting = draft.mounting_tasks().find(is_starting).cloned();
     if let Some(task) = starting {
         if let Some(deadline) = draft.deadline(operation.meta.updated_at, START_TIMEOUT) {
             return draft.wake(deadline);

@@ -254,7 +254,7 @@ pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is
             && followers::mounts_any(task, &spec.volumes)
     };
     *step == Step::on(&spec.from, Action::Settle { committed: true })
-        && draft.tasks().any(|task| has_to_end(task))
+        && draft.tasks_on(&spec.from).any(|task| has_to_end(task))
 }
 
 /// Replaces a standalone container by one with the same name and settings on the new board.
@@ -280,7 +280,9 @@ pub(super) fn undo(draft: &mut Draft<'_>, phase: Phase, spec: &Move) -> Vec<Step
         // The new board may have put its copies in place, and may report them before it has removed them again.
         let (board, now) = (draft.node_name(&spec.to), draft.now);
         let is_in_use = |draft: &Draft<'_>, name: &String| {
-            let mut there = draft.tasks().filter(|task| followers::is_on(task, &spec.to));
+            let mut there = draft
+                .tasks_on(&spec.to)
+                .filter(|task| followers::is_on(task, &spec.to));
             there.any(|task| task.status.state <= TaskState::Running && task.spec.mounts_volume(name))
         };
         for name in &spec.volumes {

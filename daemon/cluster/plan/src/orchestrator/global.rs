@@ -2,15 +2,14 @@
 //! has.
 
 use super::remove_slot;
-use crate::draft::Draft;
+use crate::draft::{Draft, Subject};
 use crate::new_task::{StartConditions, create};
-use crate::slots::{Slot, SlotKey, Slots, slots};
+use crate::slots::{Slot, SlotKey, Slots};
 use crate::{Cause, Reason, constraint_enforcer, platforms};
 use model::{Node, NodeId, NodeState, Service, TaskState};
 
 pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service) {
-    let all = slots(draft, service);
-    for (slot_key, slot) in &all {
+    for (slot_key, slot) in &draft.due_slots(&service.id) {
         let SlotKey::Node(id) = slot_key else {
             remove_slot(draft, slot);
             continue;
@@ -25,10 +24,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service) {
             Some(_) => {}
         }
     }
-    fill(draft, service, &all, Slot::is_taken);
+    // Those changes may have made more slots due.
+    let due = draft.due_slots(&service.id);
+    fill(draft, service, &due, Slot::is_taken);
 }
 
-/// Creates a task on each board that the service may come to, unless its place there is taken.
+/// Creates a task on each due board that the service may come to, unless its place there is taken. `slots` must include all due slots.
 pub(super) fn fill(
     draft: &mut Draft<'_>,
     service: &Service,
@@ -36,14 +37,18 @@ pub(super) fn fill(
     is_taken: impl Fn(&Slot) -> bool,
 ) {
     let boards: Vec<NodeId> = draft
-        .nodes()
+        .due_nodes_of(&service.id)
         .filter(|node| constraint_enforcer::may_come(draft, service, node))
         .map(|node| node.id.clone())
         .collect();
     for id in boards {
         let slot_key = SlotKey::Node(id.clone());
         let slot = slots.get(&slot_key);
-        if slot.is_some_and(&is_taken) || !draft.may_create(&service.id) {
+        if slot.is_some_and(&is_taken) {
+            continue;
+        }
+        if !draft.may_create(&service.id) {
+            draft.retry(Subject::Slot(service.id.clone(), Some(slot_key)));
             continue;
         }
         create(draft, service, &slot_key, slot, StartConditions::default());

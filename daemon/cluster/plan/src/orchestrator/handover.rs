@@ -28,8 +28,8 @@ pub(crate) fn is_waiting(draft: &Draft<'_>, task: &Task) -> bool {
 
 /// True if a successor waits for the task.
 pub(crate) fn has_successor(draft: &Draft<'_>, old: &Task) -> bool {
-    let mut wanted = draft.tasks_of(&old.service_id).filter(|task| task.is_wanted());
-    wanted.any(|task| predecessor(draft, task).is_some_and(|other| other.id == old.id))
+    let mut wanted = draft.successors(&old.id).filter(|task| task.is_wanted());
+    wanted.any(|task| predecessor(draft, task).is_some())
 }
 
 /// True if the task has neither ended nor been told to, as far as its node can tell.

@@ -8,7 +8,7 @@ use super::{global, remove_slot, replicated, scheduled_jobs};
 use crate::Reason;
 use crate::draft::Draft;
 use crate::new_task::iteration;
-use crate::slots::{Slot, SlotKey, Slots, slots};
+use crate::slots::{Slot, SlotKey, Slots};
 use model::{JobStatus, ReplicatedJob, Service, Version};
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service) {
     };
     let current = iteration(&service);
     let (mut now, mut before) = (Slots::new(), Slot::default());
-    for (slot_key, slot) in slots(draft, &service) {
+    for (slot_key, slot) in draft.slots(&service.id) {
         let (ours, old): (Vec<_>, Vec<_>) =
             slot.0.into_iter().partition(|task| task.job_iteration == current);
         before.0.extend(old);

@@ -28,7 +28,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
 /// Makes tasks where some are missing, and ends those that are too many.
 fn fill_slots(draft: &mut Draft<'_>) {
     without_service(draft);
-    for service in draft.services() {
+    for service in draft.due_services() {
         let mode = &service.spec.mode;
         if let Some(standalone) = &service.standalone {
             standalone::apply(draft, &service, standalone);
@@ -44,13 +44,12 @@ fn fill_slots(draft: &mut Draft<'_>) {
 
 /// Tasks of a service that was removed go once they have stopped.
 fn without_service(draft: &mut Draft<'_>) {
-    let orphans: Vec<_> = draft
-        .tasks()
-        .filter(|task| task.desired_state != TaskState::Remove && draft.service(&task.service_id).is_none())
+    let orphans = draft.due_tasks(|task| {
         // In swarmkit's store a task without a service is a standalone container's network attachment, which is not ours.
-        .filter(|task| !task.service_id.is_empty())
-        .cloned()
-        .collect();
+        task.desired_state != TaskState::Remove
+            && !task.service_id.is_empty()
+            && draft.service(&task.service_id).is_none()
+    });
     for task in orphans {
         draft.want(&task.id, TaskState::Remove);
         let task = slots::name(draft, &task);

@@ -8,13 +8,13 @@
 //! take. A successor that does not come so far is given up, and the old task stays.
 
 use crate::draft::time::{after, wait};
-use crate::draft::{Draft, HostState, takes_tasks};
+use crate::draft::{Draft, HostState, Subject, takes_tasks};
 use crate::local_volumes::Binding;
 use crate::new_task::{StartConditions, create};
 use crate::orchestrator::handover::{goes_on, is_prepared};
 use crate::orchestrator::update::settings::start_limit;
-use crate::scheduler::Rebalancer;
-use crate::slots::{self, SlotKey, Slots, slots};
+use crate::scheduler::{Rebalancer, is_recent_failure};
+use crate::slots::{self, SlotKey, Slots};
 use crate::{Reason, constraint_enforcer, dependencies};
 use jiff::SignedDuration;
 use model::{NodeId, Service, Task, TaskState, UpdateOrder, UpdateState};
@@ -30,22 +30,35 @@ const SETTLE_TIME: SignedDuration = SignedDuration::from_secs(30);
 const RETRY_DELAY: SignedDuration = SignedDuration::from_mins(10);
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
-    let mut rebalancer: Option<Rebalancer> = None;
-    for service in draft.services() {
-        if draft.tasks_of(&service.id).any(|task| is_under_way(draft, task)) {
-            go_on(draft, &service);
-            continue;
-        }
-        let label_options = draft.label_options(&service.id);
-        if !label_options.rebalance
-            || is_bound(draft, &service)
-            || !may_begin(draft, &service, &label_options)
-        {
-            continue;
-        }
-        let open = open_boards(draft);
-        let rebalancer = rebalancer.get_or_insert_with(|| Rebalancer::collect(draft));
-        begin(draft, &service, &label_options, rebalancer, &open);
+    let mut next = draft.next_due_service(None);
+    while let Some(service) = next {
+        rebalance(draft, &service);
+        next = draft.next_due_service(Some(&service.id));
+    }
+}
+
+fn rebalance(draft: &mut Draft<'_>, service: &Service) {
+    if draft
+        .moved_tasks_of(&service.id)
+        .any(|task| is_under_way(draft, task))
+    {
+        return go_on(draft, service);
+    }
+    let label_options = draft.label_options(&service.id);
+    if !label_options.rebalance {
+        return;
+    }
+    dependencies::watch(draft, service);
+    // A board where the service has failed becomes a target again after a while.
+    if draft
+        .tasks_of(&service.id)
+        .any(|task| is_recent_failure(task, draft.now))
+    {
+        draft.retry(Subject::Service(service.id.clone()));
+    }
+    if !is_bound(draft, service) && may_begin(draft, service, &label_options) {
+        let open = open_boards(draft, service);
+        begin(draft, service, &label_options, &open);
     }
 }
 
@@ -78,7 +91,7 @@ pub(crate) fn predecessor<'d>(draft: &'d Draft<'_>, task: &Task) -> Option<&'d A
 /// Sees to the move that is under way.
 fn go_on(draft: &mut Draft<'_>, service: &Service) {
     let movers: Vec<Arc<Task>> = draft
-        .tasks_of(&service.id)
+        .moved_tasks_of(&service.id)
         .filter(|task| is_under_way(draft, task))
         .cloned()
         .collect();
@@ -95,7 +108,7 @@ fn go_on(draft: &mut Draft<'_>, service: &Service) {
         if far_enough {
             draft.want(&old.id, TaskState::Shutdown);
         } else if let Some(until) = until {
-            draft.wake(until);
+            draft.wake_for(Subject::Service(service.id.clone()), until);
         } else {
             draft.want(&mover.id, TaskState::Shutdown);
             let task = slots::name(draft, &mover);
@@ -136,14 +149,14 @@ fn may_begin(draft: &mut Draft<'_>, service: &Service, label_options: &LabelOpti
         return false;
     }
     if let Some(quiet_from) = quiet_from {
-        draft.wake(quiet_from);
+        draft.wake_for(Subject::Service(service.id.clone()), quiet_from);
         return false;
     }
     true
 }
 
 /// Boards that have been there for long enough and that nothing else moves to just now.
-fn open_boards(draft: &mut Draft<'_>) -> BTreeSet<NodeId> {
+fn open_boards(draft: &mut Draft<'_>, service: &Service) -> BTreeSet<NodeId> {
     let (mut open, mut steady_from) = (BTreeSet::new(), Vec::new());
     for node in draft.nodes().filter(|node| takes_tasks(node)) {
         let since = draft
@@ -158,24 +171,21 @@ fn open_boards(draft: &mut Draft<'_>) -> BTreeSet<NodeId> {
             steady_from.push(steady);
         }
     }
-    for task in draft.tasks().filter(|task| is_under_way(draft, task)) {
+    for task in draft.moved_tasks().filter(|task| is_under_way(draft, task)) {
         if let Some(node) = &task.node_id {
             open.remove(node);
         }
     }
-    steady_from.into_iter().for_each(|at| draft.wake(at));
+    if let Some(at) = steady_from.into_iter().min() {
+        draft.wake_for(Subject::Service(service.id.clone()), at);
+    }
     open
 }
 
 /// Makes the successor of one task that would be better off elsewhere, if there is one.
-fn begin(
-    draft: &mut Draft<'_>,
-    service: &Service,
-    label_options: &LabelOptions,
-    rebalancer: &mut Rebalancer,
-    open: &BTreeSet<NodeId>,
-) {
-    let all = slots(draft, service);
+fn begin(draft: &mut Draft<'_>, service: &Service, label_options: &LabelOptions, open: &BTreeSet<NodeId>) {
+    let mut rebalancer = Rebalancer::collect(draft);
+    let all = draft.slots(&service.id);
     let found = candidates(&all).into_iter().find(|(_, task)| {
         let task = constraint_enforcer::with_current_placement(draft, task);
         rebalancer

@@ -4,14 +4,14 @@ use super::remove_slot;
 use crate::Reason;
 use crate::draft::Draft;
 use crate::new_task::{StartConditions, create};
-use crate::slots::{Slot, SlotKey, slots};
+use crate::slots::{Slot, SlotKey};
 use model::{NodeId, Service};
 use std::collections::BTreeMap;
 
 pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, replicas: u64) {
-    let all = slots(draft, service);
-    let (taken, free): (Vec<_>, Vec<_>) = all.iter().partition(|(_, slot)| slot.is_taken());
-    let have = taken.len() as u64;
+    let mut free = draft.due_slots(&service.id);
+    free.retain(|_, slot| !slot.is_taken());
+    let have = draft.taken_slots(&service.id);
     if have > replicas {
         let name = service.spec.name.clone();
         draft.add_reason(Reason::ScaledDown {
@@ -19,10 +19,13 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, replicas: u64) {
             by: have - replicas,
             to: replicas,
         });
+        let all = draft.slots(&service.id);
+        let taken: Vec<_> = all.iter().filter(|(_, slot)| slot.is_taken()).collect();
         for (_, slot) in last_first(&taken).into_iter().take((have - replicas) as usize) {
             remove_slot(draft, slot);
         }
     } else if have < replicas {
+        let all = draft.slots(&service.id);
         let places = (1..).map(SlotKey::Slot).map(|slot_key| {
             let slot = all.get(&slot_key);
             (slot_key, slot)
@@ -30,7 +33,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, replicas: u64) {
         let free = places.filter(|(_, slot)| !slot.is_some_and(Slot::is_taken));
         fill(draft, service, replicas - have, replicas, free);
     }
-    for (_, slot) in free {
+    for slot in free.values() {
         remove_slot(draft, slot);
     }
 }

@@ -5,8 +5,8 @@
 //! reported in `JobStatus.BrambleSchedule.Message`. `docker service update --force` starts a run manually.
 
 use crate::Reason;
-use crate::draft::Draft;
 use crate::draft::time::{SKEW, after};
+use crate::draft::{Draft, Subject};
 use crate::new_task::iteration;
 use crate::slots::{Slot, SlotKey, Slots};
 use jiff::SignedDuration;
@@ -45,7 +45,7 @@ pub(super) fn apply(draft: &mut Draft<'_>, service: &Service, text: &str, run: &
         let soon = after(draft.now, SKEW);
         match schedule.after(soon) {
             Some(next) if next < due => {}
-            _ => return draft.wake(due),
+            _ => return draft.wake_for(Subject::Service(service.id.clone()), due),
         }
     }
     let Some(known) = known.filter(|known| known.due.is_none_or(|due| due <= draft.now)) else {

@@ -10,7 +10,7 @@ use model::{Service, Standalone, Task, TaskState};
 use std::sync::Arc;
 
 pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, standalone: &Standalone) {
-    let Some(task) = draft.tasks_of(&service.id).next().cloned() else {
+    let Some(task) = draft.tasks_of(&service.id).min_by_key(|task| &task.id).cloned() else {
         if draft.may_create(&service.id) {
             create(
                 draft,
@@ -32,13 +32,13 @@ pub(crate) fn apply(draft: &mut Draft<'_>, service: &Service, standalone: &Stand
         return;
     }
     follow(draft, service, standalone, &task);
-    remove_others(draft, service);
+    remove_others(draft, service, &task);
 }
 
 /// Removes all tasks but the first, which is the one that users are shown. A leader of an earlier release may have made another before it
 /// knew of that one.
-fn remove_others(draft: &mut Draft<'_>, service: &Service) {
-    let others = draft.tasks_of(&service.id).skip(1);
+fn remove_others(draft: &mut Draft<'_>, service: &Service, first: &Task) {
+    let others = draft.tasks_of(&service.id).filter(|task| task.id != first.id);
     let others = others.filter(|task| task.desired_state != TaskState::Remove);
     let others: Vec<_> = others.map(|task| task.id.clone()).collect();
     if others.is_empty() {

@@ -8,6 +8,7 @@ use crate::draft::Draft;
 use model::{NodeId, Task};
 use spec::LabelOptions;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Looks for better boards.
 pub(crate) struct Rebalancer {
@@ -32,16 +33,13 @@ impl Rebalancer {
     ) -> Option<NodeId> {
         let here = self.node_set.position(task.node_id.as_ref()?)?;
         let requirements = Requirements::to_move(draft, task);
-        self.node_set.list[here].take_out(task);
-        let ranking = Ranking::over(&self.node_set, task, label_options);
+        Arc::make_mut(&mut self.node_set.list[here]).take_out(task);
+        let ranking = Ranking::over(&self.node_set, task, &requirements, label_options);
         let list = &self.node_set.list;
-        let home = task
-            .node_id
-            .as_ref()
-            .filter(|_| label_options.volume_affinity == Some(true));
-        let fit = |at: usize| ranking.fit(at, &list[at], &requirements, home);
+        let home = Some(here).filter(|_| label_options.volume_affinity == Some(true));
+        let fit = |at: usize| ranking.fit(at, home);
         let best = (0..list.len())
-            .filter(|&at| at != here && open.contains(&list[at].node.id) && !ranking.is_failing(&list[at]))
+            .filter(|&at| at != here && open.contains(&list[at].node.id) && !ranking.is_failing(at))
             .filter(|&at| {
                 rejection(
                     &list[at],
@@ -50,10 +48,10 @@ impl Rebalancer {
                 )
                 .is_none()
             })
-            .min_by_key(|&at| ranking.rank(at, &list[at], &requirements, home, 0))
+            .min_by_key(|&at| ranking.rank(at, home, || 0))
             .filter(|&at| fit(at) < fit(here))
             .map(|at| list[at].node.id.clone());
-        self.node_set.list[here].put_back(task);
+        Arc::make_mut(&mut self.node_set.list[here]).put_back(task);
         best
     }
 }

@@ -156,7 +156,7 @@ pub(crate) fn check_fit(draft: &Draft<'_>, tasks: &[Task], target: &NodeId) -> R
     let at = node_set
         .position(target)
         .ok_or_else(|| format!("{board} is not in the cluster"))?;
-    let node_info = &mut node_set.list[at];
+    let node_info = Arc::make_mut(&mut node_set.list[at]);
     for task in tasks {
         let requirements = Requirements::to_move(draft, task);
         let permanent = permanent_rejection(node_info, &requirements);
@@ -165,7 +165,7 @@ pub(crate) fn check_fit(draft: &Draft<'_>, tasks: &[Task], target: &NodeId) -> R
             return Err(format!("{name} can't run on {board}: {why}"));
         }
         node_info.generic_resources.take(&requirements.generic_resources);
-        node_info.add(task, &requirements);
+        node_info.add(task);
     }
     Ok(())
 }

@@ -16,10 +16,11 @@ mod volumes;
 pub(crate) use better_node::Rebalancer;
 pub use followers::move_obstacle;
 pub(crate) use followers::{check_fit, followers};
+pub(crate) use node_info::{NodeInfo, is_recent_failure};
 
 use crate::allocator::addresses;
 use crate::draft::time::held_until;
-use crate::draft::{Draft, Planner};
+use crate::draft::{Draft, Planner, SlotKey, Subject};
 use crate::orchestrator::handover;
 use crate::slots;
 use crate::{Reason, constraint_enforcer, dependencies, local_volumes};
@@ -30,6 +31,7 @@ use node_info::NodeSet;
 use rank::Ranking;
 use requirements::Requirements;
 use spec::LabelOptions;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -38,19 +40,17 @@ type Groups = BTreeMap<(bool, ServiceId, Version), Vec<Arc<Task>>>;
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     let mut groups = Groups::new();
-    let free = |task: &&Arc<Task>| task.is_wanted() && task.status.state < TaskState::Assigned;
     for (id, why) in draft.take_unaddressed() {
         if let Some(task) = draft.task(&id).cloned() {
             refuse(draft, &task, why, None);
         }
     }
-    let free: Vec<Arc<Task>> = draft
-        .tasks()
-        .filter(free)
-        .filter(|task| addresses::is_ready(draft, task))
-        .cloned()
-        .collect();
-    for task in free {
+    for task in draft.due_tasks(|task| task.is_wanted() && task.status.state < TaskState::Assigned) {
+        // In case no board takes it.
+        draft.retry(Subject::of(&task));
+        if !addresses::is_ready(draft, &task) {
+            continue;
+        }
         if let Some(why) = backs_off(draft, &task) {
             refuse(draft, &task, why, None);
             continue;
@@ -138,33 +138,38 @@ fn place_anywhere(
         .iter()
         .map(|node_info| filter::permanent_rejection(node_info, &requirements))
         .collect();
-    let mut ranking = Ranking::over(node_set, first, label_options);
+    let rejections_of = |node_set: &NodeSet, requirements: &Requirements| -> Vec<Option<Rejection>> {
+        let nodes = node_set.list.iter().zip(&permanent);
+        nodes
+            .map(|(node_info, permanent)| rejection(node_info, requirements, *permanent))
+            .collect()
+    };
+    let mut rejections = rejections_of(node_set, &requirements);
+    let mut ranking = Ranking::over(node_set, first, &requirements, label_options);
     let mut refused = None;
     for task in tasks {
         let predecessor = handover::predecessor(draft, task).cloned();
         // What one of them did not find, the next won't: boards only get fuller. But each predecessor frees its own place.
         if refused.is_none() || predecessor.is_some() {
-            let mut rejections = Vec::new();
-            let target = volumes::target(&requirements.volumes);
-            let home = volumes::home(&requirements.volumes)
-                .or_else(|| requirements.binding.preferred.clone())
-                .or_else(|| (label_options.volume_affinity == Some(true)).then(|| home(draft, task))?);
-            let best = (0..node_set.list.len())
-                .filter(|&at| {
-                    let node_info = node_set.list[at].after(predecessor.as_deref());
-                    let rejection = rejection(&node_info, &requirements, permanent[at]);
-                    rejections.extend(rejection);
-                    rejection.is_none()
-                })
-                .min_by_key(|&at| {
-                    let node_info = &node_set.list[at];
-                    let is_target = target.as_ref() == Some(&node_info.node.id);
-                    let chance = draft.random_number();
-                    let rank = ranking.rank(at, node_info, &requirements, home.as_ref(), chance);
-                    (!is_target, rank)
-                });
+            let mut own = Cow::Borrowed(rejections.as_slice());
+            if let Some(at) = predecessor
+                .as_ref()
+                .and_then(|old| node_set.position(old.node_id.as_ref()?))
+            {
+                let node_info = node_set.list[at].after(predecessor.as_deref());
+                own.to_mut()[at] = rejection(&node_info, &requirements, permanent[at]);
+            }
+            let position = |id: Option<NodeId>| node_set.position(&id?);
+            let target = position(volumes::target(&requirements.volumes));
+            let home = position(home(draft, task, &requirements, label_options));
+            let suitable = (0..own.len()).filter(|&at| own[at].is_none());
+            let best = suitable.min_by_key(|&at| {
+                (
+                    target != Some(at),
+                    ranking.rank(at, home, || draft.random_number()),
+                )
+            });
             if let Some(at) = best {
-                ranking.add(at);
                 assign(
                     draft,
                     node_set,
@@ -173,26 +178,39 @@ fn place_anywhere(
                     &requirements,
                     "scheduler assigned task to node",
                 );
-                volumes::open(draft, &mut requirements.volumes, &node_set.list[at].node.id);
+                // Only this node has changed, unless the others have to follow the task's volumes to it.
+                let node_info = &node_set.list[at];
+                ranking.add(at, node_info);
+                rejections[at] = rejection(node_info, &requirements, permanent[at]);
+                if !requirements.volumes.is_empty() {
+                    volumes::open(draft, &mut requirements.volumes, &node_info.node.id);
+                    rejections = rejections_of(node_set, &requirements);
+                }
                 continue;
             }
-            refused = Some((
-                filter::explain(&rejections, &requirements),
-                filter::reason(&rejections),
-            ));
+            let all: Vec<Rejection> = own.iter().flatten().copied().collect();
+            refused = Some((filter::explain(&all, &requirements), filter::reason(&all)));
         }
         let (err, reason) = refused.clone().unwrap_or_default();
         refuse(draft, task, err, reason);
     }
 }
 
-/// The board that had the task's slot before it.
-fn home(draft: &Draft<'_>, task: &Task) -> Option<NodeId> {
-    draft
-        .tasks_of(&task.service_id)
-        .filter(|other| other.id != task.id && other.slot == task.slot && other.node_id.is_some())
-        .max_by_key(|other| (other.meta.created_at, &other.id))
-        .and_then(|other| other.node_id.clone())
+/// The board that a task prefers: the one with its data or, with volume affinity, the one that had its slot before it.
+fn home(
+    draft: &Draft<'_>,
+    task: &Task,
+    requirements: &Requirements,
+    label_options: &LabelOptions,
+) -> Option<NodeId> {
+    let of_slot = || {
+        let slot = draft.slot(&task.service_id, &SlotKey::of(task)?)?;
+        let mut others = slot.0.iter().rev().filter(|other| other.id != task.id);
+        others.find_map(|other| other.node_id.clone())
+    };
+    volumes::home(&requirements.volumes)
+        .or_else(|| requirements.binding.preferred.clone())
+        .or_else(|| (label_options.volume_affinity == Some(true)).then(of_slot)?)
 }
 
 /// Confirms the board that a task was made for.
@@ -231,7 +249,7 @@ fn assign(
     requirements: &Requirements,
     message: &str,
 ) {
-    let node_info = &mut node_set.list[at];
+    let node_info = Arc::make_mut(&mut node_set.list[at]);
     let predecessor = handover::predecessor(draft, task).filter(|old| node_info.runs(old));
     let predecessor = predecessor.cloned();
     let mut free = node_info.after(predecessor.as_deref()).generic_resources.clone();
@@ -248,9 +266,9 @@ fn assign(
             ..TaskStatus::default()
         };
     });
-    node_info.add(task, requirements);
+    node_info.add(task);
     if let Some(old) = predecessor {
-        node_info.share(&old, requirements);
+        node_info.share(&old, task);
     }
     let node = draft.node_name(&id);
     let Some(task) = draft.task(&task.id).cloned() else {

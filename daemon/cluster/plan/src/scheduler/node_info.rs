@@ -1,21 +1,27 @@
-//! Free resources and tasks of nodes: counted once for a plan, then kept up with each placement.
+//! Free resources and tasks of nodes: summed up when a node's load has changed, and kept up with each placement.
 
 use super::generic_resources::GenericResources;
-use super::requirements::{Requirements, host_ports};
+use super::requirements::host_ports;
+use crate::constraint_enforcer::reserved;
 use crate::draft::time::wait;
-use crate::draft::{Draft, HostState, takes_tasks};
+use crate::draft::{Draft, takes_tasks};
 use crate::orchestrator::handover;
 use crate::orchestrator::restart::policy::is_failure;
 use jiff::SignedDuration;
-use model::{Ailment, Node, NodeId, PortSpan, ServiceId, Task, TaskState, Version};
+use model::{Ailment, Node, NodeId, NodeState, PortSpan, ServiceId, Task, TaskState, Timestamp, Version};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// Failures count against a board for so long.
 const FAILURE_WINDOW: SignedDuration = SignedDuration::from_mins(5);
 /// So many of one spec version in that time make the board a last resort for it.
-const FAILING_FROM: u32 = 5;
+const FAILING_FROM: usize = 5;
+
+/// True if the task has failed so recently that it counts against its board.
+pub(crate) fn is_recent_failure(task: &Task, now: Timestamp) -> bool {
+    is_failure(task) && wait(task.status.timestamp, FAILURE_WINDOW, now).is_some()
+}
 
 /// One board.
 #[derive(Clone)]
@@ -31,8 +37,10 @@ pub(crate) struct NodeInfo {
     pub(crate) host_ports: BTreeSet<PortSpan>,
     /// Tasks that are wanted here.
     pub(crate) active: u64,
-    copies: BTreeMap<ServiceId, Copies>,
-    failures: BTreeMap<(ServiceId, Version), u32>,
+    /// Never iterated, so its order does not reach a plan.
+    copies: HashMap<ServiceId, Copies>,
+    /// The failed tasks: their service, its spec version, and the time of the failure.
+    failures: Vec<(ServiceId, Version, Timestamp)>,
 }
 
 /// One service's tasks on one board.
@@ -47,57 +55,16 @@ struct Copies {
 /// All boards.
 pub(crate) struct NodeSet {
     /// By id.
-    pub(crate) list: Vec<NodeInfo>,
+    pub(crate) list: Vec<Arc<NodeInfo>>,
+    pub(crate) now: Timestamp,
 }
 
 impl NodeSet {
     pub(crate) fn collect(draft: &Draft<'_>) -> Self {
-        let mut node_set = Self {
-            list: draft
-                .nodes()
-                .map(|node| NodeInfo::of(node, draft.ailment(&node.id)))
-                .collect(),
-        };
-        for task in draft.tasks() {
-            let Some(at) = task.node_id.as_ref().and_then(|id| node_set.position(id)) else {
-                continue;
-            };
-            let node_info = &mut node_set.list[at];
-            if is_failure(task) && wait(task.status.timestamp, FAILURE_WINDOW, draft.now).is_some() {
-                *node_info
-                    .failures
-                    .entry((task.service_id.clone(), task.origin.spec_version))
-                    .or_default() += 1;
-            }
-            let is_present = task.status.state >= TaskState::Assigned
-                && !task.status.state.is_final()
-                && draft.host_state(task) == HostState::Present;
-            if is_present {
-                node_info
-                    .generic_resources
-                    .claim(task.assigned_generic_resources.as_deref().unwrap_or_default());
-                node_info.add(task, &Requirements::of(task));
-            }
-        }
-        for task in draft.tasks().filter(|task| task.is_wanted()) {
-            if let Some(old) = handover::predecessor(draft, task) {
-                node_set.note_handover(old, task);
-            }
-        }
-        node_set
-    }
-
-    /// Counts a slot once while its old task runs and the successor waits: for spreading, the slot is where the successor goes.
-    fn note_handover(&mut self, old: &Task, successor: &Task) {
-        let Some(at) = old.node_id.as_ref().and_then(|id| self.position(id)) else {
-            return;
-        };
-        let node_info = &mut self.list[at];
-        let copies = node_info.copies.entry(old.service_id.clone()).or_default();
-        copies.active = copies.active.saturating_sub(1);
-        node_info.active = node_info.active.saturating_sub(1);
-        if successor.status.state >= TaskState::Assigned && successor.node_id == old.node_id {
-            node_info.share(old, &Requirements::of(successor));
+        let node_info = |node: &Arc<Node>| draft.node_info(&node.id, || NodeInfo::with_tasks(draft, node));
+        Self {
+            list: draft.nodes().map(node_info).collect(),
+            now: draft.now,
         }
     }
 
@@ -109,6 +76,45 @@ impl NodeSet {
 }
 
 impl NodeInfo {
+    fn with_tasks(draft: &Draft<'_>, node: &Arc<Node>) -> Self {
+        let mut node_info = Self::of(node, draft.ailment(&node.id));
+        for task in draft.tasks_on(&node.id) {
+            let state = task.status.state;
+            if is_failure(task) {
+                let failure = (
+                    task.service_id.clone(),
+                    task.origin.spec_version,
+                    task.status.timestamp,
+                );
+                node_info.failures.push(failure);
+            }
+            if state >= TaskState::Assigned && !state.is_final() && node.status.state != NodeState::Down {
+                let given = task.assigned_generic_resources.as_deref().unwrap_or_default();
+                node_info.generic_resources.claim(given);
+                node_info.add(task);
+            }
+        }
+        for old in draft.tasks_on(&node.id) {
+            for successor in draft
+                .successors(&old.id)
+                .filter(|task| handover::is_waiting(draft, task))
+            {
+                node_info.note_handover(old, successor);
+            }
+        }
+        node_info
+    }
+
+    /// Counts a slot once while its old task runs and the successor waits: for spreading, the slot is where the successor goes.
+    fn note_handover(&mut self, old: &Task, successor: &Task) {
+        let copies = self.copies.entry(old.service_id.clone()).or_default();
+        copies.active = copies.active.saturating_sub(1);
+        self.active = self.active.saturating_sub(1);
+        if successor.status.state >= TaskState::Assigned && successor.node_id == old.node_id {
+            self.share(old, successor);
+        }
+    }
+
     fn of(node: &Arc<Node>, ailment: Option<Ailment>) -> Self {
         let resources = &node.description.resources;
         Self {
@@ -122,15 +128,16 @@ impl NodeInfo {
             ),
             host_ports: BTreeSet::new(),
             active: 0,
-            copies: BTreeMap::new(),
-            failures: BTreeMap::new(),
+            copies: HashMap::new(),
+            failures: Vec::new(),
         }
     }
 
     /// Counts a task in; its generic resources were claimed already.
-    pub(crate) fn add(&mut self, task: &Task, requirements: &Requirements) {
-        self.nano_cpus -= requirements.nano_cpus;
-        self.memory -= requirements.memory;
+    pub(crate) fn add(&mut self, task: &Task) {
+        let (nano_cpus, memory) = reserved(task);
+        self.nano_cpus -= nano_cpus;
+        self.memory -= memory;
         self.host_ports.extend(host_ports(task));
         let copies = self.copies.entry(task.service_id.clone()).or_default();
         copies.present += 1;
@@ -145,9 +152,9 @@ impl NodeInfo {
         let Some(old) = predecessor.filter(|old| self.runs(old)) else {
             return Cow::Borrowed(self);
         };
-        let (mut after, held) = (self.clone(), Requirements::of(old));
-        after.share(old, &held);
-        after.host_ports.retain(|port| !held.host_ports.contains(port));
+        let (mut after, held) = (self.clone(), host_ports(old));
+        after.share(old, old);
+        after.host_ports.retain(|port| !held.contains(port));
         let given = old.assigned_generic_resources.as_deref().unwrap_or_default();
         after.generic_resources.release(given);
         Cow::Owned(after)
@@ -159,10 +166,10 @@ impl NodeInfo {
     }
 
     /// Frees what a task and its successor on this board both reserve: they never run at the same time.
-    pub(crate) fn share(&mut self, old: &Task, successor: &Requirements) {
-        let held = Requirements::of(old);
-        self.nano_cpus += held.nano_cpus.min(successor.nano_cpus);
-        self.memory += held.memory.min(successor.memory);
+    pub(crate) fn share(&mut self, old: &Task, successor: &Task) {
+        let (held, wanted) = (reserved(old), reserved(successor));
+        self.nano_cpus += held.0.min(wanted.0);
+        self.memory += held.1.min(wanted.1);
         let copies = self.copies.entry(old.service_id.clone()).or_default();
         copies.present = copies.present.saturating_sub(1);
     }
@@ -206,9 +213,12 @@ impl NodeInfo {
     }
 
     /// True if this version of the service keeps failing here.
-    pub(crate) fn is_failing(&self, service: &ServiceId, version: Version) -> bool {
-        self.failures
-            .get(&(service.clone(), version))
-            .is_some_and(|failures| *failures >= FAILING_FROM)
+    pub(crate) fn is_failing(&self, service: &ServiceId, version: Version, now: Timestamp) -> bool {
+        let failures = self
+            .failures
+            .iter()
+            .filter(|failure| (&failure.0, failure.1) == (service, version));
+        let recent = failures.filter(|(_, _, at)| wait(*at, FAILURE_WINDOW, now).is_some());
+        recent.count() >= FAILING_FROM
     }
 }

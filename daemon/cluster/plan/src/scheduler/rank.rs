@@ -2,7 +2,7 @@
 
 use super::node_info::{NodeInfo, NodeSet};
 use super::requirements::Requirements;
-use model::{Node, NodeId, ServiceId, Task, Version};
+use model::{Node, ServiceId, Task};
 use spec::{LabelOptions, Strategy};
 use std::collections::BTreeMap;
 
@@ -12,12 +12,21 @@ use std::collections::BTreeMap;
 /// branch of the second label counts, and so on. Boards without the label are a branch of their own.
 pub(crate) struct Ranking {
     service: ServiceId,
-    version: Version,
     strategy: Strategy,
+    /// For each board the parts of its rank that only its own tasks change.
+    standings: Vec<Standing>,
     /// Tasks of the service in each branch.
     counts: Vec<u64>,
     /// For each board its branch at each level.
     branches: Vec<Vec<usize>>,
+}
+
+/// See [`Rank`] and [`Fit`].
+struct Standing {
+    failing: bool,
+    unmet: usize,
+    copies: u64,
+    order: (u64, u64),
 }
 
 /// The rank of a node; the smallest is the best.
@@ -28,7 +37,8 @@ pub(crate) struct Rank {
     fit: Fit,
     /// By the strategy.
     order: (u64, u64),
-    node: NodeId,
+    /// Its position in the list, which is sorted by id.
+    at: usize,
 }
 
 /// The part of a rank for which a task is moved to another node.
@@ -46,7 +56,12 @@ pub(crate) struct Fit {
 
 impl Ranking {
     /// The ranking of nodes for tasks like `task`.
-    pub(crate) fn over(node_set: &NodeSet, task: &Task, label_options: &LabelOptions) -> Self {
+    pub(crate) fn over(
+        node_set: &NodeSet,
+        task: &Task,
+        requirements: &Requirements,
+        label_options: &LabelOptions,
+    ) -> Self {
         let placement = task.spec.placement.as_ref();
         let preferences = placement
             .and_then(|placement| placement.preferences.as_deref())
@@ -73,70 +88,72 @@ impl Ranking {
             }
             branches.push(mine);
         }
-        Self {
+        let mut ranking = Self {
             service: task.service_id.clone(),
-            version: task.origin.spec_version,
             strategy: label_options.strategy,
+            standings: Vec::with_capacity(node_set.list.len()),
             counts,
             branches,
+        };
+        for node_info in &node_set.list {
+            let soft = requirements.soft.iter();
+            let (copies, order) = ranking.load(node_info);
+            ranking.standings.push(Standing {
+                failing: node_info.is_failing(&task.service_id, task.origin.spec_version, node_set.now),
+                unmet: soft
+                    .filter(|constraint| !constraint.holds(&node_info.node))
+                    .count(),
+                copies,
+                order,
+            });
+        }
+        ranking
+    }
+
+    /// [`Fit::copies`] and [`Rank::order`] of a node.
+    fn load(&self, node_info: &NodeInfo) -> (u64, (u64, u64)) {
+        match self.strategy {
+            Strategy::Spread => (node_info.active_of(&self.service), (node_info.active, 0)),
+            Strategy::Binpack => (0, (u64::MAX - node_info.fullness(), u64::MAX - node_info.active)),
+            Strategy::Random => (0, (0, 0)),
         }
     }
 
-    /// The fit of the node at `at` in the list for a task whose slot was on `home` before.
-    pub(crate) fn fit(
-        &self,
-        at: usize,
-        node_info: &NodeInfo,
-        requirements: &Requirements,
-        home: Option<&NodeId>,
-    ) -> Fit {
-        let unmet = requirements
-            .soft
-            .iter()
-            .filter(|constraint| !constraint.holds(&node_info.node));
+    /// The fit of the node at `at` in the list for a task whose slot was on the node at `home` before.
+    pub(crate) fn fit(&self, at: usize, home: Option<usize>) -> Fit {
         let branches = self.branches[at].iter().map(|branch| self.counts[*branch]);
         Fit {
-            unmet: unmet.count(),
-            away: home.is_some_and(|home| *home != node_info.node.id),
+            unmet: self.standings[at].unmet,
+            away: home.is_some_and(|home| home != at),
             branches: branches.collect(),
-            copies: match self.strategy {
-                Strategy::Spread => node_info.active_of(&self.service),
-                Strategy::Binpack | Strategy::Random => 0,
-            },
+            copies: self.standings[at].copies,
         }
     }
 
     /// The rank of the node at `at` in the list; `chance` decides where that is the strategy.
-    pub(crate) fn rank(
-        &self,
-        at: usize,
-        node_info: &NodeInfo,
-        requirements: &Requirements,
-        home: Option<&NodeId>,
-        chance: u64,
-    ) -> Rank {
+    pub(crate) fn rank(&self, at: usize, home: Option<usize>, chance: impl FnOnce() -> u64) -> Rank {
         Rank {
-            failing: self.is_failing(node_info),
-            fit: self.fit(at, node_info, requirements, home),
+            failing: self.is_failing(at),
+            fit: self.fit(at, home),
             order: match self.strategy {
-                Strategy::Spread => (node_info.active, 0),
-                Strategy::Binpack => (u64::MAX - node_info.fullness(), u64::MAX - node_info.active),
-                Strategy::Random => (chance, 0),
+                Strategy::Spread | Strategy::Binpack => self.standings[at].order,
+                Strategy::Random => (chance(), 0),
             },
-            node: node_info.node.id.clone(),
+            at,
         }
     }
 
-    /// True if the spec keeps failing on the board.
-    pub(crate) fn is_failing(&self, node_info: &NodeInfo) -> bool {
-        node_info.is_failing(&self.service, self.version)
+    /// True if the spec keeps failing on the node at `at`.
+    pub(crate) fn is_failing(&self, at: usize) -> bool {
+        self.standings[at].failing
     }
 
-    /// Counts a task in on the board at `at`.
-    pub(crate) fn add(&mut self, at: usize) {
+    /// Counts a task in on the node at `at`, whose `node_info` has the task already.
+    pub(crate) fn add(&mut self, at: usize, node_info: &NodeInfo) {
         for branch in &self.branches[at] {
             self.counts[*branch] += 1;
         }
+        (self.standings[at].copies, self.standings[at].order) = self.load(node_info);
     }
 }
 

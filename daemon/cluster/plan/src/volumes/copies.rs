@@ -1,7 +1,7 @@
 //! The state of each copy of a volume, by what its boards report.
 
 use super::{mounts, placement, put, report};
-use crate::draft::{Draft, takes_tasks};
+use crate::draft::{Draft, Subject, takes_tasks};
 use model::{CopyState, NodeId, ReplicatedVolume, Service, VolumeCopy, VolumeReport};
 use std::sync::Arc;
 
@@ -12,6 +12,10 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     }
     let services = draft.services();
     for old in volumes {
+        // Tasks that follow a volume, or wait for its other copy, depend on room on other boards and on the time.
+        if old.move_to.is_some() || old.copies.iter().any(|copy| draft.is_drained(&copy.node)) {
+            draft.retry(Subject::Volumes);
+        }
         let mut volume = (*old).clone();
         fell_behind(draft, &mut volume);
         caught_up(draft, &mut volume);

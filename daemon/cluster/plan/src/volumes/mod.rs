@@ -46,7 +46,7 @@ pub(crate) fn users<'d>(
     volume: &'d ReplicatedVolume,
 ) -> impl Iterator<Item = &'d Arc<Task>> {
     draft
-        .tasks()
+        .mounting_tasks()
         .filter(move |task| task.spec.mounts_volume(&volume.spec.name))
 }
 

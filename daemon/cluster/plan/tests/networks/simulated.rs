@@ -1,6 +1,7 @@
 //! A cluster of which only networks and addresses are of interest.
 
-use bramble_plan::{Limits, NodeReport, Part, Reports, parts, plan};
+use crate::simulated::compared;
+use bramble_plan::{Limits, NodeReport, Part, Reports, parts};
 use model::*;
 use rand::{RngExt as _, SeedableRng as _};
 use state::{Transaction, View};
@@ -18,6 +19,7 @@ pub struct SimulatedNetworks {
     pub made: u64,
     /// Plans are committed in the smallest parts, and one leader in four ends between two of them.
     pub short_lived: bool,
+    plans: compared::Plans,
 }
 
 /// An act of a user or a board.
@@ -70,6 +72,7 @@ impl SimulatedNetworks {
             rng: rand::rngs::StdRng::seed_from_u64(1),
             made: 0,
             short_lived: false,
+            plans: compared::Plans::default(),
         };
         simulated.settle();
         simulated
@@ -84,7 +87,9 @@ impl SimulatedNetworks {
 
     pub fn settle(&mut self) {
         for _ in 0..if self.short_lived { 300 } else { 30 } {
-            let planned = plan(&self.view, &self.reports, self.now, &mut self.rng);
+            let planned = self
+                .plans
+                .next(&self.view, &self.reports, self.now, &mut self.rng);
             if planned.changes.is_empty() {
                 return self.check();
             }

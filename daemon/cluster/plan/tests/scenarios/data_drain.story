@@ -23,8 +23,8 @@ why
   15 s: cron.1 follows its volume to another board; replaced by ID
   15 s: app.1 ID is assigned to board-2
   15 s: cron.1 ID is assigned to board-2
-  16 s: app.1 may start
   16 s: cron.1 may start
+  16 s: app.1 may start
   20 s: move db, uploads from board-1 to board-2: done
 show data
   db: n2 files chosen

@@ -20,9 +20,9 @@ why
   10 s: web.1 is updated by ID
   10 s: web.2 is updated by ID
   10 s: web.3 is updated by ID
-  10 s: web.1 is not placed: no available IPv4 addresses on this network's address pools: small (small)
   10 s: web.2 is not placed: no available IPv4 addresses on this network's address pools: small (small)
   10 s: web.3 is not placed: no available IPv4 addresses on this network's address pools: small (small)
+  10 s: web.1 is not placed: no available IPv4 addresses on this network's address pools: small (small)
   10 s: web.1 stops: its replacement is waiting to start
   11 s: web.1 may start
   11 s: web.1 ID is assigned to board-1

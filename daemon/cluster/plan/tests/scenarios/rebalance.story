@@ -23,9 +23,9 @@ why
   60 s: other.3 lost its board, which is down; replaced by ID
   60 s: web.3 lost its board, which is down; replaced by ID
   60 s: web.6 lost its board, which is down; replaced by ID
+  60 s: web.6 may start
   60 s: other.3 may start
   60 s: web.3 may start
-  60 s: web.6 may start
   60 s: other.3 ID is assigned to board-1
   60 s: web.3 ID is assigned to board-2
   60 s: web.6 ID is assigned to board-1

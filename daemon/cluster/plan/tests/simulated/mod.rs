@@ -5,13 +5,14 @@
 //! 10, `slow:90` takes 90 to stop, `missing` can't be pulled, `stuck` is pulled for ever, `only:amd64` is rejected by other architectures.
 
 pub mod assigned;
+pub mod compared;
 pub mod devices;
 pub mod disks;
 pub mod laws;
 pub mod spec;
 pub mod volumes;
 
-use bramble_plan::{Limits, NodeReport, Part, Plan, Reason, Reports, parts, plan};
+use bramble_plan::{Limits, NodeReport, Part, Plan, Reason, Reports, parts};
 use jiff::SignedDuration;
 use model::*;
 use rand::rngs::StdRng;
@@ -45,6 +46,9 @@ pub struct SimulatedCluster {
     pub devices: devices::Devices,
     /// Local volumes.
     pub disks: disks::Disks,
+    /// The cost of all plans so far.
+    pub tasks_read: u64,
+    plans: compared::Plans,
     /// The number of commits at which plans stop.
     last_commit: Option<u64>,
     /// The highest number of a board so far.
@@ -77,6 +81,8 @@ impl SimulatedCluster {
             last_part: None,
             devices: devices::Devices::default(),
             disks: disks::Disks::default(),
+            tasks_read: 0,
+            plans: compared::Plans::default(),
             last_commit: None,
             joined: 0,
             wake_at: None,
@@ -245,7 +251,11 @@ impl SimulatedCluster {
 
     /// Makes one plan, and commits none of it.
     pub fn plan(&mut self) -> Plan {
-        plan(&self.view, &self.reports, self.now, &mut self.rng)
+        let planned = self
+            .plans
+            .next(&self.view, &self.reports, self.now, &mut self.rng);
+        self.tasks_read += planned.tasks_read;
+        planned
     }
 
     /// Plans until nothing is left to do.

@@ -1,29 +1,33 @@
 //! Changes to the draft. In builds with debug assertions each is checked against the table of writers.
 
 use super::Draft;
+use crate::draft::Subject;
 use crate::draft::writers::Planner;
 use model::{
-    Network, NetworkId, NodeId, NodeRole, ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState,
+    Network, NetworkId, Node, NodeId, NodeRole, ReplicatedVolume, Service, ServiceId, Task, TaskId, TaskState,
 };
-use spec::LabelOptions;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 /// Most new tasks in one plan, so that none grows without end; the next plan goes on.
 pub const MAX_NEW_TASKS: usize = 1000;
-/// New tasks that each service gets in every plan beyond that, so that a service of thousands keeps no other waiting.
+/// New tasks that each service gets beyond that, so that a service of thousands keeps no other waiting.
 const RESERVED_NEW_TASKS: usize = 10;
+/// Most new tasks in one plan, those included.
+const MAX_WITH_RESERVED: usize = 2 * MAX_NEW_TASKS;
 
 impl Draft<'_> {
     /// True if another task of the service may be made in this plan; asks to plan again if not.
     pub fn may_create(&mut self, service: &ServiceId) -> bool {
-        let own = self.new_tasks.get(service).copied().unwrap_or_default();
-        if own < RESERVED_NEW_TASKS || self.new_tasks.values().sum::<usize>() < MAX_NEW_TASKS {
-            return true;
+        let limit = match self.new_tasks.get(service) {
+            Some(own) if *own >= RESERVED_NEW_TASKS => MAX_NEW_TASKS,
+            _ => MAX_WITH_RESERVED,
+        };
+        if self.all_new_tasks >= limit {
+            self.wake_for(Subject::Service(service.clone()), self.now);
         }
-        self.wake(self.now);
-        false
+        self.all_new_tasks < limit
     }
 
     /// Adds a task and returns its id.
@@ -31,19 +35,15 @@ impl Draft<'_> {
         debug_assert_eq!(self.planner, Planner::Orchestrator);
         let id = TaskId::generate(&mut *self.rng);
         task.id = id.clone();
-        self.by_service
-            .entry(task.service_id.clone())
-            .or_default()
-            .insert(id.clone());
         *self.new_tasks.entry(task.service_id.clone()).or_default() += 1;
-        self.tasks.insert(id.clone(), Arc::new(task));
-        self.edits += 1;
+        self.all_new_tasks += 1;
+        self.put_task(&id, Some(task));
         id
     }
 
     /// Changes a task, if it is still there and the change makes a difference.
     pub fn edit_task(&mut self, id: &TaskId, change: impl FnOnce(&mut Task)) {
-        let Some(task) = self.tasks.get_mut(id) else {
+        let Some(task) = self.task(id) else {
             return;
         };
         let mut next = (**task).clone();
@@ -54,18 +54,19 @@ impl Draft<'_> {
                 "{:?}: {next:?}",
                 self.planner
             );
-            *task = Arc::new(next);
-            self.edits += 1;
+            self.put_task(id, Some(next));
         }
+    }
+
+    fn put_task(&mut self, id: &TaskId, task: Option<Task>) {
+        self.cache.put_task(id, task.map(Arc::new));
+        self.cache.edited_tasks.insert(id.clone());
+        self.edits += 1;
     }
 
     /// Wants a later state of a task; an earlier one is never wanted again.
     pub fn want(&mut self, id: &TaskId, desired: TaskState) {
-        if self
-            .tasks
-            .get(id)
-            .is_some_and(|task| task.desired_state < desired)
-        {
+        if self.task(id).is_some_and(|task| task.desired_state < desired) {
             let now = self.now;
             self.edit_task(id, |task| {
                 task.desired_state = desired;
@@ -77,16 +78,14 @@ impl Draft<'_> {
     /// Forgets a task.
     pub fn remove_task(&mut self, id: &TaskId) {
         debug_assert_eq!(self.planner, Planner::TaskReaper);
-        let Some(task) = self.tasks.remove(id) else { return };
-        if let Some(ids) = self.by_service.get_mut(&task.service_id) {
-            ids.remove(id);
+        if self.task(id).is_some() {
+            self.put_task(id, None);
         }
-        self.edits += 1;
     }
 
     /// Changes a service, if the change makes a difference.
     pub fn edit_service(&mut self, id: &ServiceId, change: impl FnOnce(&mut Service)) {
-        let Some(service) = self.services.get_mut(id) else {
+        let Some(service) = self.service(id) else {
             return;
         };
         let mut next = (**service).clone();
@@ -97,11 +96,7 @@ impl Draft<'_> {
                 "{:?}: {next:?}",
                 self.planner
             );
-            if next.spec.labels != service.spec.labels {
-                let options = Arc::new(LabelOptions::checked(&next.spec.labels));
-                self.label_options.insert(id.clone(), options);
-            }
-            *service = Arc::new(next);
+            self.cache.put_service(id, Some(Arc::new(next)));
             self.edits += 1;
         }
     }
@@ -109,8 +104,8 @@ impl Draft<'_> {
     /// Forgets a service; its tasks go by themselves.
     pub fn remove_service(&mut self, id: &ServiceId) {
         debug_assert_eq!(self.planner, Planner::Orchestrator);
-        if self.services.remove(id).is_some() {
-            self.label_options.remove(id);
+        if self.service(id).is_some() {
+            self.cache.put_service(id, None);
             self.edits += 1;
         }
     }
@@ -121,36 +116,52 @@ impl Draft<'_> {
         let old = std::mem::replace(&mut service.id, ServiceId::generate(&mut *self.rng));
         let id = service.id.clone();
         service.meta = model::Meta::new(self.now);
-        self.services.remove(&old);
-        self.services.insert(id.clone(), Arc::new(service));
+        self.cache.put_service(&old, None);
+        self.cache.put_service(&id, Some(Arc::new(service)));
         self.edits += 1;
         id
     }
 
     /// Wants another role of a node.
     pub fn set_role(&mut self, id: &NodeId, role: NodeRole) {
-        let Some(node) = self.nodes.get_mut(id).filter(|node| node.spec.role != role) else {
+        let Some(node) = self.node(id).filter(|node| node.spec.role != role) else {
             return;
         };
         debug_assert_eq!(self.planner, Planner::Quorum);
-        Arc::make_mut(node).spec.role = role;
-        self.edits += 1;
+        let mut node = (**node).clone();
+        node.spec.role = role;
+        self.put_node(id, node);
     }
 
     /// Gives a node other addresses in networks.
     pub fn set_places(&mut self, id: &NodeId, places: BTreeMap<NetworkId, Ipv4Addr>) {
-        let Some(node) = self.nodes.get_mut(id).filter(|node| node.places != places) else {
+        let Some(node) = self.node(id).filter(|node| node.places != places) else {
             return;
         };
         debug_assert_eq!(self.planner, Planner::Allocator);
-        Arc::make_mut(node).places = places;
+        let node = Node {
+            places,
+            ..(**node).clone()
+        };
+        self.put_node(id, node);
+    }
+
+    fn put_node(&mut self, id: &NodeId, node: Node) {
+        self.cache.put_node(id, Some(Arc::new(node)));
+        self.cache.edited_nodes.insert(id.clone());
         self.edits += 1;
     }
 
     /// Changes a replicated volume.
     pub fn set_volume(&mut self, volume: ReplicatedVolume) {
         debug_assert!(matches!(self.planner, Planner::Volumes | Planner::Operations));
-        self.volumes.insert(volume.id.clone(), Arc::new(volume));
+        self.cache.volumes.insert(volume.id.clone(), Arc::new(volume));
+        self.note_volumes_edit();
+    }
+
+    /// Notes the change of a volume or an operation.
+    pub(super) fn note_volumes_edit(&mut self) {
+        self.mark(Subject::Volumes);
         self.edits += 1;
     }
 
@@ -158,20 +169,21 @@ impl Draft<'_> {
     pub fn add_network(&mut self, mut network: Network) {
         debug_assert_eq!(self.planner, Planner::Allocator);
         network.id = NetworkId::generate(&mut *self.rng);
-        self.networks.insert(network.id.clone(), Arc::new(network));
+        self.cache
+            .put_network(&network.id.clone(), Some(Arc::new(network)));
         self.edits += 1;
     }
 
     /// Changes a network, if the change makes a difference.
     pub fn edit_network(&mut self, id: &NetworkId, change: impl FnOnce(&mut Network)) {
-        let Some(network) = self.networks.get_mut(id) else {
+        let Some(network) = self.network(id) else {
             return;
         };
         let mut next = (**network).clone();
         change(&mut next);
         if next != **network {
             debug_assert_eq!(self.planner, Planner::Allocator);
-            *network = Arc::new(next);
+            self.cache.put_network(id, Some(Arc::new(next)));
             self.edits += 1;
         }
     }

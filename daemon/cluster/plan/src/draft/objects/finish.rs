@@ -1,71 +1,79 @@
 //! The end of a draft: its differences from the store, as a plan.
 
 use super::Draft;
-use crate::draft::Plan;
-use model::{Network, ReplicatedVolume, Task, TaskState, TaskStatus};
-use state::{Kind as _, Transaction};
+use crate::draft::reports::must_be_stored;
+use crate::draft::{Plan, PlanCache};
+use model::{Network, ReplicatedVolume, Service, Task};
+use state::{Kind as _, Transaction, changed};
 use std::sync::Arc;
 
 impl Draft<'_> {
-    /// The changes, as one transaction.
-    pub fn finish(self) -> Plan {
+    /// The changes as one transaction, and the cache for the next plan.
+    pub fn finish(mut self) -> (Plan, PlanCache) {
+        self.keep_wakes();
         let mut changes = Transaction::new();
-        for (id, service) in &self.services {
-            if self.view.service(id).is_some_and(|old| old != service) {
-                let mut service = (**service).clone();
-                service.meta.updated_at = self.now;
-                changes.update(service);
-            }
-        }
-        for old in self
-            .view
-            .services()
-            .filter(|old| !self.services.contains_key(&old.id))
-        {
-            changes.remove((**old).clone());
-        }
-        // After the removals, which free their names.
-        for new in self
-            .services
-            .values()
-            .filter(|new| self.view.service(&new.id).is_none())
-        {
-            changes.create((**new).clone());
-        }
+        self.finish_services(&mut changes);
         let mut unstored = Transaction::new();
         self.finish_later_kinds(&mut changes, &mut unstored);
         self.finish_backup_secret(&mut changes);
-        changes.add_difference::<Network>(Network::table(self.view), &self.networks, self.now);
+        changes.add_difference::<Network>(Network::table(self.view), &self.cache.networks, self.now);
         self.finish_nodes(&mut changes);
         let stored_volumes = ReplicatedVolume::table(self.view);
-        changes.add_difference::<ReplicatedVolume>(stored_volumes, &self.volumes, self.now);
-        for old in self.view.tasks().filter(|old| !self.tasks.contains_key(&old.id)) {
-            changes.remove((**old).clone());
-        }
-        // New ones may take a hundred megabytes: they are moved, not copied.
-        for (id, task) in self.tasks {
-            match self.view.task(&id) {
-                None => drop(changes.create(Arc::unwrap_or_clone(task))),
-                Some(old) if matters(old, &task) => {
-                    let mut task = Arc::unwrap_or_clone(task);
-                    task.meta.updated_at = self.now;
-                    changes.update(task);
-                }
-                Some(_) => {}
-            }
-        }
-        Plan {
+        changes.add_difference::<ReplicatedVolume>(stored_volumes, &self.cache.volumes, self.now);
+        self.finish_tasks(&mut changes);
+        let plan = Plan {
             changes,
             unstored,
-            wake_at: self.wake_at,
+            wake_at: self.cache.agenda.wake_at(),
             because: self.because,
+            tasks_read: self.cache.tasks.reads.get(),
+        };
+        (plan, self.cache)
+    }
+
+    fn finish_services(&self, changes: &mut Transaction) {
+        let (mut removed, mut created) = (Transaction::new(), Transaction::new());
+        for (_, old, new) in changed(Service::table(self.view), &self.cache.services) {
+            match (old, new.map(|new| (**new).clone())) {
+                (Some(_), Some(mut new)) => {
+                    new.meta.updated_at = self.now;
+                    changes.update(new);
+                }
+                (Some(old), None) => drop(removed.remove((**old).clone())),
+                (None, Some(new)) => drop(created.create(new)),
+                (None, None) => {}
+            }
         }
+        // Removals free their names.
+        changes.changes.extend(removed.changes);
+        changes.changes.extend(created.changes);
+    }
+
+    fn finish_tasks(&mut self, changes: &mut Transaction) {
+        let mut written = Transaction::new();
+        for id in &self.cache.edited_tasks.clone() {
+            // New tasks may take a hundred megabytes: they are moved out of the cache, not copied.
+            let old = self.view.task(id);
+            match (old, self.cache.put_task(id, old.cloned())) {
+                (Some(old), None) => drop(changes.remove((**old).clone())),
+                (None, Some(new)) => drop(written.create(Arc::unwrap_or_clone(new))),
+                (Some(old), Some(new)) if matters(old, &new) => {
+                    let mut new = Arc::unwrap_or_clone(new);
+                    new.meta.updated_at = self.now;
+                    written.update(new);
+                }
+                _ => {}
+            }
+        }
+        changes.changes.extend(written.changes);
     }
 
     /// Of a node, only what plans decide: what is seen of it is soft.
     fn finish_nodes(&self, changes: &mut Transaction) {
-        for (id, node) in &self.nodes {
-            let Some(old) = self.view.node(id) else { continue };
+        for node in self.cache.edited_nodes.iter().filter_map(|id| self.node(id)) {
+            let Some(old) = self.view.node(&node.id) else {
+                continue;
+            };
             if (old.spec.role, &old.places) != (node.spec.role, &node.places) {
                 let mut next = (**old).clone();
                 next.spec.role = node.spec.role;
@@ -87,10 +95,4 @@ fn matters(old: &Arc<Task>, new: &Arc<Task>) -> bool {
             status: old.status.clone(),
             ..(**new).clone()
         } != **old
-}
-
-/// True if a new leader must find this status in the store: the plan's own words (up to assigned), the first
-/// RUNNING (updates watch from it, back-off measures from it), and final states.
-fn must_be_stored(status: &TaskStatus) -> bool {
-    status.state <= TaskState::Assigned || status.state >= TaskState::Running
 }

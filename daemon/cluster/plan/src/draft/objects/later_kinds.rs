@@ -21,18 +21,18 @@ pub fn with_unstored<K: Kind>(view: &View, unstored: &View) -> Table<K> {
 impl Draft<'_> {
     /// All local volumes and folders.
     pub fn local_volumes(&self) -> impl Iterator<Item = &Arc<LocalVolume>> {
-        self.local_volumes.values()
+        self.cache.local_volumes.values()
     }
 
     /// A local volume by its name, or a folder by its path.
     pub fn local_volume(&self, name: &str) -> Option<&Arc<LocalVolume>> {
-        self.local_volumes.get(name)
+        self.cache.local_volumes.get(name)
     }
 
     /// Creates or changes a local volume. One without copies is removed.
     pub fn edit_local_volume(&mut self, name: &str, change: impl FnOnce(&Self, &mut LocalVolume)) {
         debug_assert!(matches!(self.planner, Planner::Volumes | Planner::Operations));
-        let old = self.local_volumes.get(name).cloned();
+        let old = self.cache.local_volumes.get(name).cloned();
         let mut new = old.as_deref().cloned().unwrap_or_else(|| LocalVolume {
             name: name.to_owned(),
             meta: model::Meta::new(self.now),
@@ -44,15 +44,15 @@ impl Draft<'_> {
             return;
         }
         match new {
-            Some(new) => self.local_volumes.insert(name.to_owned(), Arc::new(new)),
-            None => self.local_volumes.remove(name),
+            Some(new) => self.cache.local_volumes.insert(name.to_owned(), Arc::new(new)),
+            None => self.cache.local_volumes.remove(name),
         };
-        self.edits += 1;
+        self.note_volumes_edit();
     }
 
     /// All operations.
     pub fn operations(&self) -> impl Iterator<Item = &Arc<Operation>> {
-        self.operations.values()
+        self.cache.operations.values()
     }
 
     /// An id for a new operation.
@@ -63,16 +63,20 @@ impl Draft<'_> {
     /// Creates or changes an operation, if that makes a difference.
     pub fn set_operation(&mut self, operation: Operation) {
         debug_assert_eq!(self.planner, Planner::Operations);
-        if self.operations.get(&operation.id).map(|old| &**old) != Some(&operation) {
-            self.operations.insert(operation.id.clone(), Arc::new(operation));
-            self.edits += 1;
+        if self.cache.operations.get(&operation.id).map(|old| &**old) != Some(&operation) {
+            self.cache
+                .operations
+                .insert(operation.id.clone(), Arc::new(operation));
+            self.note_volumes_edit();
         }
     }
 
     /// Forgets an operation.
     pub fn remove_operation(&mut self, id: &OperationId) {
         debug_assert_eq!(self.planner, Planner::Operations);
-        self.edits += u64::from(self.operations.remove(id).is_some());
+        if self.cache.operations.remove(id).is_some() {
+            self.note_volumes_edit();
+        }
     }
 
     /// The host name of a manager whose release keeps operations out of the store; none if they are stored.
@@ -83,7 +87,7 @@ impl Draft<'_> {
 
     /// The format that the store has after this plan.
     pub fn store_format(&self) -> Format {
-        let has_some = !self.local_volumes.is_empty() || !self.operations.is_empty();
+        let has_some = !self.cache.local_volumes.is_empty() || !self.cache.operations.is_empty();
         match has_some && self.older_manager().is_none() {
             true => Format::Operations.max(self.view.format()),
             false => self.view.format(),
@@ -92,8 +96,8 @@ impl Draft<'_> {
 
     /// Adds the changes of these kinds to the transaction for the store, or to that for the leader's memory.
     pub(super) fn finish_later_kinds(&self, stored: &mut Transaction, unstored: &mut Transaction) {
-        self.finish_kind::<LocalVolume>(&self.local_volumes, stored, unstored);
-        self.finish_kind::<Operation>(&self.operations, stored, unstored);
+        self.finish_kind::<LocalVolume>(&self.cache.local_volumes, stored, unstored);
+        self.finish_kind::<Operation>(&self.cache.operations, stored, unstored);
     }
 
     fn finish_kind<K: Kind>(&self, new: &Table<K>, stored: &mut Transaction, unstored: &mut Transaction) {

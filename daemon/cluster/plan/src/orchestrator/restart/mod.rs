@@ -8,11 +8,11 @@ pub(crate) mod policy;
 pub(crate) mod start;
 
 use crate::draft::time::{after, held_until};
-use crate::draft::{Draft, HostState};
+use crate::draft::{Draft, HostState, Subject};
 use crate::new_task::{StartConditions, create};
 use crate::operations::automatic;
 use crate::orchestrator::{handover, rebalance};
-use crate::slots::{self, SlotKey, slots};
+use crate::slots::{self, SlotKey};
 use crate::{Cause, Reason, constraint_enforcer, local_volumes, platforms, scheduler, volumes};
 use jiff::SignedDuration;
 use model::{Service, Task, TaskId, TaskState, Timestamp};
@@ -31,20 +31,26 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         roomless: constraint_enforcer::without_room(draft),
         followers: scheduler::followers(draft),
     };
+    // The task that has to go need not be the one that has changed.
+    for id in &displaced.roomless {
+        if let Some(slot) = draft.task(id).map(|task| Subject::of(task)) {
+            draft.mark(slot);
+        }
+    }
     // Standalone containers are started again by their boards.
     for service in draft
-        .services()
+        .due_services()
         .into_iter()
         .filter(|service| service.standalone.is_none())
     {
-        // Cheap in the usual case that nothing is amiss: a service's tasks are looked at once and not sorted.
+        // Cheap in the usual case that nothing is amiss: no slot is copied.
         if !draft
-            .tasks_of(&service.id)
+            .due_tasks_of(&service.id)
             .any(|task| cause(draft, task, &displaced).is_some())
         {
             continue;
         }
-        for (slot_key, slot) in slots(draft, &service) {
+        for (slot_key, slot) in draft.due_slots(&service.id) {
             // The newest first: a task that has a successor already needs no other.
             let mut has_successor = false;
             for task in slot.wanted().rev() {

@@ -1,8 +1,8 @@
 //! Replacements start once their time has come and their predecessor has stopped.
 
 use crate::Reason;
-use crate::draft::Draft;
 use crate::draft::time::{held_until, nanos};
+use crate::draft::{Draft, Subject};
 use crate::new_task::goal;
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
@@ -15,11 +15,7 @@ use std::collections::BTreeMap;
 pub const STOP_TIMEOUT: SignedDuration = SignedDuration::from_mins(1);
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
-    let held: Vec<_> = draft
-        .tasks()
-        .filter(|task| task.desired_state == TaskState::Ready)
-        .cloned()
-        .collect();
+    let held = draft.due_tasks(|task| task.desired_state == TaskState::Ready);
     if held.is_empty() {
         return;
     }
@@ -32,12 +28,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         let timeout = stopping.get(&(task.service_id.clone(), SlotKey::of(&task)));
         let patience = timeout.and_then(|timeout| draft.deadline(waits_since(draft, &task), *timeout));
         if let Some(ready_at) = held_until(&task, draft.now) {
-            draft.wake(ready_at);
+            draft.wake_for(Subject::of(&task), ready_at);
         } else if handover::is_waiting(draft, &task) {
             // `update` stops the predecessor first.
         } else if let Some(patience) = patience {
             // The stop itself wakes the plan: a node tells it.
-            draft.wake(patience);
+            draft.wake_for(Subject::of(&task), patience);
         } else {
             draft.want(&task.id, goal(&task));
             let name = slots::name(draft, &task);
@@ -61,11 +57,10 @@ fn waits_since(draft: &Draft<'_>, task: &Task) -> Timestamp {
     stopped.map_or(task.made_at(), |stopped| stopped.max(task.made_at()))
 }
 
-/// The places with a task that is to stop and has not yet, and the longest that the next one waits for it.
+/// The due places with a task that is to stop and has not yet, and the longest that the next one waits for it.
 fn stopping(draft: &Draft<'_>) -> BTreeMap<(ServiceId, Option<SlotKey>), SignedDuration> {
     let mut stopping = BTreeMap::new();
-    let tasks = draft.tasks();
-    for task in tasks.filter(|task| !task.is_wanted() && !draft.is_stopped(task)) {
+    for task in &draft.due_tasks(|task| !task.is_wanted() && !draft.is_stopped(task)) {
         let place = (task.service_id.clone(), SlotKey::of(task));
         let longest: &mut SignedDuration = stopping.entry(place).or_default();
         *longest = stop_timeout(task).max(*longest);

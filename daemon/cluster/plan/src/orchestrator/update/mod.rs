@@ -17,12 +17,12 @@ mod outcome;
 pub(crate) mod settings;
 mod stage;
 
-use crate::Reason;
 use crate::draft::time::after;
-use crate::draft::{Draft, takes_tasks};
+use crate::draft::{Draft, Subject, takes_tasks};
 use crate::new_task::{StartConditions, create, goal};
 use crate::orchestrator::{handover, rebalance};
-use crate::slots::{self, Slot, SlotKey, slots};
+use crate::slots::{self, Slot, SlotKey, Slots};
+use crate::{Reason, dependencies};
 use model::{Service, Task, TaskState, UpdateOrder, UpdateState};
 use settings::Settings;
 use stage::Stage;
@@ -38,21 +38,47 @@ struct Step {
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     for service in draft
-        .services()
+        .due_services()
         .into_iter()
         .filter(|service| !service.spec.is_job() && service.standalone.is_none())
     {
         let status = service.update_status.as_ref().map(|status| status.state);
-        let going = matches!(status, Some(UpdateState::Updating | UpdateState::RollbackStarted));
-        let version = service.spec_version.unwrap_or_default();
-        if going
-            || draft
-                .tasks_of(&service.id)
-                .any(|task| task.origin.spec_version != version)
-            || has_doubles(draft, draft.tasks_of(&service.id))
-        {
+        let is_open = !matches!(
+            status,
+            None | Some(UpdateState::Completed | UpdateState::RollbackCompleted)
+        );
+        if is_open || has_work(draft, &service) {
             update(draft, &service);
         }
+    }
+}
+
+/// True if a due slot of a service without an open update needs one, or has a task too many.
+fn has_work(draft: &mut Draft<'_>, service: &Service) -> bool {
+    let version = service.spec_version.unwrap_or_default();
+    if has_doubles(draft, draft.due_tasks_of(&service.id)) {
+        return true;
+    }
+    if draft
+        .due_tasks_of(&service.id)
+        .all(|task| task.origin.spec_version == version)
+    {
+        return false;
+    }
+    let steps = steps(
+        draft,
+        service,
+        &Settings::of(draft, service),
+        draft.due_slots(&service.id),
+    );
+    retry_failed(draft, service, &steps);
+    steps.iter().any(|step| step.stage == Stage::Old)
+}
+
+/// Keeps failed slots due: outside of a running update, a failure soon stops counting, and the slot may then be old.
+fn retry_failed(draft: &mut Draft<'_>, service: &Service, steps: &[Step]) {
+    for step in steps.iter().filter(|step| matches!(step.stage, Stage::Failed(_))) {
+        draft.retry(Subject::Slot(service.id.clone(), Some(step.slot_key.clone())));
     }
 }
 
@@ -68,11 +94,12 @@ fn has_doubles<'t>(draft: &Draft<'_>, tasks: impl Iterator<Item = &'t Arc<Task>>
 
 fn update(draft: &mut Draft<'_>, service: &Service) {
     let settings = Settings::of(draft, service);
-    let steps = steps(draft, service, &settings);
+    let steps = steps(draft, service, &settings, draft.slots(&service.id));
     stop_outdated(draft, service, &steps, settings.order);
     if !outcome::is_going(draft, service, &steps) {
-        return;
+        return retry_failed(draft, service, &steps);
     }
+    dependencies::watch(draft, service);
     if outcome::judge(draft, service, &settings, &steps) {
         return;
     }
@@ -92,19 +119,15 @@ fn update(draft: &mut Draft<'_>, service: &Service) {
             change(draft, service, step, settings.order);
         }
     }
-    for step in &steps {
-        match step.stage {
-            Stage::Changing(due) => draft.wake(due),
-            Stage::Young(since) => {
-                for span in [settings.delay, settings.monitor] {
-                    let at = after(since, span);
-                    if at > now {
-                        draft.wake(at);
-                    }
-                }
-            }
-            _ => {}
+    let times = steps.iter().flat_map(|step| match step.stage {
+        Stage::Changing(due) => [Some(due), None],
+        Stage::Young(since) => {
+            [settings.delay, settings.monitor].map(|span| Some(after(since, span)).filter(|at| *at > now))
         }
+        _ => [None, None],
+    });
+    if let Some(at) = times.flatten().min() {
+        draft.wake_for(Subject::Service(service.id.clone()), at);
     }
 }
 
@@ -114,9 +137,9 @@ fn is_dirty(draft: &Draft<'_>, service: &Service, task: &Task) -> bool {
     spec::is_dirty(service, task, node.map(|node| &**node))
 }
 
-/// The service's slots, as the update sees them.
-fn steps(draft: &Draft<'_>, service: &Service, settings: &Settings) -> Vec<Step> {
-    slots(draft, service)
+/// Slots of the service, as the update sees them.
+fn steps(draft: &Draft<'_>, service: &Service, settings: &Settings, slots: Slots) -> Vec<Step> {
+    slots
         .into_iter()
         .filter(|(_, slot)| slot.is_taken())
         .map(|(slot_key, slot)| {

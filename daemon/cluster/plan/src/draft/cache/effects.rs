@@ -1,0 +1,247 @@
+//! The effects of each change: on the indexes, and on the subjects that are due.
+//!
+//! | change of | makes due |
+//! |---|---|
+//! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
+//! | a service | all its slots; the volumes if it has mounts |
+//! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, rebalancing |
+//! | a network | networks; everything if it is the routing mesh's, or is renumbered |
+//! | a volume, an operation, a secret, a report on volumes | volumes |
+//! | the cluster, the leader | everything |
+//!
+//! A rule that reads anything else has to call `Draft::retry`. The simulated tests compare plans with those of an empty cache.
+
+use super::PlanCache;
+use crate::constraint_enforcer::reserves;
+use crate::draft::address_index::is_alike;
+use crate::draft::task_index::has_mounts;
+use crate::draft::{SlotKey, Subject};
+use model::{
+    Membership, Network, NetworkId, Node, NodeDescription, NodeId, NodeSpec, Service, ServiceId, Task,
+    TaskId, TaskState,
+};
+use spec::LabelOptions;
+use state::{Kind, Table};
+use std::sync::Arc;
+
+impl PlanCache {
+    /// Adds, replaces or removes a task, and returns the old one.
+    pub(in crate::draft) fn put_task(&mut self, id: &TaskId, new: Option<Arc<Task>>) -> Option<Arc<Task>> {
+        let known = self.tasks.get(id);
+        if known.map(Arc::as_ptr) == new.as_ref().map(Arc::as_ptr) {
+            return new;
+        }
+        let service = known.or(new.as_ref()).map(|task| &task.service_id);
+        let had_rejections = service.is_some_and(|service| self.tasks.rejected.has(service));
+        let old = self.tasks.put(id, new.as_ref());
+        let is_same_load = old
+            .as_ref()
+            .zip(new.as_ref())
+            .is_some_and(|(old, new)| has_same_load(old, new));
+        for (task, is_added) in both(&old, &new) {
+            self.mark(Subject::of(task));
+            if has_mounts(&task.spec) {
+                self.mark(Subject::Volumes);
+            }
+            // One task's verdict on the image counts for all.
+            if had_rejections || self.tasks.rejected.has(&task.service_id) {
+                self.mark(Subject::Slots(task.service_id.clone()));
+            }
+            // A move that ends opens its target to other moves.
+            if self.tasks.moved.has(&task.service_id) && !is_same_load {
+                self.mark(Subject::Rebalancing);
+            }
+            if !is_same_load {
+                self.count_load(task, is_added);
+            }
+        }
+        old
+    }
+
+    fn count_load(&mut self, task: &Task, is_added: bool) {
+        self.addresses.count_task(task, is_added);
+        let handover = task.origin.handover.as_ref();
+        let predecessor = handover.and_then(|handover| self.tasks.get(&handover.predecessor));
+        for node in task
+            .node_id
+            .iter()
+            .chain(predecessor.and_then(|old| old.node_id.as_ref()))
+        {
+            self.node_infos.get_mut().remove(node);
+        }
+        if let Some(node) = task.node_id.as_ref().filter(|_| !task.held().is_empty()) {
+            self.mark(Subject::Node(node.clone()));
+        }
+        if task.origin.moves || reserves(task) || task.origin.ports.iter().any(|port| !port.is_of_mesh()) {
+            self.mark(Subject::Rebalancing);
+        }
+    }
+
+    /// Adds, replaces or removes a service.
+    pub(in crate::draft) fn put_service(&mut self, id: &ServiceId, new: Option<Arc<Service>>) {
+        let old = set(&mut self.services, id, &new);
+        let options = new.as_ref().map(|new| LabelOptions::checked(&new.spec.labels));
+        match options.filter(|options| *options != LabelOptions::default()) {
+            Some(options) => self.label_options.insert(id.clone(), Arc::new(options)),
+            None => self.label_options.remove(id),
+        };
+        match new.as_ref().is_some_and(|new| new.spec.is_global()) {
+            true => self.global_services.insert(id.clone()),
+            false => self.global_services.remove(id),
+        };
+        for (service, is_added) in both(&old, &new) {
+            self.addresses.count_service(service, is_added);
+            if has_mounts(&service.spec.task_template) {
+                self.mark(Subject::Volumes);
+            }
+        }
+        // Local volumes name their users, also those that have dropped the mount.
+        if new.is_none() && !self.local_volumes.is_empty() {
+            self.mark(Subject::Volumes);
+        }
+        self.mark(Subject::Slots(id.clone()));
+    }
+
+    /// Adds, replaces or removes a node, and returns the old one.
+    pub(in crate::draft) fn put_node(&mut self, id: &NodeId, new: Option<Arc<Node>>) -> Option<Arc<Node>> {
+        let old = match &new {
+            Some(new) => self.nodes.insert(id.clone(), new.clone()),
+            None => self.nodes.remove(id),
+        };
+        let pair = old.as_ref().zip(new.as_ref());
+        if pair.is_none_or(|(old, new)| old.places != new.places) {
+            both(&old, &new).for_each(|(node, is_added)| self.addresses.count_node(node, is_added));
+        }
+        self.mark(Subject::Node(id.clone()));
+        if pair.is_none_or(|(old, new)| (traits(old), old.lan_since) != (traits(new), new.lan_since)) {
+            self.mark_node(id);
+        }
+        old
+    }
+
+    /// Adds, replaces or removes a network.
+    pub(in crate::draft) fn put_network(&mut self, id: &NetworkId, new: Option<Arc<Network>>) {
+        let old = set(&mut self.networks, id, &new);
+        let pair = old.as_ref().zip(new.as_ref());
+        if pair.is_some_and(|(old, new)| is_alike(old, new)) {
+            return;
+        }
+        self.mark(Subject::Networks);
+        if both(&old, &new).any(|(network, _)| network.is_ingress()) {
+            let ingress = self.networks.values().find(|network| network.is_ingress());
+            self.ingress = ingress.map(|network| network.id.clone());
+            self.mark(Subject::All);
+        }
+        if new.is_some_and(|new| new.left.is_some()) {
+            self.mark(Subject::All);
+        }
+    }
+
+    /// Makes the subjects due that depend on a node's state.
+    pub(super) fn mark_node(&mut self, id: &NodeId) {
+        self.node_infos.get_mut().remove(id);
+        let of_tasks = self.tasks.by_node.get(id).map(|task| Subject::of(task));
+        let global = self.global_services.iter();
+        let global = global.map(|service| Subject::Slot(service.clone(), Some(SlotKey::Node(id.clone()))));
+        let others = [Subject::Networks, Subject::Volumes, Subject::Rebalancing];
+        for subject in of_tasks.chain(global).chain(others).collect::<Vec<_>>() {
+            self.mark(subject);
+        }
+    }
+
+    /// Makes the services due for which it matters on every node whether any node can run their image.
+    pub(super) fn mark_platforms(&mut self) {
+        let services = self.global_services.iter().chain(self.tasks.rejected.keys());
+        for id in services.cloned().collect::<Vec<_>>() {
+            self.mark(Subject::Slots(id));
+        }
+    }
+
+    /// Makes a subject due, with all that it stands for. Objects that come later make themselves due.
+    pub(in crate::draft) fn mark(&mut self, subject: Subject) {
+        if matches!(subject, Subject::Slot(..) | Subject::Service(_)) {
+            self.agenda.insert(subject);
+        } else if self.agenda.insert(subject.clone()) {
+            for part in self.parts_of(&subject) {
+                self.mark(part);
+            }
+        }
+    }
+
+    fn parts_of(&self, subject: &Subject) -> Vec<Subject> {
+        match subject {
+            Subject::All => {
+                let services = self.services.keys().chain(self.tasks.services());
+                let services = services.cloned().map(Subject::Slots);
+                let nodes = self.nodes.keys().cloned().map(Subject::Node);
+                services
+                    .chain(nodes)
+                    .chain([Subject::Networks, Subject::Volumes])
+                    .collect()
+            }
+            Subject::Volumes => self
+                .tasks
+                .mounting
+                .values()
+                .map(|task| Subject::of(task))
+                .collect(),
+            Subject::Rebalancing => {
+                let services = self.label_options.iter().filter(|(_, options)| options.rebalance);
+                services.map(|(id, _)| Subject::Service(id.clone())).collect()
+            }
+            Subject::Slots(id) => {
+                let mut parts = vec![Subject::Service(id.clone())];
+                for (slot_key, slot) in self
+                    .tasks
+                    .of_service(id)
+                    .into_iter()
+                    .flat_map(|tasks| &tasks.slots)
+                {
+                    parts.push(Subject::Slot(id.clone(), slot_key.clone()));
+                    parts.extend(
+                        slot.0
+                            .iter()
+                            .any(|task| has_mounts(&task.spec))
+                            .then_some(Subject::Volumes),
+                    );
+                }
+                if self.global_services.contains(id) {
+                    let nodes = self.nodes.keys().cloned();
+                    parts.extend(nodes.map(|node| Subject::Slot(id.clone(), Some(SlotKey::Node(node)))));
+                }
+                parts
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// All of a node that constraints and platforms can ask for.
+pub(super) fn traits(node: &Node) -> (&NodeSpec, &NodeDescription, &Membership, &Option<String>) {
+    (&node.spec, &node.description, &node.membership, &node.status.addr)
+}
+
+/// True if a change leaves a task on its node, with the same reservations and addresses. Most changes are steps of its start.
+fn has_same_load(old: &Task, new: &Task) -> bool {
+    let is_placed = |task: &Task| task.status.state >= TaskState::Assigned;
+    // Recent failures count against a node.
+    let end = |task: &Task| Some((task.status.state, task.status.timestamp)).filter(|end| end.0.is_final());
+    (old.is_wanted(), is_placed(old), end(old)) == (new.is_wanted(), is_placed(new), end(new))
+        && old.node_id == new.node_id
+        && old.spec.resources == new.spec.resources
+        && old.assigned_generic_resources == new.assigned_generic_resources
+        && old.held() == new.held()
+}
+
+/// The old object to count out, and the new one to count in.
+fn both<'a, T>(old: &'a Option<Arc<T>>, new: &'a Option<Arc<T>>) -> impl Iterator<Item = (&'a T, bool)> {
+    let old = old.as_deref().map(|old| (old, false));
+    old.into_iter().chain(new.as_deref().map(|new| (new, true)))
+}
+
+fn set<K: Kind>(table: &mut Table<K>, id: &K::Id, new: &Option<Arc<K>>) -> Option<Arc<K>> {
+    match new {
+        Some(new) => table.insert(id.clone(), new.clone()),
+        None => table.remove(id),
+    }
+}
