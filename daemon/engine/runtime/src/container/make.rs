@@ -38,8 +38,8 @@ impl Container {
         {
             oci::find_volumes(container, &self.engine.places(&self.id).volumes);
         }
+        self.make_sources(&mut task).await?;
         let container = task.spec.container_spec.as_ref().unwrap_or(&default);
-        self.make_sources(container).await?;
         let image = self
             .with_rootfs(container.image.as_deref().unwrap_or_default())
             .await?;
@@ -100,13 +100,17 @@ impl Container {
     }
 
     /// Makes folders of the board that it mounts, and says which are not there. Some may be on a server that is gone.
-    async fn make_sources(&self, container: &ContainerSpec) -> Result<(), Error> {
-        if !oci::binds(container) {
+    async fn make_sources(&self, task: &mut Task) -> Result<(), Error> {
+        let Some(mut container) = task
+            .spec
+            .container_spec
+            .take_if(|container| oci::binds(container))
+        else {
             return Ok(());
-        }
-        let wanted = container.clone();
-        let made = self.engine.volumes.run_remote(move || oci::make_sources(&wanted));
-        made.await?
+        };
+        let make = move || oci::make_sources(&mut container).map(|()| Box::new(container));
+        task.spec.container_spec = Some(*self.engine.volumes.run_remote(make).await??);
+        Ok(())
     }
 
     /// The replicated volumes that its predecessor may have open on another board.

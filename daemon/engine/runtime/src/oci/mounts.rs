@@ -287,14 +287,19 @@ fn is_dockers(source: &Path) -> bool {
     DOCKERS_FOLDERS.iter().any(|known| source == Path::new(known))
 }
 
-/// Creates the bind mount sources that should be created, and reports missing ones.
+/// Creates the bind mount sources that should be created, and reports missing ones. Mounts of files are marked as read-only without
+/// recursion: nothing can be mounted below a file, and crun before 1.16 fails on `rro` there.
 ///
 /// # Errors
 /// [`Reason::MissingBindSource`], with Docker's message: leaders of 1af505fb read it.
-pub fn make_sources(container: &ContainerSpec) -> Result<(), Error> {
-    for mount in container.mounts.iter().flatten() {
+pub fn make_sources(container: &mut ContainerSpec) -> Result<(), Error> {
+    let mounts = container.mounts.iter_mut().flatten();
+    for mount in mounts.filter(|mount| mount.kind.as_deref() == Some("bind")) {
         let source = mount.source.as_deref().unwrap_or_default();
-        if mount.kind.as_deref() != Some("bind") || Path::new(source).exists() {
+        if let Ok(found) = std::fs::metadata(source) {
+            if !found.is_dir() {
+                mount.bind_options.get_or_insert_default().read_only_non_recursive = Some(true);
+            }
             continue;
         }
         let options = mount.bind_options.clone().unwrap_or_default();
