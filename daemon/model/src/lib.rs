@@ -78,6 +78,7 @@ mod reference;
 mod replicated_volume;
 mod resources;
 mod restart;
+pub mod route;
 pub mod secret;
 pub mod service;
 pub mod standalone;

@@ -12,9 +12,11 @@ mod change;
 
 pub use change::NetworkMapChange;
 
+use crate::route::Routing;
 use crate::{DualStack, NetworkId, NodeId, PortProtocol, PortSpan, ServiceId, TaskId, WireguardKey};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
+use std::sync::Arc;
 
 /// The UDP port of overlay networks' tunnels from board to board, on all boards (Swarm's).
 pub const TUNNEL_PORT: u16 = 4789;
@@ -41,6 +43,9 @@ pub struct NetworkMap {
     /// from the others, so that a board of an earlier release does not carry them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lans: Vec<Overlay>,
+    /// Routes and their certificates.
+    #[serde(default, skip_serializing_if = "Routing::is_empty")]
+    pub routing: Arc<Routing>,
 }
 
 /// An overlay network.

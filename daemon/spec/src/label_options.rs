@@ -6,12 +6,15 @@
 
 mod device;
 mod page;
+mod route;
 
 pub use device::{Device, is_on_every_board};
 pub use page::ServicePage;
+pub use route::{ROUTE_LABEL, RouteName, routes_of};
 
 use crate::{HostOptions, NamespaceMode, Schedule, bytes};
 use jiff::SignedDuration;
+use model::route::Reach;
 use model::{Labels, NodeDescription, ServiceSpec};
 
 /// The prefix of all option labels.
@@ -19,7 +22,7 @@ const PREFIX: &str = "bramble.";
 /// The valid labels, for error messages.
 const KNOWN: &str = "bramble.devices, bramble.privileged, bramble.shm_size, bramble.pid, bramble.ipc, \
      bramble.depends_on, bramble.strategy, bramble.rebalance, bramble.volume_affinity, bramble.start_limit, \
-     bramble.schedule and bramble.page";
+     bramble.schedule, bramble.page, bramble.route and bramble.reach";
 /// The maximum number of dependencies of a service.
 const MAX_DEPENDENCIES: usize = 64;
 
@@ -44,6 +47,10 @@ pub struct LabelOptions {
     pub schedule: Option<String>,
     /// `bramble.page`: the address of the service's own page.
     pub page: Option<ServicePage>,
+    /// `bramble.route`: the host names under which every board passes HTTP and HTTPS on to the service.
+    pub routes: Vec<RouteName>,
+    /// `bramble.reach`: the clients that the routes answer, and the published ports at IPv6 addresses.
+    pub reach: Reach,
 }
 
 /// The rule by which the best of the suitable boards is chosen.
@@ -165,6 +172,8 @@ impl LabelOptions {
             "start_limit" => self.start_limit = Some(limit(value)?),
             "schedule" => self.schedule = Some(value.to_owned()),
             "page" => self.page = Some(value.parse()?),
+            "route" => self.routes = route::names(value)?,
+            "reach" => self.reach = route::reach(value)?,
             _ => return Err(format!("not known; the valid labels are {KNOWN}")),
         }
         Ok(())

@@ -44,7 +44,10 @@ pub use dirty::{is_dirty, touches_tasks};
 pub use filters::{Filters, Names};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
-pub use label_options::{Device, LabelOptionError, LabelOptions, ServicePage, Strategy, is_on_every_board};
+pub use label_options::{
+    Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, ServicePage, Strategy, is_on_every_board,
+    routes_of,
+};
 pub use placement::{constraints, fits};
 pub use references::ServiceReferences;
 pub use replicated_volume::{changed_volume, grown_volume, has_local_options, replicated_volume};

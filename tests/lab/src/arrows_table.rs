@@ -15,6 +15,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("appliance", &["atomicfile", "card", "client", "model"]),
     ("card", &["model"]),
     // network
+    ("acme", &["model"]),
     ("admission", &[]),
     (
         "dataplane",
@@ -22,8 +23,10 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ),
     ("discovery", &["model"]),
     ("dns", &["atomicfile", "exec", "model", "nftables", "resolver"]),
+    ("floating", &["model"]),
     ("netstate", &["exec", "model", "nftables"]),
     ("nftables", &["model"]),
+    ("proxy", &["admission", "atomicfile", "model"]),
     ("resolver", &[]),
     ("sources", &["card", "model", "resolver"]),
     // storage

@@ -4,9 +4,11 @@
 //! The law: a change from one network map to another, applied to the one, gives the other.
 
 use super::{Endpoint, MeshPort, NetworkMap, NetworkService, Overlay, Peer};
+use crate::route::Routing;
 use crate::{NetworkId, NodeId, ServiceId, TaskId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The difference between two network maps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +21,9 @@ pub struct NetworkMapChange {
     /// Its networks on the LAN, if they differ.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lans: Option<Vec<Overlay>>,
+    /// Its routes and certificates, if they differ.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    routing: Option<Arc<Routing>>,
     /// Networks that are no more in it.
     gone: Vec<NetworkId>,
     /// Networks that differ.
@@ -76,10 +81,12 @@ impl NetworkMapChange {
                 networks: Vec::new(),
                 ports: Vec::new(),
                 lans: Vec::new(),
+                routing: Arc::default(),
                 ..after.clone()
             },
             ports: (before.ports != after.ports).then(|| after.ports.clone()),
             lans: (before.lans != after.lans).then(|| after.lans.clone()),
+            routing: (before.routing != after.routing).then(|| after.routing.clone()),
             gone: old
                 .keys()
                 .filter(|id| !new.contains_key(*id))
@@ -111,6 +118,7 @@ impl NetworkMapChange {
             networks: networks.into_values().collect(),
             ports: self.ports.unwrap_or_else(|| before.ports.clone()),
             lans: self.lans.unwrap_or_else(|| before.lans.clone()),
+            routing: self.routing.unwrap_or_else(|| before.routing.clone()),
             ..self.network_map
         }
     }
@@ -159,6 +167,7 @@ mod tests {
     use super::*;
     use crate::PortProtocol;
     use crate::network_map::{BoundPort, Target};
+    use crate::route::{Reach, Route};
     use proptest::prelude::*;
     use std::net::Ipv4Addr;
 
@@ -222,6 +231,15 @@ mod tests {
         }
     }
 
+    fn route() -> Route {
+        Route {
+            name: "photos.local".to_owned(),
+            service: "s".into(),
+            port: 80,
+            reach: Reach::Internet,
+        }
+    }
+
     fn network_maps() -> impl Strategy<Value = NetworkMap> {
         let list = || proptest::collection::btree_map(0..5_u8, 0..3_u8, 0..5);
         let network = (0..2_u8, [list(), list(), list()]);
@@ -244,6 +262,10 @@ mod tests {
                     .collect(),
                 ports: ports.into_iter().map(mesh_port).collect(),
                 lans: (0..number % 3).map(|_| Overlay::default()).collect(),
+                routing: Arc::new(Routing {
+                    routes: (0..number % 2).map(|_| route()).collect(),
+                    ..Routing::default()
+                }),
             })
     }
 

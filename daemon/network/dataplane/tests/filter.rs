@@ -113,6 +113,7 @@ fn tables(news: &News) -> [Table; 2] {
         number: 1,
         bound_ports: Vec::new(),
         lans: Vec::new(),
+        routing: Default::default(),
         key: None,
         networks: vec![overlay(0, news), overlay(1, news)],
         ports: news.ports.iter().map(port).collect(),

@@ -117,6 +117,7 @@ fn network_map() -> NetworkMap {
         number: 1,
         bound_ports: Vec::new(),
         lans: Vec::new(),
+        routing: Default::default(),
         key: None,
         networks: vec![ingress, back, front, elsewhere],
         ports: Vec::new(),

@@ -134,6 +134,7 @@ fn network_map(tasks: u8) -> Arc<NetworkMap> {
         number: 1,
         bound_ports: Vec::new(),
         lans: Vec::new(),
+        routing: Default::default(),
         key: None,
         networks: vec![network],
         ports: Vec::new(),

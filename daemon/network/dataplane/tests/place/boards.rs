@@ -154,6 +154,7 @@ impl Boards {
             number: self.number,
             bound_ports: Vec::new(),
             lans: Vec::new(),
+            routing: Default::default(),
             key: self.keys[board],
             networks,
             ports: published(),

@@ -150,6 +150,7 @@ fn applied(internal: bool) -> (DesiredState, NetworkMap) {
         number: 1,
         bound_ports: Vec::new(),
         lans: Vec::new(),
+        routing: Default::default(),
         key: None,
         networks: vec![overlay],
         ports: vec![
