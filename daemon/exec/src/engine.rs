@@ -38,6 +38,7 @@ impl Engine {
             lan: Some(lan.iter().map(ToString::to_string).collect()),
             no_replication: missing,
             wireguard: self.networking.wireguard().await?,
+            mesh_ipv6: self.networking.has_mesh_ipv6(),
             ..described
         })
     }

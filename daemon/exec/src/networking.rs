@@ -139,6 +139,11 @@ pub trait Networking: Send + Sync + 'static {
     /// network of the cluster may lie there.
     async fn lan(&self) -> Vec<Subnet>;
 
+    /// True if the board's tasks can take the routing mesh's IPv6 connections.
+    fn has_mesh_ipv6(&self) -> bool {
+        false
+    }
+
     /// Tasks that have a network here.
     async fn attached(&self) -> Vec<TaskId>;
 

@@ -12,7 +12,7 @@ mod change;
 
 pub use change::NetworkMapChange;
 
-use crate::route::Routing;
+use crate::route::{Reach, Routing};
 use crate::{DualStack, NetworkId, NodeId, PortProtocol, PortSpan, ServiceId, TaskId, WireguardKey};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -129,6 +129,9 @@ pub struct Peer {
     /// Its public key, by which an encrypted network reaches it; without, it does not.
     #[serde(default)]
     pub key: Option<WireguardKey>,
+    /// In the ingress network: true if its tasks can take IPv6 connections.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub mesh_ipv6: bool,
 }
 
 /// A task in a network.
@@ -208,6 +211,9 @@ pub struct MeshPort {
     /// The number of ports after this one in a range. The [`Target`] of a range names its first port.
     #[serde(default, skip_serializing_if = "crate::endpoint::is_single")]
     pub following: u16,
+    /// The clients that it answers by IPv6.
+    #[serde(default, skip_serializing_if = "Reach::is_lan")]
+    pub reach: Reach,
 }
 
 impl MeshPort {

@@ -145,6 +145,9 @@ pub struct NodeDescription {
     /// Its public key for encrypted networks; none if its kernel has no WireGuard.
     #[serde(rename = "BrambleWireguard")]
     pub wireguard: Option<WireguardKey>,
+    /// True if its tasks can take the routing mesh's IPv6 connections. False if its kernel lacks IPv6, and from earlier releases.
+    #[serde(rename = "BrambleMeshIPv6", skip_serializing_if = "std::ops::Not::not")]
+    pub mesh_ipv6: bool,
     /// Networks that it reaches without the cluster, as `10.0.20.0/24`: subnets of its links and routes, its routers and name
     /// servers.
     #[serde(rename = "BrambleLan")]

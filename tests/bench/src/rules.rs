@@ -139,6 +139,7 @@ fn desired(endpoints: u16, replaced: u16) -> Result<DesiredState> {
         target: 80,
         service: service(number).as_str().into(),
         following: 0,
+        reach: Default::default(),
     };
     let mut desired = DesiredState::new("bramble0", BridgeSubnet::LOCAL);
     desired.apply(&NetworkMap {

@@ -30,6 +30,7 @@ mod handover;
 mod hardware;
 mod host;
 mod images;
+mod ipv6;
 mod large_objects;
 mod leftovers;
 mod limits;

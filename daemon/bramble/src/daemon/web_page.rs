@@ -4,17 +4,18 @@ use crate::tcp::{self, BoardTls};
 use anyhow::Context as _;
 use axum::Router;
 use dataplane::PagePort;
+use model::route::Reach;
 use node::Node;
 use node::settings::{Config, Listen};
 use rustls::ServerConfig;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The page's default address.
+/// The page's default address on a board without IPv6.
 const USUAL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 2378);
 
 /// The web page of this board.
@@ -133,7 +134,15 @@ impl Page<'_> {
                 listener = server::http::listen_when_free(address) => Some(listener),
                 () = stop.cancelled() => None,
             },
-            Listen::Usual | Listen::Off => tcp::listen("web", listen, USUAL).ok().flatten(),
+            Listen::Usual => server::http::listen((Ipv6Addr::UNSPECIFIED, USUAL.port()).into())
+                .ok()
+                .or_else(|| tcp::listen("web", listen, USUAL).ok().flatten()),
+            Listen::Off => None,
+        };
+        // No NAT shields an IPv6 address, so only an address that the owner has configured answers everybody.
+        let reach = match listen {
+            Listen::At(_) => Reach::Internet,
+            Listen::Usual | Listen::Off => Reach::Lan,
         };
         let Some(listener) = listener else {
             return stop.cancelled().await;
@@ -141,7 +150,7 @@ impl Page<'_> {
         let address = listener.local_addr().ok();
         let address = address.filter(|address| !address.ip().is_loopback());
         self.shown.send_replace(address);
-        server::http::serve_both(listener, self.tls.clone(), self.router.clone(), stop).await;
+        server::http::serve_both(listener, reach, self.tls.clone(), self.router.clone(), stop).await;
         self.shown.send_replace(None);
     }
 }

@@ -42,6 +42,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         devices: Some(oci::list_devices()).filter(|devices| !devices.is_empty()),
         volumes: Some(volumes.names()).filter(|names| !names.is_empty()),
         wireguard: None,
+        mesh_ipv6: false,
         lan: None,
         protocol: Some(Protocol::CURRENT),
         renumbers: true,

@@ -180,6 +180,7 @@ mod tests {
             address: address(1, key),
             underlay: address(2, version),
             key: None,
+            mesh_ipv6: true,
         });
         let target = |published: u8| Target {
             protocol: PortProtocol::Udp,
@@ -228,6 +229,7 @@ mod tests {
             target: 80,
             service: "s".into(),
             following: 0,
+            reach: Default::default(),
         }
     }
 

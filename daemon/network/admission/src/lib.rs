@@ -13,5 +13,5 @@ mod table;
 
 pub use limited::Limited;
 pub use pool::{Pool, Refusal, Ticket};
-pub use source::Source;
+pub use source::{Source, is_remote_ipv6};
 pub use table::{Full, Limits, Overflow};

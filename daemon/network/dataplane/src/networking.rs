@@ -43,6 +43,10 @@ impl Networking for Network {
         self.lan.read().await
     }
 
+    fn has_mesh_ipv6(&self) -> bool {
+        self.has_mesh_ipv6
+    }
+
     async fn attached(&self) -> Vec<TaskId> {
         Network::attached(self)
             .into_iter()

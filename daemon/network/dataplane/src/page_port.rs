@@ -184,6 +184,10 @@ impl Networking for PagesNetworking {
         self.networking.lan().await
     }
 
+    fn has_mesh_ipv6(&self) -> bool {
+        self.networking.has_mesh_ipv6()
+    }
+
     async fn attached(&self) -> Vec<TaskId> {
         self.networking.attached().await
     }

@@ -92,6 +92,7 @@ fn overlay(network: u8, news: &News) -> Overlay {
             address: address(network, 2),
             underlay: Ipv4Addr::new(192, 168, 0, 2),
             key: None,
+            mesh_ipv6: true,
         }],
         endpoints: std::iter::once(own).chain(tasks).map(endpoint).collect(),
         services: (0..4).map(service).collect(),
@@ -107,6 +108,7 @@ fn tables(news: &News) -> [Table; 2] {
         target: 80,
         service: format!("s{service}").as_str().into(),
         following: 0,
+        reach: Default::default(),
     };
     let mut desired = DesiredState::new("bramble0", BridgeSubnet::LOCAL);
     desired.apply(&NetworkMap {

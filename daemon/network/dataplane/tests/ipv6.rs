@@ -54,7 +54,7 @@ fn tasks_of_all_boards_are_neighbours() {
             "{inner}"
         );
         let other = within(&tasks[0].namespace, "ip -6 -o addr show dev eth2 scope global");
-        assert_eq!(other, "", "the mesh carries IPv4 only");
+        assert!(!other.contains("fd00:1:"), "the mesh has its own prefix: {other}");
     });
 }
 

@@ -126,6 +126,7 @@ fn network_map(tasks: u8) -> Arc<NetworkMap> {
         address: Ipv4Addr::new(10, 0, 1, 2),
         underlay: place::PEER,
         key: None,
+        mesh_ipv6: true,
     };
     let endpoint = |n| Endpoint {
         task: "x".into(),

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-/// The addresses of a host name. Published ports answer by IPv4 only, so IPv6 addresses are left out, unless the board has no other way in.
+/// The addresses of a host name. Not all published ports answer by IPv6, so IPv6 addresses are left out, unless the board has no other way in.
 pub(crate) fn of_host(own: &[IpAddr]) -> Vec<IpAddr> {
     let is_routable_ipv4 = |address: &IpAddr| matches!(address, IpAddr::V4(v4) if !v4.is_link_local());
     let has_ipv4 = own.iter().any(is_routable_ipv4);

@@ -108,6 +108,7 @@ mod tests {
             address: Ipv4Addr::new(10, 0, 0, *last),
             underlay: Ipv4Addr::new(192, 168, 0, *last),
             key: None,
+            mesh_ipv6: true,
         });
         let ingress = Overlay {
             board: Ipv4Addr::new(10, 0, 0, own),

@@ -10,7 +10,7 @@ use exec::{HostPort, LanEndpoint, Sandbox, SandboxOptions};
 use model::network_map::{BoundPort, NetworkMap};
 use model::{PortProtocol, TaskId};
 
-use crate::{BridgeSubnet, Error, Mac};
+use crate::{BridgeSubnet, Error, Mac, mesh_ipv6::BoardIpv6};
 
 mod addresses;
 mod local_endpoints;
@@ -85,6 +85,8 @@ pub struct DesiredState {
     pub port_80: Option<u16>,
     /// The largest packet that crosses the ingress network's tunnel unfragmented, in bytes.
     pub ingress_path_mtu: Option<u32>,
+    /// The state of IPv6 on the board.
+    pub ipv6: BoardIpv6,
 }
 
 impl DesiredState {
@@ -103,6 +105,7 @@ impl DesiredState {
             bound_program_ports: BTreeSet::new(),
             port_80: None,
             ingress_path_mtu: None,
+            ipv6: BoardIpv6::default(),
         }
     }
 

@@ -12,6 +12,7 @@ mod default_network;
 pub mod desired;
 mod error;
 mod mac;
+pub mod mesh_ipv6;
 pub mod overlay;
 pub mod recover;
 pub mod rules;

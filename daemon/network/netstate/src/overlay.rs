@@ -18,7 +18,7 @@ use std::{
 use model::DualStack;
 use model::network_map::Overlay;
 
-use crate::{Mac, wireguard};
+use crate::{Mac, mesh_ipv6::twin, wireguard};
 
 /// The size of a VXLAN header and the headers around it, in bytes.
 pub const OVERHEAD: u32 = 50;
@@ -79,6 +79,8 @@ pub struct OverlayLinks {
     pub mtu: u32,
     /// The IPv6 addresses of its tasks, if it carries IPv6.
     pub dual_stack: Option<DualStack>,
+    /// True for an ingress network whose addresses have [twins](crate::mesh_ipv6).
+    pub has_twins: bool,
 }
 
 /// The key of an entry of the kernel's tables.
@@ -140,6 +142,14 @@ pub fn entries(
         );
         entries.insert(Key::BridgePort(overlay_links.bridge, mac), Value::Port(*port));
         entries.remove(&Key::TunnelEnd(overlay_links.tunnel, mac));
+    }
+    if overlay_links.has_twins {
+        let endpoints = overlay.endpoints.iter().map(|one| one.address);
+        let bridges = overlay.peers.iter().map(|peer| peer.address);
+        for address in endpoints.chain(bridges).chain(local_endpoints.keys().copied()) {
+            let neighbour = Key::Neighbour(overlay_links.bridge, twin(address).into());
+            entries.insert(neighbour, Value::HardwareAddress(Mac::of(address)));
+        }
     }
     // Tasks only: boards have no IPv6 address in a network.
     if let Some(both) = overlay.dual_stack {

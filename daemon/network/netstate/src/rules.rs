@@ -4,6 +4,7 @@
 
 mod between_boards;
 mod board;
+mod board_ipv6;
 mod policy_routes;
 mod ranges;
 mod task;

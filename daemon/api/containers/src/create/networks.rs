@@ -152,7 +152,11 @@ impl NetworkOptions {
     /// Warnings for what has no effect.
     pub fn warnings(&self) -> Vec<String> {
         let ipv6 = self.published.ipv6.iter();
-        let ipv6 = ipv6.map(|address| format!("ports are published over IPv4 only, not on {address}"));
+        let ipv6 = ipv6.map(|address| {
+            format!(
+                "ports can't be published on a single IPv6 address such as {address}: leave out the address"
+            )
+        });
         let discarded = (self.mode == "host" && !self.published.ports.is_empty())
             .then(|| "Published ports are discarded when using host network mode".to_owned());
         ipv6.chain(discarded).collect()

@@ -4,6 +4,7 @@ use crate::http::refusal::{self, Format};
 use admission::{Limited, Limits, Overflow, Pool, Refusal, Source, Ticket};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use model::route::Reach;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -53,6 +54,8 @@ pub(crate) struct Gate {
     trusted: Pool,
     format: Format,
     refusals: Arc<Semaphore>,
+    /// The clients that are admitted by IPv6.
+    pub reach: Reach,
 }
 
 impl Gate {
@@ -62,15 +65,17 @@ impl Gate {
             trusted,
             format,
             refusals: Arc::new(Semaphore::new(MAX_REFUSALS)),
+            reach: Reach::Internet,
         }
     }
 
-    pub fn page() -> Self {
-        Self::new(
+    pub fn page(reach: Reach) -> Self {
+        let gate = Self::new(
             Pool::new("connections to the web page", BROWSERS),
             Pool::new("signed-in connections to the web page", SIGNED_IN),
             Format::Text,
-        )
+        );
+        Self { reach, ..gate }
     }
 
     /// Nobody signs in there.

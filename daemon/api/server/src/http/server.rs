@@ -4,7 +4,7 @@ use crate::http::gate::{API_HEAD, Admission, BROWSER_HEAD, Gate};
 use crate::http::hijack;
 use crate::http::refusal::{self, Format};
 use crate::http::unread_body::UnreadBody;
-use admission::{Limited, Source};
+use admission::{Limited, Source, is_remote_ipv6};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::http::{Method, Request, Version};
@@ -48,6 +48,10 @@ pub fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
         SocketAddr::V4(_) => TcpSocket::new_v4(),
         SocketAddr::V6(_) => TcpSocket::new_v6(),
     }?;
+    if address.is_ipv6() {
+        // `[::]` includes IPv4, whatever `net.ipv6.bindv6only` says.
+        setsockopt(&socket, sockopt::Ipv6V6Only, &false)?;
+    }
     socket.set_reuseaddr(true)?;
     setsockopt(&socket, sockopt::IpFreebind, &true)?;
     socket.bind(address)?;
@@ -110,7 +114,13 @@ pub(crate) async fn accept_each_tcp<S>(
         tracing::warn!(%error, "enabling TCP keepalive failed: connections of dead clients will stay open");
     }
     let admit = |(stream, from): (TcpStream, SocketAddr)| {
-        let source = Source::new(from.ip(), stream.local_addr().ok()?.ip());
+        // A socket for both families shows IPv4 clients as `::ffff:192.0.2.7`.
+        let from = SocketAddr::new(from.ip().to_canonical(), from.port());
+        let local = stream.local_addr().ok()?.ip();
+        if gate.reach.is_lan() && is_remote_ipv6(from.ip(), local) {
+            return None;
+        }
+        let source = Source::new(from.ip(), local);
         gate.admit(stream, source, |stream, admission| serve(stream, from, admission))
     };
     accept_each(shutdown, || listener.accept(), admit).await;

@@ -52,6 +52,7 @@ fn page() -> SocketAddr {
     let no_tls = watch::channel(None).1;
     tokio::spawn(crate::http::serve_both(
         listener,
+        model::route::Reach::Lan,
         no_tls,
         routes(),
         CancellationToken::new(),

@@ -4,6 +4,7 @@ use crate::http::gate::{Admission, Gate};
 use crate::http::server::{self, Browser};
 use admission::Limited;
 use axum::Router;
+use model::route::Reach;
 use nix::sys::socket::{setsockopt, sockopt};
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
@@ -74,9 +75,10 @@ async fn handshake(
 pub(crate) const HANDSHAKE_RECORD: u8 = 0x16;
 
 /// Serves a router at a TCP port until shutdown, by HTTP, and by HTTPS while there are settings for that: a connection's first byte tells
-/// which. Requests have their address ([`axum::extract::ConnectInfo`]) and their [`Admission`] as extensions.
+/// which. Requests have their address ([`axum::extract::ConnectInfo`]) and their [`Admission`] as extensions. Connections of IPv6 clients beyond `reach` are closed unread.
 pub async fn serve_both(
     listener: TcpListener,
+    reach: Reach,
     tls: watch::Receiver<Option<Arc<ServerConfig>>>,
     router: Router,
     shutdown: CancellationToken,
@@ -107,7 +109,7 @@ pub async fn serve_both(
             }
         })
     };
-    server::accept_each_tcp(listener, Gate::page(), &shutdown, serve).await;
+    server::accept_each_tcp(listener, Gate::page(reach), &shutdown, serve).await;
 }
 
 #[cfg(test)]
@@ -120,7 +122,13 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (shutdown, tls) = (CancellationToken::new(), watch::Sender::default());
-        let serving = serve_both(listener, tls.subscribe(), Router::new(), shutdown.clone());
+        let serving = serve_both(
+            listener,
+            Reach::Lan,
+            tls.subscribe(),
+            Router::new(),
+            shutdown.clone(),
+        );
         let serving = tokio::spawn(serving);
         let _silent = TcpStream::connect(address).await.unwrap();
         // Accepted after the silent one.

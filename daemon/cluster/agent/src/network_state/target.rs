@@ -154,6 +154,7 @@ mod tests {
             address: Ipv4Addr::UNSPECIFIED,
             underlay: Ipv4Addr::LOCALHOST,
             key: None,
+            mesh_ipv6: true,
         };
         let network = Overlay {
             peers: ["a", "b"].map(peer).into(),

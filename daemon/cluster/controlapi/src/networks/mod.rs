@@ -77,7 +77,7 @@ fn mesh(view: &View, network: &Network) -> Result<(), Error> {
     ];
     match refused.into_iter().find(|(asked, _)| *asked) {
         Some((_, option)) => Err(Error::Unimplemented(format!(
-            "an ingress network does not support {option}: ports are published over IPv4, to any client that can reach a board"
+            "an ingress network does not support {option}: it only carries published ports, which answer by IPv4 and IPv6 anyway"
         ))),
         None => Ok(()),
     }

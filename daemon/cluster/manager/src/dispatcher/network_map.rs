@@ -162,6 +162,7 @@ impl NodeMap {
                 address: place.address,
                 underlay: place.underlay.filter(|_| is_reached)?,
                 key: place.key,
+                mesh_ipv6: network.ingress && place.mesh_ipv6,
             })
         };
         let endpoints = beyond(&members.endpoints, &others.endpoints);

@@ -45,6 +45,8 @@ pub struct BoardNetwork {
     pub(super) bridge: u32,
     pub(super) desired: DesiredState,
     pub(super) forwarding_was_off: bool,
+    /// True if IPv6 was enabled when the daemon started.
+    pub(super) has_mesh_ipv6: bool,
     /// The rules in force; none if that is not certain.
     pub(super) applied: Option<Table>,
     /// UDP ports and their backends when datagrams were last kept from going elsewhere.

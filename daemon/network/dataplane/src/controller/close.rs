@@ -6,13 +6,17 @@ use model::network_map::NetworkMap;
 use netstate::rules;
 
 use super::board_network::BoardNetwork;
-use crate::{Error, kernel::bridge};
+use crate::{
+    Error,
+    kernel::{bridge, ipv6},
+};
 
 impl BoardNetwork {
     /// Removes everything, and goes on after errors. Called again, it tries what is left.
     pub(super) async fn close(&mut self) -> Result<(), Error> {
         let mut errors = Vec::new();
         errors.extend(self.links.reopen_if_ended().err());
+        errors.extend(ipv6::stop_forwarding().await.err());
         errors.extend(self.leave(|_| true).await.err());
         errors.extend(self.tear_down_overlays().await.err());
         let removed = nftables::remove(None, &[rules::BOARD_TABLE]).await;

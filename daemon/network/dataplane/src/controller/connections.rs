@@ -7,6 +7,7 @@ use std::{
 
 use futures::future::join_all;
 use netstate::desired::{Attachment, UdpPorts, redirected};
+use netstate::mesh_ipv6::twin;
 
 use super::board_network::BoardNetwork;
 use crate::{
@@ -62,20 +63,25 @@ impl BoardNetwork {
         draining: &BTreeSet<Ipv4Addr>,
         redirected: UdpPorts,
     ) -> Result<(), Error> {
-        let here = if redirected.is_empty() {
-            BTreeSet::new()
-        } else {
-            let addresses = self.links.all_addresses().await?;
-            addresses
-                .into_values()
-                .flatten()
-                .map(|(address, _)| address)
-                .collect()
+        let serves_ipv6 = self.desired.ipv6.has_twins && !self.desired.ipv6.prefixes.is_empty();
+        let mut here = BTreeSet::new();
+        if !redirected.is_empty() {
+            let addresses = self.links.all_addresses().await?.into_values().flatten();
+            here.extend(addresses.map(|(address, _)| IpAddr::from(address)));
+            if serves_ipv6 {
+                here.extend(self.links.all_addresses6().await?.into_iter().map(IpAddr::from));
+            }
+        }
+        let with_twins = |all: &BTreeSet<Ipv4Addr>| {
+            let twins = all
+                .iter()
+                .filter(|_| serves_ipv6)
+                .map(|address| twin(*address).into());
+            all.iter().copied().map(IpAddr::from).chain(twins).collect()
         };
-        let ipv4 = |all: &BTreeSet<Ipv4Addr>| all.iter().copied().map(IpAddr::from).collect();
         let stale = StaleConnections {
-            gone: ipv4(gone),
-            draining: ipv4(draining),
+            gone: with_twins(gone),
+            draining: with_twins(draining),
             misdirected: ChangedPorts {
                 here,
                 ports: redirected,

@@ -12,6 +12,7 @@ mod connections;
 mod default_network;
 mod endpoints;
 mod lan;
+mod mesh_ipv6;
 mod neighbours;
 mod overlays;
 mod packet_filters;
@@ -52,6 +53,8 @@ pub struct Network {
     keys: Option<Keys>,
     /// False if the kernel has no IPv6: then the board is in all networks by IPv4 only.
     pub(crate) ipv6: bool,
+    /// False also if the owner has disabled IPv6.
+    pub(crate) has_mesh_ipv6: bool,
     pub(crate) lan: Lan,
 }
 
@@ -73,7 +76,7 @@ impl Network {
         };
         let names = Names::open(config, saved, &left).await?;
         let keys = board.wireguard.is_some().then(|| board.keys.clone());
-        let lan = board.lan.clone();
+        let (lan, has_mesh_ipv6) = (board.lan.clone(), board.has_mesh_ipv6);
         let (requests, waiting) = mpsc::channel(WAITING);
         let (tell, attached) = watch::channel(Arc::new(board.attached()));
         let (tell_routed, routed) = watch::channel(board.paths.routed.clone());
@@ -85,6 +88,7 @@ impl Network {
             names,
             keys,
             ipv6: bridge::has_ipv6().await,
+            has_mesh_ipv6,
             lan,
         })
     }

@@ -130,6 +130,10 @@ impl BoardNetwork {
             }
         }
         self.overlays_on_board = overlays_on_board;
+        if self.ensure_twins().await {
+            // Running tasks get their twins with the repair of their links.
+            self.applied_task_rules.clear();
+        }
         touched
     }
 

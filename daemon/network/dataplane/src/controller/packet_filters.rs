@@ -65,8 +65,15 @@ impl BoardNetwork {
                 before.is_none_or(|before| (&before.ipv4, &before.ipv6) != (&inside.ipv4, &inside.ipv6)),
                 before.is_none_or(|before| before.policy_routes != inside.policy_routes),
             );
+            let twin_routes = match before {
+                Some(before) => before.twin_routes != inside.twin_routes,
+                None => !inside.twin_routes.rules.is_empty(),
+            };
             async move {
                 let work = async {
+                    if twin_routes {
+                        attachment::set_twin_routes(&netns, &inside.twin_routes).await;
+                    }
                     if policy_routes {
                         attachment::set_policy_routes(&netns, &inside.policy_routes).await?;
                     }
@@ -100,6 +107,9 @@ impl BoardNetwork {
     pub(super) async fn remove_task_rules(&self, id: &TaskId) -> Result<(), Error> {
         let netns = self.netns(id);
         attachment::set_policy_routes(&netns, &PolicyRoutes::default()).await?;
+        if self.has_mesh_ipv6 {
+            attachment::set_twin_routes(&netns, &PolicyRoutes::default()).await;
+        }
         Ok(nftables::remove(Some(&netns), &rules::TASK_TABLES).await?)
     }
 }

@@ -22,6 +22,7 @@ impl BoardNetwork {
             Err(error) => results.push(Err(error)),
         }
         results.push(self.ensure_default_network().await);
+        results.push(self.follow_ipv6().await);
         Error::all(results.into_iter().filter_map(Result::err).collect())
     }
 

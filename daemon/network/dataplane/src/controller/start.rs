@@ -24,7 +24,7 @@ use crate::{
     kernel::{
         Links,
         attachment::{self, Leftovers},
-        bridge, conntrack,
+        bridge, conntrack, ipv6,
         wireguard::Wireguard,
     },
     keys::Keys,
@@ -69,6 +69,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
         bridge: 0,
         desired,
         forwarding_was_off,
+        has_mesh_ipv6: ipv6::is_enabled().await,
         applied: None,
         udp_ports: UdpPorts::new(),
         saved: Some(saved_state),
@@ -81,6 +82,8 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
         uncertain,
     };
     board.remove_unfinished().await;
+    // Before the first packet filter, which must not lack the rules for IPv6 that are in force.
+    board.read_ipv6().await;
     // Save before enabling forwarding, so that our setting is never mistaken for the owner's.
     board.save_attachments().await;
     bridge::set_forwarding(true).await?;
@@ -104,6 +107,9 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
         tracing::warn!(%error, "restoring the cluster's networks failed");
     }
     board.filter().await?;
+    if let Err(error) = board.follow_ipv6().await {
+        tracing::warn!(%error, "enabling IPv6 for published ports failed, retrying");
+    }
     if let Err(error) = conntrack::raise_limits().await {
         tracing::debug!(%error, "the kernel's limits of connections stay as they are");
     }

@@ -9,6 +9,7 @@ use std::{
 use netstate::{
     BridgeSubnet, Mac,
     desired::{Attachment, LocalEndpoint, bridge_link_name, link_name},
+    mesh_ipv6::{twin, twin_prefix},
     overlay::{OverlayLinks, endpoint_link_name, endpoint_of_link},
     recover::Found,
     rules::PolicyRoutes,
@@ -18,6 +19,7 @@ use super::{
     Link, Links, bridge, lan_links,
     links::{Veth, refused},
     namespace::Namespace,
+    routes::Family,
 };
 use crate::Error;
 
@@ -122,6 +124,13 @@ async fn ensure_endpoint(
             .add_address6(inside.index, address, both.prefix())
             .await?;
     }
+    if overlay_links.has_twins {
+        let (address, prefix) = (twin(local_endpoint.address), twin_prefix(local_endpoint.prefix));
+        // A container may have disabled IPv6.
+        if let Err(error) = task.links.add_address6(inside.index, address, prefix).await {
+            tracing::debug!(%error, "a task's published ports don't answer by IPv6");
+        }
+    }
     Ok(())
 }
 
@@ -141,8 +150,25 @@ pub async fn set_policy_routes(netns: &Path, policy_routes: &PolicyRoutes) -> Re
     Namespace::open(netns)
         .await?
         .links
-        .set_policy_routes(policy_routes)
+        .set_policy_routes(Family::Ipv4, policy_routes)
         .await
+}
+
+/// Makes the policy routes of a task's answers to IPv6 clients. Errors are only logged: a container may have disabled IPv6.
+pub async fn set_twin_routes(netns: &Path, twin_routes: &PolicyRoutes) {
+    // Without a default route, the kernel's own answers, such as the reset of a closed port, need the mark of the packet that they answer.
+    let reflect = || {
+        let switch = "/proc/sys/net/ipv6/fwmark_reflect";
+        std::fs::write(switch, "1").map_err(Error::kernel("writing", switch))?;
+        Links::open()
+    };
+    let set = async {
+        let links = nftables::netns::inside(netns, reflect).await?;
+        links.set_policy_routes(Family::Twins, twin_routes).await
+    };
+    if let Err(error) = set.await {
+        tracing::debug!(%error, "a task's published ports don't answer by IPv6");
+    }
 }
 
 /// Sets the sysctls of the calling thread's namespace: connections that arrive on another link than the default route's are answered,

@@ -69,7 +69,7 @@ pub(super) async fn allow_loopback(name: &str) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Kernel`] if the kernel has no IPv6.
-pub(super) async fn allow_ipv6(name: &str) -> Result<(), Error> {
+pub async fn allow_ipv6(name: &str) -> Result<(), Error> {
     write(PathBuf::from(IPV6).join(name).join("disable_ipv6"), "0").await
 }
 

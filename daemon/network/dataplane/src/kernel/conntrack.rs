@@ -28,6 +28,7 @@ use netlink_packet_netfilter::{
 };
 use netstate::{
     desired::{UdpBackends, UdpPorts},
+    mesh_ipv6::original,
     rules::PROMPT,
 };
 use nix::{
@@ -66,20 +67,21 @@ pub struct StaleConnections {
 #[derive(Debug, Default)]
 pub struct ChangedPorts {
     /// The board's own addresses: the same port on another host is not affected.
-    pub here: BTreeSet<Ipv4Addr>,
+    pub here: BTreeSet<IpAddr>,
     /// The ports and their valid destinations. A host process that has one loses nothing: the next datagram reaches it as the first did.
     pub ports: UdpPorts,
 }
 
 impl ChangedPorts {
     fn concerns(&self, entry: &ConntrackEntry) -> bool {
-        let (IpAddr::V4(called), SocketAddr::V4(server)) = (entry.called.ip(), entry.server) else {
-            return false;
+        let server = match entry.server.ip() {
+            IpAddr::V4(address) => address,
+            IpAddr::V6(address) => original(address).unwrap_or(Ipv4Addr::UNSPECIFIED),
         };
-        let port = entry.called.port();
+        let (called, port) = (entry.called.ip(), entry.called.port());
         let misled = |(first, takers): (&u16, &UdpBackends)| {
             let offset = port - first;
-            let at_first = SocketAddrV4::new(*server.ip(), server.port().wrapping_sub(offset));
+            let at_first = SocketAddrV4::new(server, entry.server.port().wrapping_sub(offset));
             offset <= takers.following
                 && !takers.new.contains(&at_first)
                 && !takers.draining.contains(&at_first)
@@ -95,7 +97,8 @@ impl StaleConnections {
         let has = |of: fn(&IpAddr) -> bool| self.gone.union(&self.draining).any(of);
         let ipv4 = has(IpAddr::is_ipv4) || !self.misdirected.ports.is_empty();
         let ipv4 = ipv4.then_some(Family::Ipv4);
-        let ipv6 = has(IpAddr::is_ipv6).then_some(Family::Ipv6);
+        let ipv6 = has(IpAddr::is_ipv6) || self.misdirected.here.iter().any(IpAddr::is_ipv6);
+        let ipv6 = ipv6.then_some(Family::Ipv6);
         ipv4.into_iter().chain(ipv6)
     }
 
@@ -273,7 +276,9 @@ mod tests {
             ..takers.clone()
         };
         let misdirected = ChangedPorts {
-            here: [Ipv4Addr::new(192, 168, 0, 2)].into(),
+            here: ["192.168.0.2", "fd00::2"]
+                .map(|text| text.parse().unwrap())
+                .into(),
             ports: [(514, takers), (515, UdpBackends::default()), (600, range)].into(),
         };
         let concerns = |protocol, called, server| {
@@ -307,6 +312,13 @@ mod tests {
                 "before the range was published",
             ),
             ("192.168.0.2:701", "192.168.0.2:701", false, "beyond the range"),
+            (
+                "[fd00::2]:514",
+                "[fd62:7261:6d62::a00:7]:514",
+                false,
+                "the twin of a backend",
+            ),
+            ("[fd00::2]:514", "[fd00::2]:514", true, "too early by IPv6"),
             ("192.168.0.2:513", "192.168.0.2:513", false, "no port of ours"),
             (
                 "8.8.8.8:514",

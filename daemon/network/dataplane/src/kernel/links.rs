@@ -327,6 +327,16 @@ impl Links {
         Ok(addresses)
     }
 
+    /// The IPv6 addresses of all links.
+    pub async fn all_addresses6(&self) -> Result<Vec<Ipv6Addr>, Error> {
+        let found = self.0.address().get().execute();
+        let found: Vec<AddressMessage> = found
+            .try_collect()
+            .await
+            .map_err(Error::kernel("listing", "addresses"))?;
+        Ok(found.iter().filter_map(ipv6).collect())
+    }
+
     /// Makes `address` the only IPv4 address of a link.
     pub async fn set_address(&self, index: u32, address: Ipv4Addr, prefix: u8) -> Result<(), Error> {
         if !self.remove_addresses(index, Some((address, prefix))).await? {

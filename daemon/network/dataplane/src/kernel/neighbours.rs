@@ -34,7 +34,10 @@ pub async fn found(board: &Links, overlays_on_board: &[OverlayLinks]) -> Result<
     let tunnels: BTreeSet<u32> = overlays_on_board.iter().map(|one| one.tunnel).collect();
     let mut entries = Entries::new();
     let mut neighbours = board.neighbours(AddressFamily::Inet).await?;
-    if overlays_on_board.iter().any(|one| one.dual_stack.is_some()) {
+    if overlays_on_board
+        .iter()
+        .any(|one| one.dual_stack.is_some() || one.has_twins)
+    {
         neighbours.extend(board.neighbours(AddressFamily::Inet6).await?);
     }
     for message in neighbours {

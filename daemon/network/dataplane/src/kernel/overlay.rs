@@ -79,6 +79,7 @@ pub async fn ensure(board: &Links, plan: &Plan, found: &[Link]) -> Result<(Overl
         port: ensure_port(board, plan, &tunnel, index).await?,
         mtu: plan.mtu,
         dual_stack: plan.dual_stack,
+        has_twins: false,
     };
     Ok((overlay_links, changed || mended))
 }
@@ -274,6 +275,7 @@ mod tests {
             port: 8,
             mtu: 1450,
             dual_stack: None,
+            has_twins: false,
         };
         stands(&plan, &overlay_links, &[across, bridge], &addresses)
     }

@@ -1,9 +1,13 @@
 //! A task's routes: the default route, and the policy routes for its replies.
 
-use std::{collections::BTreeSet, net::Ipv4Addr};
+use std::{
+    collections::BTreeSet,
+    net::{Ipv4Addr, Ipv6Addr},
+};
 
 use futures::TryStreamExt;
 use model::PortProtocol;
+use netstate::mesh_ipv6::twin;
 use netstate::rules::{MAIN_TABLE, PolicyRoutes, Route, Selector};
 use nix::libc;
 use rtnetlink::{
@@ -27,6 +31,17 @@ const NEAR: u32 = BOARD + 1;
 const PORT: u32 = BOARD + 2;
 const BELOW_LAST_PORT: u32 = BOARD + 3;
 const LAST_PORT: u32 = BOARD + 4;
+/// After the main table: a task with an IPv6 route of its own, by a VPN or on the LAN, goes on sending by that route.
+const TWIN_PORT: u32 = 0x8272;
+
+/// The addresses that policy routes are for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Family {
+    /// Those that they name.
+    Ipv4,
+    /// Their IPv6 twins.
+    Twins,
+}
 
 impl Links {
     /// The gateways of the default routes; none for one that has no gateway.
@@ -75,9 +90,9 @@ impl Links {
     ///
     /// # Errors
     /// [`Error::Kernel`] with the step that failed, or if a link is not there.
-    pub async fn set_policy_routes(&self, policy_routes: &PolicyRoutes) -> Result<(), Error> {
+    pub async fn set_policy_routes(&self, family: Family, policy_routes: &PolicyRoutes) -> Result<(), Error> {
         let mut there = BTreeSet::new();
-        for message in self.rules().await? {
+        for message in self.rules(family).await? {
             let Some(rule) = rule_of(&message) else {
                 continue;
             };
@@ -88,53 +103,70 @@ impl Links {
             allow(self.0.rule().del(message).execute().await, libc::ENOENT)
                 .map_err(Error::kernel("removing the rule for", table))?;
             if table != MAIN_TABLE && !policy_routes.routes.contains_key(&table) {
-                let route = RouteMessageBuilder::<Ipv4Addr>::new().table_id(table.into());
+                let mut route = match family {
+                    Family::Ipv4 => RouteMessageBuilder::<Ipv4Addr>::new()
+                        .table_id(table.into())
+                        .build(),
+                    Family::Twins => RouteMessageBuilder::<Ipv6Addr>::new()
+                        .table_id(table.into())
+                        .build(),
+                };
+                route.header.scope = RouteScope::NoWhere;
                 // The link may be gone, and the route with it.
-                allow(
-                    self.0
-                        .route()
-                        .del(route.scope(RouteScope::NoWhere).build())
-                        .execute()
-                        .await,
-                    libc::ESRCH,
-                )
-                .map_err(Error::kernel("removing the route of", table))?;
+                allow(self.0.route().del(route).execute().await, libc::ESRCH)
+                    .map_err(Error::kernel("removing the route of", table))?;
             }
         }
         for (table, route) in &policy_routes.routes {
-            self.set_policy_route(*table, route).await?;
+            self.set_policy_route(family, *table, route).await?;
         }
         for rule in policy_routes.rules.difference(&there) {
             let mut request = self.0.rule().add();
-            *request.message_mut() = message_of(*rule);
+            *request.message_mut() = message_of(family, *rule);
             allow(request.execute().await, libc::EEXIST)
                 .map_err(Error::kernel("adding the rule for", rule.1))?;
         }
         Ok(())
     }
 
-    async fn set_policy_route(&self, table: Ipv4Addr, route: &Route) -> Result<(), Error> {
+    async fn set_policy_route(&self, family: Family, table: Ipv4Addr, route: &Route) -> Result<(), Error> {
         let link = self.find(&route.link).await?;
         let link =
             link.ok_or_else(|| refused("adding a route through", &route.link, "there is no such link"))?;
-        let mut message = RouteMessageBuilder::<Ipv4Addr>::new()
-            .table_id(table.into())
-            .gateway(route.gateway)
-            .output_interface(link.index);
-        if let Some(source) = route.source {
-            message = message.pref_source(source);
-        }
+        let message = match family {
+            Family::Ipv4 => {
+                let mut message = RouteMessageBuilder::<Ipv4Addr>::new().gateway(route.gateway);
+                if let Some(source) = route.source {
+                    message = message.pref_source(source);
+                }
+                message
+                    .table_id(table.into())
+                    .output_interface(link.index)
+                    .build()
+            }
+            Family::Twins => {
+                let message = RouteMessageBuilder::<Ipv6Addr>::new().gateway(twin(route.gateway));
+                message
+                    .table_id(table.into())
+                    .output_interface(link.index)
+                    .build()
+            }
+        };
         self.0
             .route()
-            .add(message.build())
+            .add(message)
             .replace()
             .execute()
             .await
             .map_err(Error::kernel("setting the route of", table))
     }
 
-    async fn rules(&self) -> Result<Vec<RuleMessage>, Error> {
-        let found = self.0.rule().get(IpVersion::V4).execute();
+    async fn rules(&self, family: Family) -> Result<Vec<RuleMessage>, Error> {
+        let version = match family {
+            Family::Ipv4 => IpVersion::V4,
+            Family::Twins => IpVersion::V6,
+        };
+        let found = self.0.rule().get(version).execute();
         found
             .try_collect()
             .await
@@ -147,9 +179,13 @@ fn is_default(route: &RouteMessage) -> bool {
 }
 
 /// The message that adds a rule.
-fn message_of((selector, table): (Selector, Ipv4Addr)) -> RuleMessage {
+fn message_of(family: Family, (selector, table): (Selector, Ipv4Addr)) -> RuleMessage {
     let mut message = RuleMessage::default();
-    message.header.family = AddressFamily::Inet;
+    let (address_family, of_ports) = match family {
+        Family::Ipv4 => (AddressFamily::Inet, PORT),
+        Family::Twins => (AddressFamily::Inet6, TWIN_PORT),
+    };
+    message.header.family = address_family;
     message.header.action = RuleAction::ToTable;
     message.attributes.push(RuleAttribute::Table(table.into()));
     message.attributes.extend(match selector {
@@ -159,8 +195,8 @@ fn message_of((selector, table): (Selector, Ipv4Addr)) -> RuleMessage {
         ],
         // All of the main table's routes but the default one.
         Selector::Connected => vec![RuleAttribute::Priority(NEAR), RuleAttribute::SuppressPrefixLen(0)],
-        Selector::Port(protocol, port) => from_ports(PORT, protocol, port, port),
-        Selector::Ports(protocol, first, last) => from_ports(PORT, protocol, first, last),
+        Selector::Port(protocol, port) => from_ports(of_ports, protocol, port, port),
+        Selector::Ports(protocol, first, last) => from_ports(of_ports, protocol, first, last),
         Selector::BelowLastPort(protocol) => from_ports(BELOW_LAST_PORT, protocol, 1, u16::MAX - 1),
         Selector::LastPort(protocol) => vec![
             RuleAttribute::Priority(LAST_PORT),
@@ -196,7 +232,7 @@ fn rule_of(message: &RuleMessage) -> Option<(Selector, Ipv4Addr)> {
     let selector = match priority {
         BOARD => Selector::Node(mark?),
         NEAR => Selector::Connected,
-        PORT => match port? {
+        PORT | TWIN_PORT => match port? {
             (first, last) if first == last => Selector::Port(protocol?, first),
             (first, last) => Selector::Ports(protocol?, first, last),
         },

@@ -2,6 +2,7 @@
 
 mod connections;
 mod datagrams;
+mod ipv6;
 mod sizes;
 
 use std::{

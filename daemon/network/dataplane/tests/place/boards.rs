@@ -119,6 +119,7 @@ impl Boards {
                     address: gate(vni, other),
                     underlay: lan(other),
                     key: self.keys[other],
+                    mesh_ipv6: true,
                 })
                 .collect()
         };
@@ -396,6 +397,7 @@ fn published() -> Vec<MeshPort> {
         target: 80,
         service: service.into(),
         following: 0,
+        reach: Default::default(),
     };
     vec![
         port(PortProtocol::Tcp, 8080, "web"),

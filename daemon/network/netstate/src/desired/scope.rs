@@ -95,6 +95,7 @@ mod tests {
             address: [10, 0, 0, 2].into(),
             underlay: [192, 0, 2, 2].into(),
             key: None,
+            mesh_ipv6: true,
         };
         let port = serde_json::json!({ "protocol": "tcp", "published": 80, "target": 80, "service": "web" });
         assert_eq!(

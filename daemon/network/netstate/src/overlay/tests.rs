@@ -30,6 +30,7 @@ fn overlay(endpoints: Vec<Endpoint>) -> Overlay {
         address: address(n),
         underlay: Ipv4Addr::new(192, 168, 0, n),
         key: None,
+        mesh_ipv6: true,
     };
     Overlay {
         id: "o".into(),
@@ -51,6 +52,7 @@ fn of(overlay: &Overlay, local_endpoints: &[(u8, u32)]) -> Entries {
         port: TUNNEL,
         mtu: 1450,
         dual_stack: overlay.dual_stack,
+        has_twins: false,
     };
     let local_endpoints = local_endpoints
         .iter()

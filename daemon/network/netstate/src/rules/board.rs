@@ -12,7 +12,7 @@ use model::{
 use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value, Values};
 
 use super::ranges::{self, add_ranges, jump};
-use super::{NO_TRIES, add_prompting, between_boards};
+use super::{NO_TRIES, add_prompting, between_boards, board_ipv6};
 use crate::{
     desired::DesiredState,
     overlay::bridge_name,
@@ -57,6 +57,7 @@ pub fn board_table(desired: &DesiredState) -> Table {
     between_boards::add_sets_and_chains(&mut table, desired);
     add_translations(&mut table, desired);
     add_filters(&mut table, desired);
+    board_ipv6::add(&mut table, desired);
     table
 }
 
@@ -246,6 +247,7 @@ fn add_filters(table: &mut Table, desired: &DesiredState) {
     );
     let first = std::iter::once("iifname . oifname @within accept".into());
     let first = first.chain(between_boards::passing(desired));
+    let first = first.chain(board_ipv6::passing(desired));
     table.base_chain("passing", "filter hook forward priority filter", first);
     // Whom tasks did not call reaches them by published ports only, even if routed here on purpose. Networks of the cluster
     // have no way out here but the answers of the mesh. Sessions of who is gone are cut. The way to the world is IPv4's alone: by
@@ -286,6 +288,7 @@ fn add_own_filters(table: &mut Table, desired: &DesiredState) {
         .into_iter()
         .chain(jump(table, "", ranges::UNSERVED))
         .chain(tunnels(overlays));
+    let entering = board_ipv6::entering(desired).into_iter().chain(entering);
     let entering = between_boards::entering(desired).into_iter().chain(entering);
     table.base_chain("entering", "filter hook input priority filter", entering);
     // A task that calls a neighbour by the board's address must not get an ICMP redirect: its packets would go past the translation.

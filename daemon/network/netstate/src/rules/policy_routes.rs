@@ -83,6 +83,27 @@ impl PolicyRoutes {
         policy_routes
     }
 
+    /// The policy routes for the twin of a task's `address` in the ingress network.
+    pub(super) fn of_twin(desired: &DesiredState, mesh: &Overlay, address: Ipv4Addr, link: &str) -> Self {
+        let mut policy_routes = PolicyRoutes::default();
+        for board in mesh.peers.iter().map(|peer| peer.address).chain([mesh.board]) {
+            policy_routes.add_ingress_node(board, link.to_owned());
+        }
+        // A datagram needs some route before it gets its mark.
+        let targets = desired.targets(mesh, address).into_iter();
+        for span in targets.filter(|span| span.protocol == PortProtocol::Udp) {
+            policy_routes.add_ports(span, mesh.board);
+        }
+        // The other selectors would give every datagram a route, and programs would take the task for connected by IPv6.
+        policy_routes.rules.retain(|(selector, _)| {
+            matches!(
+                selector,
+                Selector::Node(_) | Selector::Port(..) | Selector::Ports(..)
+            )
+        });
+        policy_routes
+    }
+
     /// The boards that calls may come in by.
     pub fn ingress_nodes(&self) -> impl Iterator<Item = Ipv4Addr> {
         self.rules.iter().filter_map(|(selector, _)| match selector {

@@ -2,7 +2,10 @@
 //!
 //! A chain is there only if it has a range.
 
-use std::{collections::BTreeSet, net::SocketAddrV4};
+use std::{
+    collections::BTreeSet,
+    net::{SocketAddr, SocketAddrV4},
+};
 
 use model::PortSpan;
 use nftables::{Rule, Shift, Table};
@@ -85,14 +88,15 @@ fn called(span: PortSpan) -> String {
 }
 
 /// Hands a range's connections to its backends in turn. A backend's port is the one that the first port of the range leads to.
-fn translate(
+pub(super) fn translate<Backend: Copy + Into<SocketAddr>>(
     table: &mut Table,
     chain: &'static str,
     condition: &str,
     span: PortSpan,
-    backends: &BTreeSet<SocketAddrV4>,
+    backends: &BTreeSet<Backend>,
 ) {
     for (backend, left) in backends.iter().zip((1..=backends.len()).rev()) {
+        let backend: SocketAddr = (*backend).into();
         // Of three backends the first takes every third connection, the second every other one of the rest.
         let turn = match left {
             1 => String::new(),
@@ -109,10 +113,14 @@ fn translate(
             table.shifts.insert(shift);
             format!(" : {} dport map @{shift}", span.protocol)
         };
-        let (called, address) = (called(span), backend.ip());
+        let to = match backend {
+            SocketAddr::V4(backend) => format!("ip to {}", backend.ip()),
+            SocketAddr::V6(backend) => format!("ip6 to [{}]", backend.ip()),
+        };
+        let called = called(span);
         table.chain(
             chain,
-            [format!("{condition}{called}{turn} dnat ip to {address}{port}").into()],
+            [format!("{condition}{called}{turn} dnat {to}{port}").into()],
         );
     }
 }

@@ -33,6 +33,8 @@ pub struct TaskRules {
     pub ipv6: Table,
     /// The routes of its answers.
     pub policy_routes: PolicyRoutes,
+    /// The routes of its answers to IPv6 clients of the mesh. Gateways stand for their [twins](crate::mesh_ipv6).
+    pub twin_routes: PolicyRoutes,
 }
 
 /// The rules to be in force in a task's namespace; none for one that is in no network of the cluster.
@@ -45,10 +47,19 @@ pub fn task_rules(desired: &DesiredState, attachment: &Attachment) -> Option<Tas
     let overlays: Vec<&Overlay> = local_endpoints
         .filter_map(|local_endpoint| desired.overlay(local_endpoint.vni))
         .collect();
+    let (mut ipv6, mut twin_routes) = (ipv6(attachment, &overlays), PolicyRoutes::default());
+    let ingress = desired.ingress().filter(|_| desired.ipv6.has_twins);
+    for (n, local_endpoint) in attachment.local_endpoints.iter().enumerate() {
+        if let Some(mesh) = ingress.filter(|mesh| mesh.vni == local_endpoint.vni) {
+            twin_routes = PolicyRoutes::of_twin(desired, mesh, local_endpoint.address, &link_name(n));
+            add_twin(&mut ipv6, &twin_routes, &link_name(n));
+        }
+    }
     Some(TaskRules {
         ipv4: ipv4(desired, attachment, &overlays, &policy_routes),
-        ipv6: ipv6(attachment, &overlays),
+        ipv6,
         policy_routes,
+        twin_routes,
     })
 }
 
@@ -60,17 +71,13 @@ fn ipv4(
 ) -> Table {
     let mut table = Table::new(IPV4);
     add_virtual_addresses(&mut table, overlays, &[Type::Ipv4], |_, address| Some(address));
-    let marks = policy_routes.ingress_nodes().map(|board| {
-        let mac = Value::Mac(Mac::of(board).0);
-        (vec![mac], vec![Value::Mark(board.into())])
-    });
-    table.set("ingress_nodes", Set::map(&[Type::Mac], &[Type::Mark], marks));
     let there = there(attachment, overlays);
     let there = there.into_iter().map(|address| vec![address.into()]);
     table.set("there", Set::new(&[Type::Ipv4], there));
     add_zones(&mut table, policy_routes);
     add_prompting(&mut table);
-    add_calls_of_boards(&mut table, desired, attachment);
+    add_isolation(&mut table, desired, attachment);
+    add_calls_of_boards(&mut table, "arriving", policy_routes);
     add_calls_of_tasks(&mut table, desired, attachment);
     table.base_chain(
         "calling",
@@ -112,7 +119,23 @@ fn ipv4(
     table
 }
 
-/// The table of IPv6. Boards have no such addresses and the routing mesh is IPv4's, so calls are not distinguished by boards.
+/// The rules for the task's twin in the ingress network, which only answers the calls that boards pass on.
+fn add_twin(table: &mut Table, twin_routes: &PolicyRoutes, link: &str) {
+    add_zones(table, twin_routes);
+    table.base_chain("marking", "filter hook prerouting priority mangle", []);
+    add_calls_of_boards(table, "marking", twin_routes);
+    let of_task = format!("iifname \"{link}\" ct state new ct mark 0 drop");
+    table.chain("marking", [of_task.into()]);
+    // The routes for datagrams also lead other packets from a published port there. Dropped here, they fail at once.
+    let call = format!("oifname \"{link}\" ct state new drop");
+    table.base_chain(
+        "only_answers",
+        "filter hook output priority filter",
+        [call.into()],
+    );
+}
+
+/// The table of IPv6, without the rules of the routing mesh.
 fn ipv6(attachment: &Attachment, overlays: &[&Overlay]) -> Table {
     let mut table = Table::new(IPV6);
     // The board's bridge carries no IPv6, but its other containers could use the link-local address.
@@ -225,8 +248,8 @@ fn add_zones(table: &mut Table, policy_routes: &PolicyRoutes) {
     table.base_chain("coming", "nat hook input priority 100", []);
 }
 
-/// A call that came in by a board's mesh has that board's mark, and so have its answers: their route depends on it.
-fn add_calls_of_boards(table: &mut Table, desired: &DesiredState, attachment: &Attachment) {
+/// The chain for arriving packets, which keeps the other containers of the board's bridge from an isolated task.
+fn add_isolation(table: &mut Table, desired: &DesiredState, attachment: &Attachment) {
     let (local, gateway) = (desired.subnet, desired.subnet.gateway());
     let from_bridge = Rule::from(format!(
         "iifname \"eth0\" ip saddr {local} ip saddr != {gateway} drop"
@@ -236,8 +259,17 @@ fn add_calls_of_boards(table: &mut Table, desired: &DesiredState, attachment: &A
         "filter hook prerouting priority mangle",
         attachment.is_isolated().then_some(from_bridge),
     );
+}
+
+/// A call that came in by a board's mesh has that board's mark, and so have its answers: their route depends on it.
+fn add_calls_of_boards(table: &mut Table, arriving: &'static str, policy_routes: &PolicyRoutes) {
+    let marks = policy_routes.ingress_nodes().map(|board| {
+        let mac = Value::Mac(Mac::of(board).0);
+        (vec![mac], vec![Value::Mark(board.into())])
+    });
+    table.set("ingress_nodes", Set::map(&[Type::Mac], &[Type::Mark], marks));
     table.chain(
-        "arriving",
+        arriving,
         [
             "ct state new ct mark set ether saddr map @ingress_nodes".into(),
             "ct mark != 0 meta mark set ct mark".into(),

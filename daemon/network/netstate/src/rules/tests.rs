@@ -129,6 +129,7 @@ fn applied(internal: bool) -> (DesiredState, NetworkMap) {
             address: address(2),
             underlay: Ipv4Addr::new(192, 168, 0, 2),
             key: None,
+            mesh_ipv6: true,
         }],
         endpoints: vec![
             endpoint("web", 12, true),
@@ -145,6 +146,7 @@ fn applied(internal: bool) -> (DesiredState, NetworkMap) {
         target: 80,
         service: service.into(),
         following: 0,
+        reach: Default::default(),
     };
     let network_map = NetworkMap {
         number: 1,
@@ -302,6 +304,7 @@ fn a_range_is_one_rule_for_each_task_and_a_shifted_one_has_a_map() {
         target,
         service: service.into(),
         following: 10_000,
+        reach: Default::default(),
     };
     network_map.ports = vec![range(55_535, 55_535, "web"), range(40_000, 40_000, "idle")];
     desired.apply(&network_map);

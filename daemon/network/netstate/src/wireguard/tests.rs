@@ -12,6 +12,7 @@ fn network(vni: u32, encrypted: bool, peers: &[(u8, Option<WireguardKey>)]) -> O
         address: Ipv4Addr::new(10, 0, 1, *n),
         underlay: Ipv4Addr::new(192, 168, 0, *n),
         key: *key,
+        mesh_ipv6: true,
     };
     Overlay {
         id: format!("{vni}").into(),

@@ -33,6 +33,7 @@ pub(super) struct Place {
     /// The node's address on the LAN, once that is known.
     pub underlay: Option<Ipv4Addr>,
     pub key: Option<WireguardKey>,
+    pub mesh_ipv6: bool,
 }
 
 /// A task in a network.
@@ -66,6 +67,7 @@ impl Inputs {
             address: *address,
             underlay,
             key: node.description.wireguard,
+            mesh_ipv6: node.description.mesh_ipv6,
         };
         let places = node.places.iter();
         places.map(|(id, address)| (id.clone(), place(address))).collect()
@@ -201,16 +203,18 @@ fn hostname(task: &Task, board: &Node) -> Option<String> {
 }
 
 fn mesh_ports(service: &Service) -> impl Iterator<Item = PublishedPort> {
+    let reach = LazyCell::new(|| spec::LabelOptions::checked(&service.spec.labels).reach);
     let ports = service.endpoint.ports.iter().flatten();
     ports
         .filter(|port| port.is_of_mesh())
-        .filter_map(|port: &PortConfig| {
+        .filter_map(move |port: &PortConfig| {
             let mesh = MeshPort {
                 protocol: port.protocol.unwrap_or_default(),
                 published: port.published()?,
                 target: port.target_port,
                 service: service.id.clone(),
                 following: port.following,
+                reach: *reach,
             };
             Some((port.host_ip, mesh))
         })
