@@ -27,7 +27,7 @@ use node::life::{Inputs, Next};
 use node::settings::Config;
 use node::statedir::BoardIdentity;
 use node::survey::Survey;
-use node::{Life, neighbours, routes};
+use node::{Life, floating, neighbours, routes};
 use servers::Sockets;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
@@ -82,6 +82,10 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     hardware::start(&config, backend, &mut tasks, &shutdown);
     tasks.spawn("sensors", sensors.follow(shutdown.clone()));
     tasks.spawn("addresses", watcher.follow(node.others(), shutdown.clone()));
+    tasks.spawn(
+        "floating address",
+        floating::follow(node.clone(), shutdown.clone()),
+    );
     let routing = routes::follow(node.clone(), network, shutdown.clone());
     tasks.spawn("routes", routing);
     tasks.spawn_optional("mDNS rate limit", dataplane::limit_mdns(shutdown.clone()));

@@ -23,6 +23,7 @@ Examples:
   docker run -d -p 80:80 nginx             run a container on one of them
   bramble context create --role deploy     create a certificate to deploy from another computer
   bramble password                         show the password of the web page, http://CLUSTER.local:2378
+  bramble address set 192.168.1.50         give the cluster an address that survives the loss of a board
   bramble volume move db board-2           move a volume, and the containers that use it, to another board
   bramble backup init /mnt/usb/backups     create a repository for backups
   bramble update --bundle bramble.raucb    update the system of all boards
@@ -72,6 +73,8 @@ Keys of the card and of settings files, all optional:
   volume-driver = \"local\"          default volume driver, if this board creates the cluster: \"local\" or
                                    \"replicated\" (data on two boards). Change it later with
                                    bramble swarm update --volume-driver
+  floating-address = \"dhcp\"        address that one healthy board holds, if this board creates the cluster:
+                                   \"192.168.1.50\" or \"dhcp\". Change it later with bramble address
   state-dir = \"/var/lib/bramble\"   folder for persistent state
   run-dir = \"/run/bramble\"         folder for runtime files
   containerd = \"/run/containerd/containerd.sock\"

@@ -93,6 +93,7 @@ pub async fn certify(node: Arc<Node>, tls: Arc<BoardTls>, shutdown: Cancellation
 
 async fn renew(node: &Node, tls: &BoardTls) -> std::convert::Infallible {
     let (mut managers, mut own) = (node.manager.clone(), node.own.reached.clone());
+    let mut floating = node.floating.subscribe();
     let mut last: Option<(CertificateNames, Timestamp)> = None;
     loop {
         managers.mark_unchanged();
@@ -133,6 +134,7 @@ async fn renew(node: &Node, tls: &BoardTls) -> std::convert::Infallible {
         };
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
+            Ok(()) = floating.changed() => {}
             changed = managers.changed() => if changed.is_err() { std::future::pending::<()>().await },
             changed = own.changed() => if changed.is_err() { std::future::pending::<()>().await },
         }
@@ -143,6 +145,8 @@ fn addresses(node: &Node) -> BTreeSet<IpAddr> {
     let mut found: BTreeSet<IpAddr> = node.own.reached.borrow().iter().copied().collect();
     found.extend(node::addresses::own(None));
     found.insert(node.address().ip());
+    // Also on a standby, so that its certificate is valid from the moment of a takeover.
+    found.extend(node.floating.status().address.map(IpAddr::V4));
     found.extend([IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)]);
     found.retain(|address| !address.is_unspecified());
     found

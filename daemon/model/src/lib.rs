@@ -43,6 +43,7 @@ mod endpoint;
 pub mod errdefs;
 mod event;
 pub mod file;
+mod floating;
 mod gone_volume;
 pub mod hidden;
 pub mod host_config;
@@ -108,6 +109,9 @@ pub use dual_stack::DualStack;
 pub use endpoint::*;
 pub use event::Event;
 pub use file::{FileKey, UnknownKind};
+pub use floating::{
+    FLOATING_ADDRESS, FLOATING_LABEL, FLOATING_ROUTE, FloatingHolder, FloatingSetting, FloatingStatus,
+};
 pub use gone_volume::GoneVolume;
 pub use hidden::Hidden;
 pub use host_config::*;

@@ -25,6 +25,7 @@ mod discovery_stores;
 mod disks;
 mod encrypted;
 mod faults;
+mod floating;
 mod formation;
 mod handover;
 mod hardware;

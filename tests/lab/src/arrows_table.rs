@@ -76,6 +76,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "dataplane",
             "discovery",
             "exec",
+            "floating",
             "manager",
             "model",
             "pki",

@@ -145,6 +145,14 @@ impl server::Backend for Backend {
         report.await.unwrap_or_default()
     }
 
+    fn floating_address(&self) -> model::FloatingStatus {
+        self.node.floating.status()
+    }
+
+    async fn check_floating_address(&self, address: std::net::Ipv4Addr) -> Result<(), Error> {
+        self.node.floating.check(address).await
+    }
+
     fn discovery(&self) -> Vec<DiscoverySource> {
         self.node
             .discovery()

@@ -1,6 +1,7 @@
 //! Commands that the docker command lacks, such as `bramble update`. They are clients of the Engine API, and must not know more than any
 //! other client does.
 
+mod address;
 pub mod backup;
 mod bundle;
 mod change;
@@ -40,6 +41,16 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: swarm::Swarm,
+        /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
+    /// Show, set or remove the cluster's floating address, which survives the loss of a board.
+    #[command(after_help = address::EXAMPLES)]
+    Address {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<address::Address>,
         /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
@@ -85,6 +96,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
     let done = match command {
         Command::Context { command, api } => runtime.block_on(context::run(command, &find(api)?)),
         Command::Swarm { command, api } => runtime.block_on(Box::pin(swarm::run(command, &find(api)?))),
+        Command::Address { command, api } => runtime.block_on(Box::pin(address::run(command, &find(api)?))),
         Command::Volume { command, api } => runtime.block_on(Box::pin(volume::run(command, &find(api)?))),
         Command::Operation { command, api } => {
             runtime.block_on(Box::pin(operation::run(command, &find(api)?)))

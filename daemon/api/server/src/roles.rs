@@ -163,6 +163,7 @@ const VIEW: &[&str] = &[
     "/version",
     "/info",
     "/events",
+    "/bramble/address",
     "/bramble/board",
     "/bramble/conditions",
     "/bramble/discovery",

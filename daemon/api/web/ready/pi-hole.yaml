@@ -3,7 +3,7 @@
 # PORT: Web port = 8053
 # PASSWORD: Password of the admin page
 # TZ: Time zone = Europe/London
-# Afterwards, set this board's address as the DNS server in your router.
+# Afterwards, set the cluster's floating address (bramble address), or else this board's address, as the DNS server in your router.
 version: "3.8"
 services:
   pihole:

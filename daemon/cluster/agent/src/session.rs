@@ -280,6 +280,10 @@ impl Session<'_> {
                 self.session_state
                     .send_modify(|state| state.standing = Some(standing));
             }
+            from_leader::Message::FloatingAddress(floating) => {
+                self.session_state
+                    .send_modify(|state| state.floating_address = Some(floating));
+            }
             from_leader::Message::JoinKey(proto::JoinKey { key, replaced }) => {
                 let key = Hidden::new(key);
                 self.session_state

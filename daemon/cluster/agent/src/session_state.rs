@@ -14,6 +14,8 @@ pub struct SessionState {
     pub standing: Option<proto::Standing>,
     /// The cluster's join key, once it was rotated.
     pub join_key: Option<model::JoinKeyUpdate>,
+    /// The cluster's floating address; leaders of older releases send none.
+    pub floating_address: Option<proto::FloatingAddress>,
     /// The managers and their addresses, leader first.
     pub managers: Vec<proto::Manager>,
     /// Names of all replicated volumes; empty without a session.

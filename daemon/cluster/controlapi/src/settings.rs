@@ -2,8 +2,9 @@
 
 use model::errdefs::Error;
 use model::{
-    CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, Orchestration, RaftSettings,
-    TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver,
+    CaSettings, ClusterSpec, DispatcherSettings, EncryptionSettings, FLOATING_ADDRESS, FloatingSetting,
+    Orchestration, RaftSettings, TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER,
+    VolumeDriver,
 };
 use std::time::Duration;
 
@@ -98,6 +99,12 @@ pub fn validate(spec: &ClusterSpec) -> Result<(), Error> {
         TrustedWorkers::ALLOWED,
     )?;
     check_label(spec, VOLUME_DRIVER, VolumeDriver::parse, VolumeDriver::ALLOWED)?;
+    check_label(
+        spec,
+        FLOATING_ADDRESS,
+        FloatingSetting::parse,
+        FloatingSetting::ALLOWED,
+    )?;
     check_label(
         spec,
         VOLUME_AFFINITY,

@@ -4,7 +4,7 @@ use crate::candidates;
 use crate::node::Node;
 use discovery::{Announcement, ClusterName, Role};
 use model::NodeRole;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// The name, if this board may answer to it: as a manager that shows the page, at `page`. Only a name that a card gave: others are all
 /// called alike. Workers don't, as they may have to ask others whether somebody may come in.
@@ -22,7 +22,15 @@ pub(crate) fn wanted(node: &Node, own: &Announcement, page: SocketAddr) -> Optio
     Some(ClusterName {
         name: name.to_owned(),
         page,
-        members: addresses.map(|address| address.ip()).collect(),
+        members: addresses
+            .map(|address| address.ip())
+            .chain(node.floating.status().address.map(IpAddr::V4))
+            .collect(),
+        floating: node
+            .floating
+            .of_manager()
+            .filter(|_| page.ip().is_unspecified())
+            .map(IpAddr::V4),
     })
 }
 

@@ -32,6 +32,8 @@ pub struct Config {
     pub trusted_workers: Option<String>,
     /// The driver of volumes for which none is named, in a cluster that this board founds; `local` if absent.
     pub volume_driver: Option<String>,
+    /// The floating address of a cluster that this board founds.
+    pub floating_address: Option<String>,
     /// The card's file, whose join key is taken off once the board is in.
     pub card: Option<PathBuf>,
     /// Mistakes on the card, and what of it could not be carried out.
@@ -53,6 +55,7 @@ impl Config {
         for (label, setting) in [
             (model::TRUSTED_WORKERS, &self.trusted_workers),
             (model::VOLUME_DRIVER, &self.volume_driver),
+            (model::FLOATING_ADDRESS, &self.floating_address),
         ] {
             if let Some(value) = setting {
                 let labels = spec.labels.get_or_insert_default();

@@ -26,6 +26,7 @@ mod copied_card;
 mod credentials;
 pub mod daemon_tasks;
 mod engine_fault;
+pub mod floating;
 mod join_key;
 pub mod join_requests;
 mod joining;

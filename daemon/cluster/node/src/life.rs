@@ -33,6 +33,7 @@ use crate::command::Command;
 use crate::config::Config;
 use crate::connections::Connections;
 use crate::credentials::Credentials;
+use crate::floating::{self, Floating};
 use crate::join_key::JoinKeys;
 use crate::listening::SecondListener;
 use crate::node::Node;
@@ -176,6 +177,7 @@ impl Life {
             tasks: tasks.subscribe(),
             turns: Arc::default(),
             own,
+            floating: Floating::default(),
             also: also.subscribe(),
             callers: Arc::new(credentials.connections().callers()),
             connections: credentials.connections().clone(),
@@ -257,6 +259,7 @@ impl Life {
                 never = parts.also.resume(&parts.membership) => match never {},
                 // Also while the board is locked or can't run tasks: it answers other boards and shows its page then, too.
                 never = Box::pin(standing::follow(&parts.node, &parts.membership, &parts.standing)) => match never {},
+                never = Box::pin(floating::remember(&parts.node, &parts.membership)) => match never {},
                 never = Box::pin(parts.join_keys.keep(&parts.node)) => match never {},
             };
             match end {

@@ -6,6 +6,7 @@ use crate::addresses::{LocalAddresses, Others};
 use crate::command::Command;
 use crate::config::Config;
 use crate::connections::Connections;
+use crate::floating::Floating;
 use crate::promise::FoundingPromise;
 use crate::statedir::{BoardIdentity, SavedMembership};
 use crate::status::LocalNodeState;
@@ -76,6 +77,8 @@ pub struct Node {
 
     /// The board's own addresses; written by [`crate::addresses::Watcher`].
     pub own: LocalAddresses,
+    /// The floating address; written by [`crate::floating::follow`].
+    pub floating: Floating,
     /// The second listener for other boards.
     pub also: watch::Receiver<Option<Arc<TcpListener>>>,
     /// Addresses of members' last calls; written by the services between boards.

@@ -255,6 +255,7 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
             address_pool: said.address_pool,
             trusted_workers: said.trusted_workers,
             volume_driver: said.volume_driver,
+            floating_address: said.floating_address,
             card: None,
             problems: Vec::new(),
         },

@@ -31,7 +31,7 @@ pub use clock::{Clock, build_time};
 pub use error::Error;
 pub use identity::{Identity, new_key};
 pub use names::Role;
-pub use proof::{JoinKey, Side, exporter, join_key_id, new_join_key, proof, verify};
+pub use proof::{JoinKey, Side, derived_secret, exporter, join_key_id, new_join_key, proof, verify};
 pub use seal::Sealer;
 pub use tls::{Barred, Expected, OnExpired, Peer, PeerCertificate, Trust};
 pub use token::{Digest, Token};

@@ -89,6 +89,16 @@ pub fn join_key_id(key: &Hidden<String>) -> String {
     digest.as_ref().iter().take(8).fold(String::new(), hex)
 }
 
+/// A secret for one purpose, in hex. It reveals nothing of the `key`, which must be random.
+pub fn derived_secret(key: &Hidden<String>, purpose: &str) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, key.reveal().as_bytes());
+    let hex = |text: String, byte: &u8| text + &format!("{byte:02x}");
+    hmac::sign(&key, purpose.as_bytes())
+        .as_ref()
+        .iter()
+        .fold(String::new(), hex)
+}
+
 /// Binds a proof to a channel: keying material that only the two ends of this connection know.
 ///
 /// # Errors

@@ -46,6 +46,8 @@ pub enum Source {
     Routes,
     /// The paths to boards behind routers.
     Paths,
+    /// The floating address.
+    Floating,
     /// The card's systems, and what the state folder keeps.
     Files,
 }

@@ -5,7 +5,7 @@ use crate::values::{
     is_address_or_off, is_cluster, is_country, is_hostname, is_interface, is_join_key, is_passphrase,
     is_pool, is_proxy, is_resource, is_ssh_key, is_timezone, log_filter,
 };
-use model::{Hidden, VolumeDriver};
+use model::{FloatingSetting, Hidden, VolumeDriver};
 use std::path::PathBuf;
 
 /// A key, and how its value is stored.
@@ -47,7 +47,7 @@ pub(crate) const LABEL: &str = "a text in quotes, such as ssd = \"true\"";
 pub(crate) const DISCOVERY: &str = "discovery";
 
 /// Every key but labels.
-pub(crate) const KEYS: [Key; 37] = [
+pub(crate) const KEYS: [Key; 38] = [
     text(
         "",
         "cluster",
@@ -166,6 +166,15 @@ pub(crate) const KEYS: [Key; 37] = [
             let text = text.to_ascii_lowercase();
             let known = VolumeDriver::parse(&text).is_some();
             put(&mut card.volume_driver, known, || text)
+        },
+    ),
+    text(
+        "",
+        "floating-address",
+        "an unused IPv4 address of the boards' subnet such as \"192.168.1.50\", or \"dhcp\"",
+        |card, text| match FloatingSetting::parse(text) {
+            Some(setting) => put(&mut card.floating_address, true, || setting.to_string()),
+            None => false,
         },
     ),
     text("", "state-dir", "a path that begins with '/'", |card, text| {

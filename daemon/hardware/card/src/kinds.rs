@@ -46,6 +46,8 @@ pub struct Card {
     pub trusted_workers: Option<String>,
     /// The driver of volumes for which none is named, in a cluster that this board founds.
     pub volume_driver: Option<String>,
+    /// The floating address of a cluster that this board founds: an address, or `dhcp`.
+    pub floating_address: Option<String>,
     /// The folder for what must last.
     pub state_dir: Option<PathBuf>,
     /// The folder for what goes with a reboot.
@@ -183,6 +185,7 @@ impl Card {
             address_pool: over.address_pool.or(self.address_pool),
             trusted_workers: over.trusted_workers.or(self.trusted_workers),
             volume_driver: over.volume_driver.or(self.volume_driver),
+            floating_address: over.floating_address.or(self.floating_address),
             state_dir: over.state_dir.or(self.state_dir),
             run_dir: over.run_dir.or(self.run_dir),
             containerd: over.containerd.or(self.containerd),

@@ -56,6 +56,8 @@ kinds! {
     OtherCluster = "other-cluster", Warning;
     /// The board lacks the address at which it is to listen.
     AddressLost = "address-lost", Warning;
+    /// The floating address is in use, in another subnet, or without a lease.
+    FloatingAddress = "floating-address", Warning;
     /// The board has no session with a manager.
     NoSession = "no-session", Warning;
     /// The manager knows no leader.

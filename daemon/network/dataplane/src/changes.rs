@@ -2,7 +2,11 @@
 
 use futures::{FutureExt as _, StreamExt as _, stream::BoxStream};
 use netstate::{desired::address_of_bridge_link, overlay::endpoint_of_link};
-use rtnetlink::{Handle, MulticastGroup, packet_core::NetlinkPayload, packet_route::RouteNetlinkMessage};
+use rtnetlink::{
+    Handle, MulticastGroup,
+    packet_core::NetlinkPayload,
+    packet_route::{RouteNetlinkMessage, address::AddressAttribute},
+};
 
 use crate::{
     Error,
@@ -33,7 +37,9 @@ impl Changes {
         let (connection, handle, messages) = rtnetlink::new_multicast_connection(&GROUPS)
             .map_err(Error::kernel("opening", "a netlink socket"))?;
         tokio::spawn(connection);
-        let messages = messages.filter(|(message, _)| std::future::ready(!is_of_task(&message.payload)));
+        let messages = messages.filter(|(message, _)| {
+            std::future::ready(!is_of_task(&message.payload) && !is_renewal(&message.payload))
+        });
         Ok(Self {
             messages: messages.map(drop).boxed(),
             _handle: handle,
@@ -60,6 +66,17 @@ fn is_of_task(payload: &NetlinkPayload<RouteNetlinkMessage>) -> bool {
     };
     let name = Link::from(link).name;
     address_of_bridge_link(&name).is_some() || endpoint_of_link(&name).is_some()
+}
+
+/// True for a message that adds the floating address, which its holder does every second.
+fn is_renewal(payload: &NetlinkPayload<RouteNetlinkMessage>) -> bool {
+    let NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewAddress(address)) = payload else {
+        return false;
+    };
+    let mut attributes = address.attributes.iter();
+    attributes.any(
+        |attribute| matches!(attribute, AddressAttribute::Label(label) if label == model::FLOATING_LABEL),
+    )
 }
 
 /// Has the kernel ask anew who has which address: for up to ten seconds it sends to the computer that had it before.

@@ -30,6 +30,8 @@ pub struct ClusterName {
     pub page: SocketAddr,
     /// Addresses of the cluster's other managers, which may have the name.
     pub members: BTreeSet<IpAddr>,
+    /// The floating address, which takes the place of the board's addresses. All managers then give the same answer.
+    pub floating: Option<IpAddr>,
 }
 
 /// An announcement.
@@ -42,7 +44,10 @@ struct Entry {
 
 impl Entry {
     fn new(mut host: Host, cluster: &ClusterName) -> Option<Self> {
-        host.addresses = addresses::of_page(&host.addresses, cluster.page.ip());
+        host.addresses = match cluster.floating {
+            Some(floating) => vec![floating],
+            None => addresses::of_page(&host.addresses, cluster.page.ip()),
+        };
         if host.addresses.is_empty() {
             return None;
         }

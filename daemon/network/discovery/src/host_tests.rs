@@ -196,6 +196,7 @@ async fn one_board_at_a_time_answers_to_the_cluster_s_name() {
     let first = board(&format!("{run}eeeeee"), &format!("first{run}"), "127.0.0.5");
     let second = board(&format!("{run}ffffff"), &format!("second{run}"), "127.0.0.6");
     let wanted = ClusterName {
+        floating: None,
         name: cluster,
         page: ([0, 0, 0, 0], 2378).into(),
         members: BTreeSet::new(),

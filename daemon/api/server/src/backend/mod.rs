@@ -43,6 +43,10 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     async fn board(&self) -> BoardReport;
     /// What each of this board's discovery sources sees.
     fn discovery(&self) -> Vec<DiscoverySource>;
+    /// The floating address as this board sees it.
+    fn floating_address(&self) -> model::FloatingStatus;
+    /// Refuses a floating address that is in use, or in no subnet of this board.
+    async fn check_floating_address(&self, address: std::net::Ipv4Addr) -> Result<(), Error>;
     /// The conditions of this board and, as far as a leader answers, of the whole cluster; the most serious first.
     async fn conditions(&self) -> Vec<Condition>;
     /// Metrics of this board, its daemon and the cluster, in OpenMetrics format.

@@ -5,6 +5,7 @@ pub(crate) mod compressed;
 pub(crate) mod container;
 mod container_sizes;
 mod events;
+mod floating;
 pub(crate) mod images;
 mod info;
 mod on_node;
@@ -69,6 +70,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(container::routes(&state))
         .merge(volumes::routes(&state))
         .merge(operations::routes_of_leader(&state))
+        .merge(floating::routes(&state))
         .merge(board())
         .fallback(no_such_page);
     let routes = routes

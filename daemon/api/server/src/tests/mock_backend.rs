@@ -104,6 +104,12 @@ impl Backend for MockBackend {
             ..BoardReport::default()
         }
     }
+    fn floating_address(&self) -> model::FloatingStatus {
+        model::FloatingStatus::default()
+    }
+    async fn check_floating_address(&self, _: std::net::Ipv4Addr) -> Result<(), Error> {
+        Ok(())
+    }
     fn discovery(&self) -> Vec<crate::backend::DiscoverySource> {
         Vec::new()
     }

@@ -9,8 +9,12 @@
 use model::ServiceSpec;
 
 /// The names of the files in `ready`, with their text.
-const FILES: [(&str, &str); 10] = [
+const FILES: [(&str, &str); 11] = [
     ("pi-hole", include_str!("../../ready/pi-hole.yaml")),
+    (
+        "pi-hole-everywhere",
+        include_str!("../../ready/pi-hole-everywhere.yaml"),
+    ),
     ("home-assistant", include_str!("../../ready/home-assistant.yaml")),
     ("photoprism", include_str!("../../ready/photoprism.yaml")),
     ("jellyfin", include_str!("../../ready/jellyfin.yaml")),
@@ -60,9 +64,18 @@ impl Ready {
             let value = variables.find_map(|variable| variable.strip_prefix(name)?.strip_prefix('='));
             return value.map(str::to_owned);
         }
-        // Such as `"${PORT}:80"`.
-        let (_, target) = self.file.split_once("${PORT}:")?;
-        let target: u16 = target.split('"').next()?.parse().ok()?;
+        let target: u16 = match self.file.split_once("${PORT}:") {
+            // Such as `"${PORT}:80"`.
+            Some((_, target)) => target.split('"').next()?.parse().ok()?,
+            None => self
+                .file
+                .split_once("- target: ")?
+                .1
+                .lines()
+                .next()?
+                .parse()
+                .ok()?,
+        };
         let endpoint = spec.endpoint_spec.as_ref()?;
         let mut ports = endpoint.ports.iter().flatten();
         let port = ports.find(|port| port.target_port == target)?;
@@ -160,10 +173,24 @@ mod tests {
         assert!(file.contains("subjectAltName=DNS:${BOARD}.local,"));
     }
 
+    #[test]
+    fn port_in_the_long_syntax_is_found_again() {
+        let ports = serde_json::json!([{ "TargetPort": 53, "PublishedPort": 53 }, { "TargetPort": 80, "PublishedPort": 81 }]);
+        let spec = serde_json::from_value(serde_json::json!({ "EndpointSpec": { "Ports": ports } })).unwrap();
+        let answer = find("pi-hole-everywhere").unwrap().answer_in(&spec, "PORT");
+        assert_eq!(answer.as_deref(), Some("81"));
+    }
+
     /// These images have a health check without a start period, so their ports would stay closed for its first interval.
     #[test]
     fn services_with_a_health_check_have_a_start_period() {
-        for id in ["vaultwarden", "samba", "jellyfin", "pi-hole"] {
+        for id in [
+            "vaultwarden",
+            "samba",
+            "jellyfin",
+            "pi-hole",
+            "pi-hole-everywhere",
+        ] {
             assert!(find(id).unwrap().file.contains("start_period: "), "{id}");
         }
     }

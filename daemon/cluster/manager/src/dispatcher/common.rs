@@ -2,7 +2,7 @@
 
 use crate::reported_state::heartbeat_period;
 use controlapi::image_names::{self, Access};
-use model::{Node, ReplicatedVolume};
+use model::{FloatingSetting, Node, ReplicatedVolume};
 use rpc::proto::{self, from_leader::Message};
 use state::{Kind as _, View};
 use std::time::Duration;
@@ -17,6 +17,7 @@ pub(super) struct Common {
     volume_names: Vec<String>,
     trust: Option<proto::Trust>,
     standing: proto::Standing,
+    floating_address: proto::FloatingAddress,
 }
 
 impl Common {
@@ -28,6 +29,7 @@ impl Common {
             volume_names: view.volumes().map(|volume| volume.spec.name.clone()).collect(),
             trust: trust(view),
             standing: crate::standing(view),
+            floating_address: floating_address(view).unwrap_or_default(),
         }
     }
 
@@ -38,7 +40,7 @@ impl Common {
             && ReplicatedVolume::table(old).ptr_eq(ReplicatedVolume::table(new))
     }
 
-    /// The names of volumes, the root certificate and the standing of nodes, as far as they have changed.
+    /// The names of volumes, the root certificate, the standing of nodes and the floating address, as far as they have changed.
     pub fn messages_since(&self, before: Option<&Self>) -> Vec<Message> {
         let mut messages = Vec::new();
         if before.is_some_and(|before| std::ptr::eq(before, self)) {
@@ -54,8 +56,21 @@ impl Common {
         if before.is_none_or(|before| before.standing != self.standing) {
             messages.push(Message::Standing(self.standing.clone()));
         }
+        if before.is_none_or(|before| before.floating_address != self.floating_address) {
+            messages.push(Message::FloatingAddress(self.floating_address.clone()));
+        }
         messages
     }
+}
+
+/// The floating address. Its secret follows from the root key, so a lock-out replaces it.
+fn floating_address(view: &View) -> Option<proto::FloatingAddress> {
+    let cluster = view.cluster()?;
+    Some(proto::FloatingAddress {
+        setting: FloatingSetting::of(&cluster.spec)?.to_string(),
+        secret: pki::derived_secret(&cluster.keys.as_ref()?.ca_key, "floating address"),
+        cluster_id: cluster.id.to_string(),
+    })
 }
 
 /// The root that nodes are to trust, and the one that is to have signed their certificates.

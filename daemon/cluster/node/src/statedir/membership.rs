@@ -10,8 +10,9 @@
 use super::copies;
 use super::steps::{self, Step};
 use anyhow::Context as _;
+use model::Hidden;
 use serde::{Deserialize, Serialize};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use tokio::sync::watch;
 
@@ -55,6 +56,23 @@ pub struct SavedMembership {
     /// Ids of removed nodes whose certificates may still be valid.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<String>,
+    /// The cluster's floating address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub floating: Option<SavedFloating>,
+}
+
+/// What a board needs to hold the floating address without a leader.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SavedFloating {
+    /// An address, or `dhcp`.
+    pub setting: String,
+    /// Authenticates the members' claims.
+    pub secret: Hidden<String>,
+    /// The cluster's id.
+    pub cluster_id: String,
+    /// The address that the cluster leased last.
+    pub leased: Option<Ipv4Addr>,
 }
 
 impl SavedMembership {
