@@ -21,6 +21,7 @@
 //! | `ReplicatedVolume::copies`, `::writer`, `::epoch` … | the leader's plan; that a copy is outdated: also the leader, for the writer |
 //! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
 //! | `Operation::status` | the leader's plan |
+//! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; that one is to be replaced: the user, through `controlapi` |
 //!
 //! This crate must not know clocks, sockets or logs.
 #![deny(missing_docs)]
@@ -48,6 +49,7 @@ mod gone_volume;
 pub mod hidden;
 pub mod host_config;
 mod host_devices;
+pub mod https;
 pub mod id;
 mod image_name;
 mod ipam;

@@ -52,13 +52,43 @@ impl Browser {
     /// # Errors
     /// If there is no browser, or it does not start.
     pub fn open(lab: &Lab) -> Result<Self> {
-        lab::setup::browser()?;
+        Self::start(lab, tempfile::tempdir()?, &[])
+    }
+
+    /// Starts it with these authorities installed, as a user would install them. `hosts` are rules such as `MAP photos.local 10.9.0.11`.
+    ///
+    /// # Errors
+    /// As [`Browser::open`], or if an authority can't be installed.
+    pub fn trusting(lab: &Lab, authorities: &[PathBuf], hosts: &str) -> Result<Self> {
         let profile = tempfile::tempdir()?;
+        let folder = profile.path().join(".pki/nssdb");
+        fs::create_dir_all(&folder)?;
+        let database = format!("sql:{}", folder.display());
+        lab::call("certutil", &["-d", &database, "-N", "--empty-password"])?;
+        for file in authorities {
+            let file = file.to_string_lossy();
+            lab::call(
+                "certutil",
+                &["-d", &database, "-A", "-t", "C,,", "-n", &file, "-i", &file],
+            )?;
+        }
+        Self::start(
+            lab,
+            profile,
+            &["--no-proxy-server", &format!("--host-resolver-rules={hosts}")],
+        )
+    }
+
+    fn start(lab: &Lab, profile: TempDir, arguments: &[&str]) -> Result<Self> {
+        lab::setup::browser()?;
         let mut child = Command::new("nsenter")
             .arg(format!("--net={}", lab.switch().display()))
             .args(["sh", "-c", WITH_PIPES, "chromium"])
             .arg(format!("--user-data-dir={}", profile.path().display()))
+            .args(arguments)
             .args(ARGUMENTS)
+            // The database of authorities is in the home folder.
+            .env("HOME", profile.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())

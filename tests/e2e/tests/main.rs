@@ -10,6 +10,7 @@ mod bad_input;
 mod board;
 mod card;
 mod cards;
+mod certificates;
 mod clocks;
 mod conditions;
 mod container_networks;

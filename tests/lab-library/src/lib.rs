@@ -7,6 +7,7 @@
 //!
 //! `tests/lab/README.md` describes the parts of a board, and what each command does to it.
 
+pub mod acme;
 pub mod ask;
 mod backups;
 mod board;

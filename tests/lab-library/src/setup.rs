@@ -95,6 +95,16 @@ const STORES: [(&str, Sign); 2] = [
     ("openssl", Sign::Program("openssl")),
 ];
 
+/// Packages for an ACME server, a name server, and the clients that check certificates.
+const ACME: [(&str, Sign); 6] = [
+    ("curl", Sign::Program("curl")),
+    ("knot", Sign::Program("knotd")),
+    ("knot-dnsutils", Sign::Program("kdig")),
+    ("libnss3-tools", Sign::Program("certutil")),
+    ("openssl", Sign::Program("openssl")),
+    ("pebble", Sign::Program("pebble")),
+];
+
 /// Packages for the kernel's NFS server.
 const NFS_SERVER: [(&str, Sign); 1] = [("nfs-kernel-server", Sign::Program("exportfs"))];
 
@@ -147,7 +157,7 @@ pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
 /// When a package cannot be had.
 pub fn tests(tell: impl FnMut(&str)) -> Result<()> {
     install_missing(
-        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY, &STORES].concat(),
+        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY, &STORES, &ACME].concat(),
         tell,
     )
     .map(drop)
@@ -188,6 +198,11 @@ pub fn nfs_server() -> Result<()> {
 /// Installs what the servers of etcd, Consul and ZooKeeper need.
 pub(crate) fn stores() -> Result<()> {
     install_missing(&STORES, |_| ()).map(drop)
+}
+
+/// Installs an ACME server and a name server. Neither is started.
+pub(crate) fn acme() -> Result<()> {
+    install_missing(&ACME, |_| ()).map(drop)
 }
 
 /// Installs what makes a container image of Debian.

@@ -15,7 +15,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("appliance", &["atomicfile", "card", "client", "model"]),
     ("card", &["model"]),
     // network
-    ("acme", &["model"]),
+    ("acme", &["model", "resolver"]),
     ("admission", &[]),
     (
         "dataplane",
@@ -56,6 +56,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     (
         "manager",
         &[
+            "acme",
             "controlapi",
             "model",
             "pki",

@@ -7,6 +7,7 @@ mod bundle;
 mod change;
 mod console;
 mod context;
+mod https;
 mod operation;
 mod question;
 mod swarm;
@@ -51,6 +52,16 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: Option<address::Address>,
+        /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
+    /// Show the certificates of routes, and get them from Let's Encrypt or another ACME server.
+    #[command(after_help = https::EXAMPLES)]
+    Https {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<https::Command>,
         /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
@@ -101,6 +112,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Operation { command, api } => {
             runtime.block_on(Box::pin(operation::run(command, &find(api)?)))
         }
+        Command::Https { command, api } => runtime.block_on(Box::pin(https::run(command, &find(api)?))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Console(console) => {

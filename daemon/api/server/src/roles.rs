@@ -167,6 +167,7 @@ const VIEW: &[&str] = &[
     "/bramble/board",
     "/bramble/conditions",
     "/bramble/discovery",
+    "/bramble/https",
     "/bramble/nodes/*/board",
     "/bramble/operations",
     "/bramble/operations/*",

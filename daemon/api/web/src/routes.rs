@@ -27,6 +27,7 @@ use axum::{Form, Router};
 use bytes::Bytes;
 use futures::StreamExt as _;
 use maud::Markup;
+use model::https::{AUTHORITY_PATH, HTTPS_ROUTE, HttpsStatus};
 use model::{AccessRole, Hidden, Timestamp};
 use parking_lot::Mutex;
 use serde::Deserialize;
@@ -86,6 +87,7 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
     Ok(assets::routes()
         .route("/", get(shell))
         .route("/authority.crt", get(authority))
+        .route(AUTHORITY_PATH, get(routes_authority))
         .route("/login", post(sign_in))
         .route("/password", post(change_password))
         .route("/view", get(view))
@@ -145,6 +147,22 @@ async fn authority(State(page): State<Arc<Page>>) -> Response {
             Refusal::from(Error::NotFound("This board has no CA certificate.".to_owned())).into_response()
         }
     }
+}
+
+/// The certificate of the routes' local authority. It is public, and a phone installs it without signing in.
+async fn routes_authority(State(page): State<Arc<Page>>) -> Result<Response, Refusal> {
+    // The API's error may name boards, which only users who have signed in may see.
+    let unknown =
+        |_| Error::Unavailable("This board cannot reach the cluster's leader. Try another board.".to_owned());
+    let status: HttpsStatus = page.engine.get(HTTPS_ROUTE).await.map_err(unknown)?;
+    let missing =
+        || Error::NotFound("The cluster has no local authority until a service has a route.".to_owned());
+    let certificate = status.authority.ok_or_else(missing)?.certificate;
+    Ok((
+        [(header::CONTENT_TYPE, "application/x-x509-ca-cert")],
+        certificate,
+    )
+        .into_response())
 }
 
 #[derive(Deserialize)]

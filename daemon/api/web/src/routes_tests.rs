@@ -199,9 +199,15 @@ async fn files_are_sent_once_and_are_small() {
 }
 
 /// The least role of each request, or `anybody`; the route; and the path and form that are sent.
-const ROUTES: [[&str; 4]; 19] = [
+const ROUTES: [[&str; 4]; 20] = [
     ["anybody", "GET /", "/", ""],
     ["anybody", "GET /authority.crt", "/authority.crt", ""],
+    [
+        "anybody",
+        "GET /routes-authority.crt",
+        "/routes-authority.crt",
+        "",
+    ],
     ["anybody", "POST /login", "/login", ""],
     ["view", "GET /view", "/view", ""],
     ["view", "GET /panel/{kind}/{id}", "/panel/services/s1", ""],

@@ -3,7 +3,7 @@
 //! One transaction replaces them. Nodes get the join key in their sessions, and report its id once they have saved it. The root key takes
 //! over step by step ([`authority`]).
 
-use super::{access, authority, cluster};
+use super::{access, authority, certificates, cluster};
 use model::errdefs::Error;
 use model::{
     Cluster, ClusterKeys, JoinKeyUpdate, KeyStatus, Node, NodeKeyStatus, NodeRole, ReplacedJoinKey, Timestamp,
@@ -18,7 +18,7 @@ const MAX_REPLACED: usize = 100;
 pub enum Keys {
     /// The join key.
     JoinKey,
-    /// The join key, the join tokens, the root key, the access root key and the unlock key.
+    /// The join key, the join tokens, the root key, the access root key, the unlock key, and the keys of the routes' certificates.
     All,
 }
 
@@ -54,6 +54,9 @@ pub fn rotate(view: &View, which: Keys, now: Timestamp) -> Result<Transaction, E
     cluster.meta.updated_at = now;
     let mut transaction = Transaction::new();
     transaction.update(cluster);
+    if which == Keys::All {
+        certificates::replace_keys(view, &mut transaction, now);
+    }
     Ok(transaction)
 }
 

@@ -10,6 +10,7 @@
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
+//! certificates                                               certificates of routes
 //! key_rotation                                               new keys after a card was lost
 //! founding, single_node                                      the first transaction of a cluster; docker swarm init and leave
 //! conditions                                                 what is wrong with boards, services, volumes and backups
@@ -22,6 +23,7 @@
 pub mod access;
 pub mod adoption;
 pub mod authority;
+pub mod certificates;
 pub mod cluster;
 mod cluster_view;
 pub mod conditions;

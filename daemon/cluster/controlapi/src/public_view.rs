@@ -3,8 +3,9 @@
 //! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
 //! return secrets, and are for administrators' routes. No other method does.
 
-use crate::{ClusterView, access, conditions, image_names, key_rotation};
+use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation};
 use model::errdefs::Error;
+use model::https::HttpsStatus;
 use model::{
     Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, NodeId, Operation,
     ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId, backup_secret,
@@ -126,6 +127,11 @@ impl PublicView {
     /// The client certificates that have not expired.
     pub fn grants(&self) -> Vec<Grant> {
         access::grants(&self.0.view, self.0.now)
+    }
+
+    /// The routes with their certificates, without keys and without the DNS provider's secret.
+    pub fn https(&self) -> HttpsStatus {
+        certificates::status(&self.0.view, self.0.now)
     }
 
     /// The join tokens.

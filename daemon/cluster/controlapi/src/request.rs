@@ -3,6 +3,7 @@
 //! The Engine API builds a [`Request`], the leader turns it into a transaction with [`Request::decide`] and commits that. Callers choose the
 //! ids of new objects, so a request needs no reply and a retried creation has no second effect.
 
+use crate::certificates::HttpsChange;
 use crate::cluster::Rotate;
 use crate::key_rotation::Keys;
 use crate::secrets_configs::Edit;
@@ -91,6 +92,8 @@ pub enum Request {
     StartEmpty(String),
     /// Changes image names for a node.
     ImageNames(NodeId, NameChange),
+    /// Changes the certificates of routes, or their sources.
+    Https(HttpsChange),
 }
 
 /// A change to a standalone container.
@@ -173,6 +176,7 @@ impl Request {
             Self::UseCopy(name, node) => local_volumes::use_copy(view, reports, &name, &node, now),
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
             Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
+            Self::Https(change) => change.decide(view, now),
         }?;
         if commit_mode != CommitMode::MayStayUnstored {
             releases::check(view, &transaction)?;
@@ -191,6 +195,7 @@ impl Request {
             | Self::Secret(_, Edit::Create(_))
             | Self::Config(_, Edit::Create(_))
             | Self::CreateVolume(..)
+            | Self::Https(_)
             | Self::ImageNames(..) => CommitMode::Claimed,
             Self::CreateOperation(..)
             | Self::CancelOperation(_)

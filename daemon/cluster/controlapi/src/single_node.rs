@@ -4,7 +4,7 @@
 //! unaffected.
 
 use crate::founding::{FIRST_RAFT_ID, Founding, filled_in, with_mesh};
-use crate::{authority, cluster};
+use crate::{authority, certificates, cluster};
 use model::errdefs::Error;
 use model::{Cluster, Network, Node, NodeId, NodeRole, NodeSpec, Service, Timestamp};
 use state::{Transaction, View};
@@ -51,6 +51,7 @@ pub fn is_unused(view: &View) -> bool {
         .cluster_keys()
         .is_some_and(|keys| keys.replaced_join_keys.is_empty());
     let has_secrets = view.secrets().next().is_some() || view.configs().next().is_some();
+    let has_secrets = has_secrets || certificates::settings(view).is_some();
     is_empty(view)
         && !has_secrets
         && had_nobody_else
@@ -141,6 +142,7 @@ pub fn leave(view: &View, me: &NodeId, now: Timestamp) -> Result<Transaction, Er
     for config in view.configs() {
         transaction.remove((**config).clone());
     }
+    certificates::forget_acme(view, &mut transaction, now);
     Ok(transaction)
 }
 

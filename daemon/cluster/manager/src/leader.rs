@@ -79,6 +79,7 @@ pub(crate) async fn lead_whenever_elected(manager: Arc<ManagerContext>) {
             () = crate::reachability::watch(&manager) => {}
             () = crate::role_manager::reconcile(&manager) => {}
             () = crate::root_rotation::reconcile(&manager) => {}
+            () = crate::certificates::reconcile(&manager) => {}
             () = crate::step_down::watch(&manager) => {}
         }
         tracing::info!("no longer the leader");

@@ -11,6 +11,7 @@
 pub mod adoption;
 mod api_proxy;
 mod callers;
+mod certificates;
 mod cluster_view;
 pub mod copied_card;
 mod current_manager;

@@ -19,6 +19,7 @@ pub mod lock;
 mod names;
 mod pem;
 pub mod proof;
+pub mod routes;
 pub mod seal;
 mod sealing_key;
 mod secret;

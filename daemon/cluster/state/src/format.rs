@@ -21,16 +21,19 @@ pub enum Format {
     ReplacedKeys = 6,
     /// Adds image names.
     ImageNames = 7,
+    /// Adds the certificates of routes, and their settings.
+    Certificates = 8,
 }
 
 impl Format {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 7] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
         Self::PortRanges,
         Self::ReplacedKeys,
         Self::ImageNames,
+        Self::Certificates,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -50,7 +53,11 @@ impl Format {
         let since = match self {
             Self::First => return true,
             Self::ReplicatedVolumes => Protocol::V1,
-            Self::Operations | Self::PortRanges | Self::ReplacedKeys | Self::ImageNames => Protocol::V2,
+            Self::Operations
+            | Self::PortRanges
+            | Self::ReplacedKeys
+            | Self::ImageNames
+            | Self::Certificates => Protocol::V2,
         };
         node.protocol() >= since && !node.description.is_on_trial()
     }

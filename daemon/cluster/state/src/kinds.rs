@@ -5,6 +5,7 @@ use crate::View;
 use crate::format::Format;
 use crate::stream::TableSeed;
 use imbl::OrdMap;
+use model::https::{Certificate, HttpsSettings};
 use model::{
     Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node, NodeId,
     Operation, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version,
@@ -281,4 +282,6 @@ kinds! {
     Operation(Operation): id: OperationId as OperationId, operation, operations, "operation", Operations;
     ImageName(ImageName): name: String as str, image_name, image_names, "image name", ImageNames;
     ImageRemoval(ImageRemoval): key: String as str, image_removal, image_removals, "removal of an image name", ImageNames;
+    Certificate(Certificate): name: String as str, certificate, certificates, "certificate", Certificates;
+    HttpsSettings(HttpsSettings): id: String as str, https_settings, all_https_settings, "set of HTTPS settings", Certificates;
 }

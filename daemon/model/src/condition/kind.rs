@@ -140,6 +140,14 @@ kinds! {
     BackupLeftOut = "backup-left-out", Warning;
     /// Volumes have files and no backup.
     NoBackup = "no-backup", Hint;
+    /// An order of a route's certificate failed, or no certificate can be issued at present.
+    CertificateFailed = "certificate-failed", Warning;
+    /// A route's certificate is near its end, or has expired.
+    CertificateExpiring = "certificate-expiring", Warning;
+    /// The local authority of the routes is near its end.
+    AuthorityExpiring = "authority-expiring", Warning;
+    /// A route has a public name, and ACME is off.
+    NoCertificate = "no-certificate", Hint;
     /// The list lacks the rest of the cluster.
     Incomplete = "incomplete", Warning;
 }

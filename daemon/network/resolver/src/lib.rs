@@ -7,6 +7,7 @@ pub mod mdns;
 
 use futures::FutureExt as _;
 use futures::future::{Either, select, select_ok};
+use hickory_proto::rr::{RData, RecordType};
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{GOOGLE, LookupIpStrategy, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
@@ -59,7 +60,21 @@ async fn by_name_servers(name: &str) -> Result<Vec<IpAddr>, String> {
     }
 }
 
-async fn of_family(name: &str, family: LookupIpStrategy) -> Result<Vec<IpAddr>, String> {
+/// The names of a zone's name servers; empty if the name is no zone, or there is no answer.
+pub async fn name_servers(zone: &str) -> Vec<String> {
+    let Ok(resolver) = of_system(LookupIpStrategy::default()) else {
+        return Vec::new();
+    };
+    let found = resolver.lookup(format!("{zone}."), RecordType::NS).boxed().await;
+    let records = found.iter().flat_map(|found| found.answers());
+    let servers = records.filter_map(|record| match &record.data {
+        RData::NS(server) => Some(server.0.to_ascii()),
+        _ => None,
+    });
+    servers.collect()
+}
+
+fn of_system(family: LookupIpStrategy) -> Result<TokioResolver, String> {
     let mut builder = TokioResolver::builder_tokio().unwrap_or_else(|error| {
         tracing::debug!(%error, "no name servers in /etc/resolv.conf");
         TokioResolver::builder_with_config(
@@ -68,8 +83,11 @@ async fn of_family(name: &str, family: LookupIpStrategy) -> Result<Vec<IpAddr>, 
         )
     });
     builder.options_mut().ip_strategy = family;
-    let resolver = builder.build().map_err(|error| error.to_string())?;
-    let found = resolver
+    builder.build().map_err(|error| error.to_string())
+}
+
+async fn of_family(name: &str, family: LookupIpStrategy) -> Result<Vec<IpAddr>, String> {
+    let found = of_system(family)?
         .lookup_ip(name)
         .await
         .map_err(|error| error.to_string())?;

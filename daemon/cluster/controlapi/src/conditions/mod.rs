@@ -2,6 +2,7 @@
 
 mod backups;
 mod boards;
+mod certificates;
 mod local_volumes;
 mod replicated_volumes;
 mod services;
@@ -46,6 +47,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(local_volumes::conditions(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));
+    all.extend(certificates::conditions(cluster));
     Condition::sort(&mut all);
     all
 }

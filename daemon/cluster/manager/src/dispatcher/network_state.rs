@@ -110,6 +110,26 @@ impl NetworkStates {
         self.changed.send_modify(|count| *count += 1);
     }
 
+    /// Waits until every node with a session has applied a map with this HTTP-01 challenge, and no node is about to open a session.
+    pub(crate) async fn answer_challenge(&self, token: &str) {
+        let mut changes = self.changes();
+        while !self.all_have_challenge(token, Instant::now()) {
+            // The time for which a node is expected ends without a change.
+            let _ = tokio::time::timeout(TIMEOUT / 5, changes.changed()).await;
+        }
+    }
+
+    fn all_have_challenge(&self, token: &str, now: Instant) -> bool {
+        let inner = self.inner.lock();
+        let has_it = |state: &NetworkState| {
+            state
+                .applied
+                .as_ref()
+                .is_some_and(|map| map.whole(0).routing.https.challenges.contains_key(token))
+        };
+        inner.away.values().all(|since| *since + TIMEOUT <= now) && inner.states.values().all(has_it)
+    }
+
     /// True if a node may still send new connections to the task. Those that are gone for good are not waited for.
     pub(super) fn reaches(&self, task: &Task, is_gone: &dyn Fn(&NodeId) -> bool, now: Instant) -> bool {
         let mut inner = self.inner.lock();

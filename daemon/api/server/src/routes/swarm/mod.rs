@@ -3,6 +3,7 @@
 mod cluster;
 mod confinement;
 mod contexts;
+mod https;
 mod logs;
 pub mod networks;
 mod nodes;
@@ -39,6 +40,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .route("/tasks/{id}", get(tasks::inspect))
         .route("/tasks/{id}/logs", get(logs::of_task))
         .merge(contexts::routes())
+        .merge(https::routes())
         .merge(secrets_configs::routes())
 }
 

@@ -1,0 +1,65 @@
+//! The TXT records of DNS-01 challenges.
+
+mod cloudflare;
+mod duckdns;
+pub(crate) mod propagation;
+mod rfc2136;
+mod wire;
+
+use crate::Error;
+use crate::web::Web;
+use model::https::{DnsProvider, DnsSettings};
+
+/// The records' lifetime in caches, in seconds: the least that Cloudflare allows.
+const TTL: u32 = 60;
+
+/// A TXT record. Its name and value need no escaping in a URL.
+pub(crate) struct Txt {
+    pub name: String,
+    pub value: String,
+}
+
+impl Txt {
+    pub fn of_challenge(name: &str, value: &str) -> Self {
+        Self {
+            name: format!("_acme-challenge.{}", name.trim_start_matches("*.")),
+            value: value.to_owned(),
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Change {
+    Add,
+    Remove,
+}
+
+/// Adds or removes a record at the provider.
+pub(crate) async fn change(
+    web: &Web,
+    settings: &DnsSettings,
+    change: Change,
+    record: &Txt,
+) -> Result<(), Error> {
+    let secret = settings
+        .secret
+        .as_ref()
+        .ok_or_else(|| Error::new("the DNS provider's secret is missing"))?;
+    let secret = secret.reveal();
+    let changed = match settings.provider {
+        DnsProvider::Rfc2136 => rfc2136::change(settings, secret, change, record).await,
+        DnsProvider::Cloudflare => cloudflare::change(web, settings, secret, change, record).await,
+        DnsProvider::DuckDns => duckdns::change(web, settings, secret, change, record).await,
+    };
+    // Every role sees the message, and a provider may quote the request.
+    changed.map_err(|error| Error::new(error.message.replace(secret, "(secret)")))
+}
+
+/// A name and the domains above it, without the top-level domain.
+fn ancestors(name: &str) -> impl Iterator<Item = &str> {
+    let all = std::iter::successors(Some(name), |name| Some(name.split_once('.')?.1));
+    all.filter(|name| name.contains('.'))
+}
+
+#[cfg(test)]
+mod tests;
