@@ -79,7 +79,7 @@ pub fn sign(authority: &KeyedCertificate, name: &str, now: Timestamp) -> Result<
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.use_authority_key_identifier_extension = true;
     let chain = params.signed_by(&key, ca.issuer()).map_err(unusable)?.pem();
-    describe(chain, &key, Some(name), now)
+    describe(chain, &key, None, now)
 }
 
 fn named(name: &str) -> Result<CertificateParams, Error> {
