@@ -129,6 +129,9 @@ A card has more keys, for SSH, time zone and network: see bramble setup --help."
     /// Answer DNS queries of this board's tasks. The daemon starts it.
     #[command(hide = true)]
     Names,
+    /// Serve the cluster's routes. The daemon starts it.
+    #[command(hide = true)]
+    Proxy,
     /// Save or restore a volume. The daemon starts it.
     #[command(hide = true)]
     BackupJob,
@@ -149,6 +152,7 @@ fn main() -> ExitCode {
         Command::Password(arguments) => done(password::run(&arguments)),
         Command::Restore(arguments) => done(restore::run(&arguments)),
         Command::Names => done(dns::run().context("bramble names is internal: the daemon starts it")),
+        Command::Proxy => done(proxy::run().context("bramble proxy is internal: the daemon starts it")),
         Command::BackupJob => done(backup::job::run().map_err(anyhow::Error::from)),
         Command::Ask(command) => done(cli::run(command, |api_client| {
             Box::pin(password::for_screen(api_client))

@@ -74,6 +74,15 @@ impl Routing {
     }
 }
 
+/// The ports at which a board's proxy listens. The packet filter redirects ports 80 and 443 to them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProxyPorts {
+    /// For port 80.
+    pub http: u16,
+    /// For port 443.
+    pub https: u16,
+}
+
 /// True if a certificate for `pattern` is valid for `name`. A wildcard stands for exactly one label.
 pub fn covers(pattern: &str, name: &str) -> bool {
     match pattern.strip_prefix("*.") {

@@ -1,14 +1,16 @@
 //! Differences between specs that concern a service's tasks.
 
-use crate::{LabelOptions, fits};
+use crate::{LabelOptions, fits, needs_ingress};
 use model::{Labels, Node, PortConfig, Service, ServiceSpec, Task};
 
-/// True if tasks of the old spec are not what the new one asks for: the template or the ports changed, or a label that containers see.
+/// True if tasks of the old spec are not what the new one asks for: the template or the ports changed, a label that containers see,
+/// or the need for the ingress network.
 /// Replicas, other labels and the way of updating concern no running task.
 pub fn touches_tasks(old: &ServiceSpec, new: &ServiceSpec) -> bool {
     old.task_template != new.task_template
         || !same_container(&old.labels, &new.labels)
         || ports(old) != ports(new)
+        || needs_ingress(&old.labels, old.ports()) != needs_ingress(&new.labels, new.ports())
 }
 
 /// True if a task is no longer what its service wants: it was made from another spec, and not only the placement changed, or its board does
@@ -21,7 +23,8 @@ pub fn is_dirty(service: &Service, task: &Task, node: Option<&Node>) -> bool {
         return true;
     }
     let labels = &service.spec.labels;
-    if !same_container(&task.origin.service_labels, labels) {
+    let (had, ports) = (&task.origin.service_labels, &task.origin.ports);
+    if !same_container(had, labels) || needs_ingress(had, ports) != needs_ingress(labels, ports) {
         return true;
     }
     let wanted = &service.spec.task_template;

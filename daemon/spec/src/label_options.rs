@@ -10,12 +10,12 @@ mod route;
 
 pub use device::{Device, is_on_every_board};
 pub use page::ServicePage;
-pub use route::{ROUTE_LABEL, RouteName, routes_of};
+pub use route::{ROUTE_LABEL, RouteName, needs_ingress, routes_of};
 
 use crate::{HostOptions, NamespaceMode, Schedule, bytes};
 use jiff::SignedDuration;
 use model::route::Reach;
-use model::{Labels, NodeDescription, ServiceSpec};
+use model::{Labels, NetworkAttachmentConfig, NodeDescription, ServiceSpec};
 
 /// The prefix of all option labels.
 const PREFIX: &str = "bramble.";
@@ -119,6 +119,18 @@ impl LabelOptions {
             return refuse(
                 "start_limit",
                 "not supported for jobs, which have no rolling updates",
+            );
+        }
+        if !options.routes.is_empty() && spec.is_job() {
+            return refuse("route", "not supported for jobs, whose tasks end");
+        }
+        let lacks_network = |network: &NetworkAttachmentConfig| {
+            matches!(network.target(), "host" | "none") || network.container().is_some()
+        };
+        if !options.routes.is_empty() && spec.networks().iter().any(lacks_network) {
+            return refuse(
+                "route",
+                "not supported with the networks host and none, or another container's network",
             );
         }
         if options.rebalance && spec.mode.replicated.is_none() {

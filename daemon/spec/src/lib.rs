@@ -46,7 +46,7 @@ pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
 pub use label_options::{
     Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, ServicePage, Strategy, is_on_every_board,
-    routes_of,
+    needs_ingress, routes_of,
 };
 pub use placement::{constraints, fits};
 pub use references::ServiceReferences;

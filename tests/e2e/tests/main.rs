@@ -62,6 +62,7 @@ mod reasons;
 mod registry;
 mod roles;
 mod routed;
+mod routes;
 mod secrets_configs;
 mod security;
 mod shared;

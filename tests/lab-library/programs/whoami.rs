@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! GET /            this host's name, and the address that the request came from, a line each
+//! GET /forwarded   the request's X-Forwarded-For
 //! GET /bytes/N     N bytes
 //! GET /notes/LINE  writes the line to a file in the volume at /data, and answers once it is synced
 //! GET /notes       that file; 404 if there is none
@@ -126,6 +127,7 @@ fn serve(stream: &TcpStream, name: &str) -> io::Result<()> {
             return Ok(());
         }
         let mut keep = first.ends_with("HTTP/1.1\r\n");
+        let mut forwarded = String::new();
         loop {
             let mut line = String::new();
             if reader.by_ref().take(8192).read_line(&mut line)? == 0 {
@@ -134,14 +136,19 @@ fn serve(stream: &TcpStream, name: &str) -> io::Result<()> {
             if line.trim().is_empty() {
                 break;
             }
-            keep &= !line.to_ascii_lowercase().starts_with("connection: close");
+            line.make_ascii_lowercase();
+            keep &= !line.starts_with("connection: close");
+            forwarded.extend(line.strip_prefix("x-forwarded-for: "));
         }
         keep &= !ENDING.load(Ordering::SeqCst);
         let path = first.split(' ').nth(1).unwrap_or("/");
         let bytes = path
             .strip_prefix("/bytes/")
             .and_then(|count| count.parse::<usize>().ok());
-        let (status, text) = answer(path, name, from);
+        let (status, text) = match path {
+            "/forwarded" => ("200 OK", forwarded.into_bytes()),
+            _ => answer(path, name, from),
+        };
         let length = bytes.unwrap_or(text.len());
         let connection = if keep { "keep-alive" } else { "close" };
         let mut head =

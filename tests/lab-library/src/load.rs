@@ -42,6 +42,8 @@ pub struct Style {
     pub keep_alive: bool,
     /// A client's pause between two requests.
     pub pause: Duration,
+    /// The requests' `Host`.
+    pub host: &'static str,
 }
 
 impl Style {
@@ -51,6 +53,7 @@ impl Style {
             clients: 4,
             keep_alive: true,
             pause: Duration::from_millis(10),
+            host: "load",
         }
     }
 
@@ -259,7 +262,8 @@ impl Client {
         } else {
             "close"
         };
-        let head = format!("GET / HTTP/1.1\r\nHost: load\r\nConnection: {connection}\r\n\r\n");
+        let host = self.style.host;
+        let head = format!("GET / HTTP/1.1\r\nHost: {host}\r\nConnection: {connection}\r\n\r\n");
         stream
             .get_mut()
             .write_all(head.as_bytes())

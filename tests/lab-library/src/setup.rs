@@ -26,7 +26,7 @@ enum Sign {
     Package,
 }
 
-const NEEDED: [(&str, Sign); 29] = [
+const NEEDED: [(&str, Sign); 30] = [
     ("busybox-static", Sign::Package),
     ("bzip2", Sign::Program("bzip2")),
     (
@@ -35,6 +35,7 @@ const NEEDED: [(&str, Sign); 29] = [
     ),
     ("containerd", Sign::Program("containerd")),
     ("crun", Sign::Program("crun")),
+    ("curl", Sign::Program("curl")),
     ("dnsmasq-base", Sign::File("/usr/sbin/dnsmasq")),
     ("docker-registry", Sign::Program("docker-registry")),
     ("dosfstools", Sign::Program("mkfs.vfat")),

@@ -3,7 +3,7 @@
 use super::web_page::WebPage;
 use anyhow::Context as _;
 use appliance::conditions::{BoardConditions, Source};
-use dataplane::{Network, PagesNetworking};
+use dataplane::{Network, PagesNetworking, RoutedNetworking};
 use drbd::Replicated;
 use exec::{Engine, Networking, Replication as _};
 use model::{Condition, ConditionKind, Labels};
@@ -27,8 +27,11 @@ pub async fn open(
         .await
         .context("setting up the board's network")?;
     let paths = appliance::slots::Paths::below(&config.node.board_root);
+    let routed = RoutedNetworking::open(network.clone(), &config.node.run_dir, page.port_80())
+        .await
+        .context("looking for the routes' proxy")?;
     let networking: Arc<dyn Networking> = Arc::new(PagesNetworking {
-        networking: Arc::new(network.clone()),
+        networking: Arc::new(routed),
         port: page.port.clone(),
     });
     let replicated = Replicated::open(&config.node.state_dir)

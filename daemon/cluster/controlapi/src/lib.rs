@@ -7,6 +7,7 @@
 //! ```text
 //! request, public_view                                       what the Engine API submits, and what it reads
 //! services, networks, nodes, cluster, secrets and configs   what the docker command asks of a swarm
+//! routes                                                     the owners of host names
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
@@ -43,6 +44,7 @@ mod port_ranges;
 mod public_view;
 mod releases;
 mod request;
+mod routes;
 pub mod secrets_configs;
 mod service_names;
 pub mod services;

@@ -2,7 +2,7 @@
 
 use crate::name_conflict::name_conflict;
 use crate::{
-    networks, port_ranges, secrets_configs, service_names, size_limits, standalone, validate, volumes,
+    networks, port_ranges, routes, secrets_configs, service_names, size_limits, standalone, validate, volumes,
 };
 use model::errdefs::Error;
 use model::{
@@ -82,6 +82,7 @@ pub fn create(
     exists(view, &mut spec)?;
     waits_for_itself(view, &spec)?;
     networks::ports(view, None, &spec, standalone.is_some())?;
+    routes::available(view, None, &spec, standalone.is_some())?;
     port_ranges::of_new(view, &mut spec, standalone.as_mut());
     fill_in(&mut spec);
     if let Some(other) = view.service_named(&spec.name) {
@@ -145,6 +146,7 @@ pub fn update(
     exists(view, &mut spec)?;
     waits_for_itself(view, &spec)?;
     networks::ports(view, Some(id), &spec, false)?;
+    routes::available(view, Some(id), &spec, false)?;
     port_ranges::of_update(view, &mut spec, &old.spec);
     networks::for_services(view, &spec)?;
     fill_in(&mut spec);

@@ -5,7 +5,7 @@
 
 use super::port_ranges;
 use model::errdefs::Error;
-use model::{Node, PortConfig, Service};
+use model::{Node, Service};
 use state::{Change, Key, Kind as _, Object, Transaction, View, size};
 use std::collections::HashMap;
 
@@ -158,7 +158,7 @@ fn wanted(view: &View, service: &Service) -> usize {
 /// The sizes of the parts that each task copies from its service, with descriptions for users.
 fn copies(view: &View, service: &Service) -> [(usize, &'static str); 4] {
     let (spec, ports) = (&service.spec, &service.endpoint.ports);
-    let in_mesh = ports.iter().flatten().any(PortConfig::is_of_mesh);
+    let in_mesh = spec::needs_ingress(&spec.labels, ports.as_deref().unwrap_or_default());
     let ingress = view
         .networks()
         .take_while(|_| in_mesh)

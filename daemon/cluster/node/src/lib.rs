@@ -44,6 +44,7 @@ pub mod promise;
 mod quorum;
 mod renewal;
 pub mod report;
+mod route_names;
 pub mod routes;
 mod session;
 pub mod settings;

@@ -2,6 +2,7 @@
 
 use crate::cluster_name;
 use crate::node::{Node, set, subscribe};
+use crate::route_names;
 use crate::status::LocalNodeState;
 use crate::survey::{self, Own};
 use discovery::{Announcement, Discovery, Peer, Role};
@@ -68,7 +69,12 @@ async fn announce(
             is_seeking: is_seeking(node),
         };
         set(&node.survey.own, Some(own));
-        discovery.answer_to(shown.and_then(|page| cluster_name::wanted(node, &announcement, page)));
+        let of_page = shown.and_then(|page| cluster_name::wanted(node, &announcement, page));
+        discovery.answer_to(
+            of_page
+                .into_iter()
+                .chain(route_names::wanted(node, &announcement)),
+        );
         if !addresses.is_empty() {
             discovery.announce(announcement, addresses, node.config.listen.ip());
         }

@@ -21,6 +21,8 @@
 //! [`PagesNetworking`] makes the web page yield its port to a task that publishes it. [`nftables`] applies packet filters, and [`dns`] resolves
 //! names for tasks.
 //!
+//! [`RoutedNetworking`] runs the [`proxy`] while the cluster has routes.
+//!
 //! [`probes`] show which packets arrive from a board behind a router.
 //!
 //! This crate must not know containers, images or Raft.
@@ -42,6 +44,7 @@ mod networking;
 mod page_port;
 mod ports;
 pub mod probes;
+mod routes;
 
 pub use changes::{Changes, forget_neighbours};
 pub use config::Config;
@@ -49,3 +52,4 @@ pub use controller::{Network, RoutedPeer};
 pub use error::Error;
 pub use mdns_limit::limit_mdns;
 pub use page_port::{PagePort, PagesNetworking};
+pub use routes::RoutedNetworking;

@@ -1,4 +1,4 @@
-//! The cluster's own name on the LAN, such as `home.local`, which leads to the web page of one of its managers.
+//! The cluster's own name on the LAN, such as `home.local`, which leads to the web page of one of its managers, and the names of its routes.
 //!
 //! Every manager that serves the page may answer for the name. Each polls for the current holder, which keeps the name; when no board
 //! answers, the next one takes over. This polling replaces the probing of mdns-sd (RFC 6762, section 8.1), which would rename to
@@ -6,9 +6,9 @@
 
 use crate::addresses;
 use crate::host::{Host, label};
-use crate::query::addresses_of;
+use crate::query::addresses_of_each;
 use mdns_sd::{IfPredicate, ServiceDaemon, ServiceInfo};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -21,12 +21,12 @@ const ASK_INTERVAL: Duration = Duration::from_secs(5);
 /// Answers in a row after which another machine is reported as a stranger: this board may not know all others of its cluster yet.
 const STRANGER_AFTER: u32 = 2;
 
-/// The name of a cluster, as a board of it wants to answer to it.
+/// The name of a cluster or of a route, as a board of the cluster wants to answer to it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterName {
     /// Its first label: `home`.
     pub name: String,
-    /// The address at which the board's page listens.
+    /// The address at which the board serves the name.
     pub page: SocketAddr,
     /// Addresses of the cluster's other managers, which may have the name.
     pub members: BTreeSet<IpAddr>,
@@ -106,36 +106,51 @@ fn decide(
     }
 }
 
-/// Answers for the cluster's name, with the addresses of this board's page, whenever that is wanted and no other machine does.
+/// Answers for each wanted name, with this board's addresses, whenever no other machine does.
 pub(crate) async fn keep(
     daemon: ServiceDaemon,
     interfaces: IfPredicate,
     mut hosts: watch::Receiver<Option<Host>>,
-    mut wanted: watch::Receiver<Option<ClusterName>>,
+    mut wanted: watch::Receiver<Vec<ClusterName>>,
 ) {
-    let mut answerer = Answerer {
-        daemon,
-        announced: None,
-        strangers: 0,
-    };
+    let mut answerers: BTreeMap<String, Answerer> = BTreeMap::new();
     let mut next = Instant::now();
     loop {
-        let (host, cluster) = (
+        let (host, names) = (
             hosts.borrow_and_update().clone(),
             wanted.borrow_and_update().clone(),
         );
-        let wish = host
-            .zip(cluster)
-            .and_then(|(host, cluster)| Some((Entry::new(host, &cluster)?, cluster.members)));
-        answerer.follow(wish.as_ref().map(|(entry, _)| entry));
+        let wish = |name: ClusterName| {
+            let entry = Entry::new(host.clone()?, &name)?;
+            Some((entry.name(), (entry, name.members)))
+        };
+        let wishes: BTreeMap<String, _> = names.into_iter().filter_map(wish).collect();
+        answerers.retain(|name, answerer| {
+            answerer.follow(wishes.get(name).map(|(entry, _)| entry));
+            wishes.contains_key(name)
+        });
+        if wishes.len() > answerers.len() {
+            next = Instant::now();
+        }
         let turn = async {
-            let Some((entry, members)) = &wish else {
+            if wishes.is_empty() {
                 return std::future::pending().await;
-            };
+            }
             tokio::time::sleep_until(next).await;
-            match addresses_of(&interfaces, &entry.name()).await {
-                Ok(found) => answerer.act(entry, members, &found),
-                Err(error) => tracing::debug!(%error, "asking for the cluster's name by mDNS failed"),
+            let found = addresses_of_each(&interfaces, wishes.keys().map(String::as_str).collect()).await;
+            if let Err(error) = &found {
+                tracing::debug!(%error, "asking for the cluster's names by mDNS failed");
+            }
+            let mut found = found.into_iter().flatten();
+            for (name, (entry, members)) in &wishes {
+                let answerer = answerers.entry(name.clone()).or_insert_with(|| Answerer {
+                    daemon: daemon.clone(),
+                    announced: None,
+                    strangers: 0,
+                });
+                if let Some(found) = found.next() {
+                    answerer.act(entry, members, &found);
+                }
             }
             next = Instant::now() + ASK_INTERVAL;
         };
@@ -155,13 +170,13 @@ struct Answerer {
 }
 
 impl Answerer {
-    /// Updates what is announced if the address or the port has changed, and withdraws it if another name is wanted, or none.
+    /// Updates what is announced if the address or the port has changed, and withdraws it if the name is no longer wanted.
     fn follow(&mut self, wanted: Option<&Entry>) {
         let Some(old) = &self.announced else { return };
         match wanted {
             Some(entry) if entry == old => {}
-            Some(entry) if entry.label == old.label => self.announce(entry),
-            _ => self.withdraw(),
+            Some(entry) => self.announce(entry),
+            None => self.withdraw(),
         }
     }
 
@@ -185,7 +200,7 @@ impl Answerer {
                     tracing::warn!(
                         name,
                         %address,
-                        "another machine on the LAN uses the cluster's name, so the name does not resolve to this cluster's page"
+                        "another machine on the LAN uses this name, so the name does not resolve to this cluster"
                     );
                 }
                 self.withdraw();

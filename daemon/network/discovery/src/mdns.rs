@@ -21,7 +21,7 @@ pub struct Discovery {
     peers: watch::Receiver<Arc<Vec<Peer>>>,
     duplicates: watch::Receiver<DuplicateAddresses>,
     announced: watch::Sender<Option<Announced>>,
-    cluster_name: watch::Sender<Option<ClusterName>>,
+    cluster_name: watch::Sender<Vec<ClusterName>>,
     stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
@@ -50,7 +50,7 @@ impl Discovery {
     ) -> Result<Self, DiscoveryError> {
         let interfaces = IfPredicate::new(move |interface| chosen(&interface.name, interface.ip()));
         let responder = Responder::start(&interfaces, scope)?;
-        let (announced, cluster_name) = (watch::Sender::new(None), watch::Sender::new(None));
+        let (announced, cluster_name) = (watch::Sender::new(None), watch::Sender::new(Vec::new()));
         let supervisor = Supervisor {
             interfaces,
             me,
@@ -72,9 +72,9 @@ impl Discovery {
         })
     }
 
-    /// Answers to a cluster's name as well as to the host name, unless another machine does; with none, no longer.
-    pub fn answer_to(&self, cluster: Option<ClusterName>) {
-        set(&self.cluster_name, cluster);
+    /// Answers to exactly these names as well as to the host name, unless another machine does.
+    pub fn answer_to(&self, names: impl IntoIterator<Item = ClusterName>) {
+        set(&self.cluster_name, names.into_iter().collect());
     }
 
     /// Announces this board, which has these addresses and listens for other boards at `listen`.

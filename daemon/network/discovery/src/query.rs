@@ -1,6 +1,6 @@
 //! Questions to the LAN by mDNS. Each has a service of its own: one that has run for a while answers from what it remembers.
 
-use mdns_sd::{HostnameResolutionEvent, IfKind, IfPredicate, ScopedIp, ServiceDaemon};
+use mdns_sd::{HostnameResolutionEvent, IfKind, IfPredicate, Receiver, ScopedIp, ServiceDaemon};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -31,8 +31,25 @@ pub(crate) async fn addresses_of(
     interfaces: &IfPredicate,
     name: &str,
 ) -> Result<BTreeSet<(u32, IpAddr)>, mdns_sd::Error> {
+    let mut found = addresses_of_each(interfaces, vec![name]).await?;
+    Ok(found.pop().unwrap_or_default())
+}
+
+/// The same for several names at once, in their order.
+pub(crate) async fn addresses_of_each(
+    interfaces: &IfPredicate,
+    names: Vec<&str>,
+) -> Result<Vec<BTreeSet<(u32, IpAddr)>>, mdns_sd::Error> {
     let asker = FreshDaemon::start(interfaces)?;
-    let answers = asker.0.resolve_hostname(name, Some(ANSWER_TIMEOUT))?;
+    let mut queries = Vec::new();
+    for name in names {
+        queries.push(collect(asker.0.resolve_hostname(name, Some(ANSWER_TIMEOUT))?));
+    }
+    // Concurrently: mdns-sd blocks on a channel that is full.
+    Ok(futures::future::join_all(queries).await)
+}
+
+async fn collect(answers: Receiver<HostnameResolutionEvent>) -> BTreeSet<(u32, IpAddr)> {
     let mut found = BTreeSet::new();
     while let Ok(event) = answers.recv_async().await {
         match event {
@@ -46,7 +63,7 @@ pub(crate) async fn addresses_of(
             _ => {}
         }
     }
-    Ok(found)
+    found
 }
 
 fn by_link(address: &ScopedIp) -> impl Iterator<Item = (u32, IpAddr)> {

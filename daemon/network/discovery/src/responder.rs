@@ -100,7 +100,7 @@ pub(crate) struct Supervisor {
     pub me: String,
     pub scope: Scope,
     pub announced: watch::Receiver<Option<Announced>>,
-    pub cluster_name: watch::Receiver<Option<ClusterName>>,
+    pub cluster_name: watch::Receiver<Vec<ClusterName>>,
     pub table: Peers,
     pub peers: watch::Sender<Arc<Vec<Peer>>>,
     pub duplicates: watch::Sender<DuplicateAddresses>,

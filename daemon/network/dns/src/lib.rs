@@ -4,7 +4,7 @@
 //!   task's namespace                                    the names process
 //!   program ── 127.0.0.11:53 ── nft ── 127.0.0.11:N ──  [serve] ── [zone]: web, tasks.web, web.1.id, 10.0.1.7
 //!                                                          ↑   └── [forward]: the rest, to --dns or the board's servers
-//!                                    daemon: [supervisor] ── [protocol]
+//!                                    daemon: [supervisor] ── companion
 //! ```
 //! - `zone`, `message`, `resolvers`, `redirect` and `state` are pure: a name's addresses, bytes in and out, the servers to ask, the
 //!   packet filter, and what differs.
@@ -21,12 +21,10 @@
 //! Messages are those of `hickory-proto`. Its servers are not used: `hickory-server` decodes and encodes again what it passes on, so
 //! records that it does not know would be lost, and its sockets and resolvers can't be in a namespace for each task.
 
-mod connection;
 mod forward;
 mod lan;
 pub mod message;
 mod process;
-mod protocol;
 mod redirect;
 mod resolvers;
 mod saved_tasks;

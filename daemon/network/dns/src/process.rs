@@ -1,18 +1,11 @@
 //! The names process: a small one beside the daemon, which outlives it.
 //!
-//! It does what a daemon tells it (see [`protocol`](crate::protocol)), and goes on with that when the daemon is gone. It ends when no task
+//! It does what a daemon tells it, and goes on with that when the daemon is gone. It ends when no task
 //! is left to be served: by a daemon's request, or when a daemon goes that had not sent any task yet. Nothing of it is on disk.
 
-use std::{
-    io,
-    os::{fd::AsFd, unix::net::UnixListener as StdListener},
-    time::Duration,
-};
+use std::{io, time::Duration};
 
-use nix::{
-    sys::socket::{Backlog, listen},
-    unistd::setsid,
-};
+use companion::{receive, send};
 use tokio::{
     net::{UnixListener, UnixStream},
     runtime::Builder,
@@ -20,13 +13,12 @@ use tokio::{
 };
 
 use crate::{
-    protocol::{Answer, receive, send},
     servers::Servers,
-    state::{State, StateChange},
+    state::{Answer, State, StateChange},
 };
 
-/// Its name in lists of processes: at most 15 letters.
-pub const NAME: &str = "bramble-names";
+/// Its kind of [`companion`].
+pub const KIND: &str = "names";
 /// Threads for files, which each have memory of their own.
 const FILES: usize = 2;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -39,14 +31,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// # Errors
 /// If standard input is no such socket.
 pub fn run() -> io::Result<()> {
-    let listener = StdListener::from(io::stdin().as_fd().try_clone_to_owned()?);
-    // Again, so that the socket tells of this process and no longer of the daemon.
-    listen(&listener, Backlog::new(16)?)?;
-    listener.set_nonblocking(true)?;
-    // What a terminal or a service manager sends to the daemon's group is not for it. It fails if there is nobody else in the group.
-    let _ = setsid();
-    // Else it would be called `exe`, as the daemon starts it by that name.
-    let _ = std::fs::write("/proc/self/comm", NAME);
+    let listener = companion::begin(KIND)?;
     let runtime = Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(FILES)

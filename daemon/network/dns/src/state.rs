@@ -51,6 +51,13 @@ pub struct StateChange {
     gone: Vec<TaskId>,
 }
 
+/// The outcome of a change, once all is done that can be: no socket is left of a task that is not wanted any more.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Answer {
+    /// Tasks that are not served, and the reasons.
+    pub failed: BTreeMap<TaskId, String>,
+}
+
 impl StateChange {
     /// The change from one state to another.
     pub fn between(before: &State, after: &State) -> Self {

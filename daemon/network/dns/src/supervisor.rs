@@ -1,37 +1,26 @@
 //! The daemon's side of the names process: finds it, starts it, sends it the desired state, and starts it again when it dies.
 //!
-//! ```text
-//!   daemon ──→ names-PROGRAM.sock ──→ names process, there as long as there are tasks to answer
-//! ```
-//! The socket is named after the executable, so a daemon finds the process of its own version, and recognizes all others as outdated.
-//! Those exit as soon as the new process serves in their place; both listen on the same ports meanwhile.
+//! The process is a [`companion`], and runs as long as there are tasks to answer. One of another version exits as soon as the new process
+//! serves in its place; both listen on the same ports meanwhile.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    os::{fd::OwnedFd, unix::fs::MetadataExt},
-    path::{Path, PathBuf},
-    process::Stdio,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
+use companion::{Connection, Launcher};
 use model::{Backoff, LastMessage, TaskId, network_map::NetworkMap};
 use tokio::{
-    net::UnixStream,
-    process::Command,
     sync::watch,
     time::{Instant, sleep},
 };
 
-use crate::{connection::Connection, state::State};
+use crate::{
+    process::KIND,
+    state::{Answer, State, StateChange},
+};
 
 /// Between two tries, or two starts of a process that does not live long.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(8));
 /// A process that lived so long is started again at once.
 const STABLE: Duration = Duration::from_secs(10);
-/// This very program, also if another file has taken its place since.
-const PROGRAM: &str = "/proc/self/exe";
 
 /// The state that the process is to have, and how often that has changed.
 #[derive(Clone, Default)]
@@ -51,11 +40,10 @@ pub struct Applied {
 
 /// The one task of the daemon that speaks to the names process.
 pub struct Supervisor {
-    /// The arguments of the process's program.
-    arguments: Vec<String>,
-    folder: PathBuf,
-    socket: PathBuf,
+    launcher: Launcher,
     connection: Option<Connection>,
+    /// The state that was last sent over the connection.
+    sent: State,
     started: Instant,
     /// For a process that has just been started, until the daemon receives the networks.
     saved_map: Arc<NetworkMap>,
@@ -67,13 +55,11 @@ impl Supervisor {
     /// # Errors
     /// If this program's own file can't be looked at.
     pub async fn open(folder: &Path, arguments: Vec<String>, saved_map: Arc<NetworkMap>) -> io::Result<Self> {
-        let program = std::fs::metadata(PROGRAM)?;
-        let socket = folder.join(format!("names-{:x}-{:x}.sock", program.dev(), program.ino()));
+        let launcher = Launcher::new(KIND, folder, arguments)?;
         Ok(Supervisor {
-            arguments,
-            folder: folder.to_owned(),
-            connection: Connection::to(&socket).await,
-            socket,
+            connection: launcher.find().await,
+            launcher,
+            sent: State::default(),
             started: Instant::now(),
             saved_map,
         })
@@ -91,7 +77,9 @@ impl Supervisor {
                 outcome = self.apply(&now.state).await;
             }
             if !alone {
-                self.replace_others().await;
+                if self.launcher.shut_down_others().await > 0 {
+                    tracing::info!("replaced a DNS process of another version");
+                }
                 alone = true;
             }
             let failed = outcome.unwrap_or_else(|error| {
@@ -141,11 +129,16 @@ impl Supervisor {
             }
             None => {
                 wanted.network_map.get_or_insert_with(|| self.saved_map.clone());
-                self.start()?
+                self.forget_process();
+                self.started = Instant::now();
+                self.launcher.start()?
             }
         };
-        match connection.apply(wanted).await {
-            Ok(failed) => {
+        // The process keeps its map until another is known.
+        wanted.network_map = wanted.network_map.or_else(|| self.sent.network_map.clone());
+        match connection.ask(&StateChange::between(&self.sent, &wanted)).await {
+            Ok(Answer { failed }) => {
+                self.sent = wanted;
                 if nobody {
                     connection.wait_for_end().await;
                     self.forget_process();
@@ -162,51 +155,10 @@ impl Supervisor {
         }
     }
 
-    /// Starts a process. The socket is there before it, so nothing has to be waited for.
-    fn start(&mut self) -> io::Result<Connection> {
-        self.forget_process();
-        let listener = std::os::unix::net::UnixListener::bind(&self.socket)?;
-        let stream = std::os::unix::net::UnixStream::connect(&self.socket)?;
-        stream.set_nonblocking(true)?;
-        let stream = UnixStream::from_std(stream)?;
-        // A reader of the daemon's output must not wait for this process to exit.
-        let process = Command::new(PROGRAM)
-            .arg0("bramble")
-            .args(&self.arguments)
-            .current_dir("/")
-            .stdin(OwnedFd::from(listener))
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
-        self.started = Instant::now();
-        let process = process.id().and_then(|id| id.try_into().ok());
-        Ok(Connection::new(stream, process))
-    }
-
     /// No process is there any more.
     fn forget_process(&mut self) {
-        self.connection = None;
-        // A missing socket is fine.
-        let _ = std::fs::remove_file(&self.socket);
-    }
-
-    /// Ends processes of other versions.
-    async fn replace_others(&self) {
-        let entries = std::fs::read_dir(&self.folder).into_iter().flatten().flatten();
-        for path in entries
-            .map(|entry| entry.path())
-            .filter(|path| *path != self.socket)
-        {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            if !(name.starts_with("names-") && name.ends_with(".sock")) {
-                continue;
-            }
-            if let Some(connection) = Connection::to(&path).await {
-                tracing::info!("replacing a DNS process of another version");
-                connection.shut_down().await;
-            }
-            let _ = std::fs::remove_file(&path);
-        }
+        (self.connection, self.sent) = (None, State::default());
+        self.launcher.forget();
     }
 }
 

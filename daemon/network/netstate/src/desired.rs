@@ -83,6 +83,8 @@ pub struct DesiredState {
     bound_program_ports: BTreeSet<(Ipv4Addr, PortProtocol, u16)>,
     /// The daemon's server that answers on port 80 while nothing else does.
     pub port_80: Option<u16>,
+    /// The routes' proxy while it runs. It takes the place of `port_80`, and passes other names on to that server.
+    pub proxy: Option<model::route::ProxyPorts>,
     /// The largest packet that crosses the ingress network's tunnel unfragmented, in bytes.
     pub ingress_path_mtu: Option<u32>,
     /// The state of IPv6 on the board.
@@ -104,6 +106,7 @@ impl DesiredState {
             loopback_ports: BTreeSet::new(),
             bound_program_ports: BTreeSet::new(),
             port_80: None,
+            proxy: None,
             ingress_path_mtu: None,
             ipv6: BoardIpv6::default(),
         }

@@ -7,6 +7,7 @@
 use std::{collections::BTreeMap, net::Ipv4Addr};
 
 use exec::{HostPort, LanEndpoint};
+use model::route::ProxyPorts;
 use model::{PortProtocol, TaskId};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,9 @@ pub struct SavedState {
     /// True if this daemon switched on the board's forwarding, and must switch it off again in the end.
     #[serde(default)]
     pub forwarding_was_off: bool,
+    /// The ports of the routes' proxy, which outlives the daemon.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<ProxyPorts>,
     /// The attached tasks, by id.
     #[serde(default, rename = "members")]
     attachments: BTreeMap<TaskId, SavedAttachment>,
@@ -146,6 +150,7 @@ impl SavedState {
             .collect();
         SavedState {
             forwarding_was_off,
+            proxy: desired.proxy,
             attachments,
         }
     }
@@ -252,6 +257,7 @@ mod tests {
             &mut desired,
             &SavedState {
                 forwarding_was_off: false,
+                proxy: None,
                 attachments,
             },
             &seen,
@@ -328,6 +334,7 @@ mod tests {
     fn a_saved_state_survives_the_disk_and_a_torn_one_is_none() {
         let saved_state = SavedState {
             forwarding_was_off: true,
+            proxy: Some(ProxyPorts { http: 1, https: 2 }),
             attachments: BTreeMap::from([("a".into(), (&attachment(5, &[80])).into())]),
         };
         let text = saved_state.text();

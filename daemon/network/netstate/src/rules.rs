@@ -6,6 +6,7 @@ mod between_boards;
 mod board;
 mod board_ipv6;
 mod policy_routes;
+mod proxy;
 mod ranges;
 mod task;
 

@@ -1,1 +1,28 @@
-//! proxy
+//! The routes' proxy: passes HTTP and HTTPS on to the healthy tasks of a service, by host name.
+//!
+//! ```text
+//!   client ── :80, :443 ── packet filter ── listener ── handler ── backends ── task in the ingress network
+//!                                              ↑
+//!   daemon: network map ── table ── supervisor ┴ process
+//! ```
+//! The proxy is a [`companion`] with one thread. It runs only while the cluster has routes, and keeps serving while the daemon is down. A proxy
+//! that is replaced or no longer needed finishes its requests first. This crate must not know the store, or how certificates are issued.
+
+mod backends;
+mod body;
+mod certificates;
+mod handler;
+mod headers;
+mod lan;
+mod listener;
+mod process;
+mod site;
+mod supervisor;
+mod table;
+
+pub use process::run;
+pub use supervisor::Supervisor;
+pub use table::Table;
+
+#[cfg(test)]
+mod tests;

@@ -1,7 +1,7 @@
 //! The label `bramble.route`: host names for a service, such as `photos` or `photos.example.org:2283`.
 
 use model::route::{Reach, Route};
-use model::{PortProtocol, Service, ServiceSpec};
+use model::{Labels, PortConfig, PortProtocol, Service, ServiceSpec};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -36,12 +36,14 @@ pub fn routes_of(service: &Service) -> Vec<Route> {
     options.routes.iter().cloned().map(route).collect()
 }
 
+/// True if tasks with these service labels and ports need an address in the ingress network, where boards reach them.
+pub fn needs_ingress(labels: &Labels, ports: &[PortConfig]) -> bool {
+    labels.contains_key(ROUTE_LABEL) || ports.iter().any(PortConfig::is_of_mesh)
+}
+
 /// The target of the only published TCP port, else 80.
 fn default_port(spec: &ServiceSpec) -> u16 {
-    let ports = spec
-        .endpoint_spec
-        .iter()
-        .flat_map(|endpoint| endpoint.ports.iter().flatten());
+    let ports = spec.ports().iter();
     let tcp = ports.filter(|port| port.protocol.unwrap_or_default() == PortProtocol::Tcp);
     let mut targets: BTreeSet<u16> = tcp.map(|port| port.target_port).collect();
     targets.pop_first().filter(|_| targets.is_empty()).unwrap_or(80)

@@ -16,6 +16,7 @@ mod new_container;
 mod ports;
 mod published_ports;
 mod resources;
+mod routes;
 mod shared;
 mod volumes;
 mod warnings;
@@ -119,6 +120,7 @@ impl Containers {
         self.leave_out_ports_on_lan(&mut new).await?;
         self.choose_ports(&mut new).await?;
         self.link(&mut new).await?;
+        self.warn_of_shared_routes(&mut new).await?;
         new.standalone.platform = create.platform;
         self.choose_image(&mut new, &image, create.asked.as_ref(), auth)
             .await?;

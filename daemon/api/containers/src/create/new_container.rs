@@ -135,10 +135,11 @@ fn container_spec(asked: CreateRequest, of_host: ContainerSpec, host_mounts: Vec
     }
 }
 
-/// Labels of the service. How to choose its board is the one thing that a container's own label may say.
+/// Labels of the service. A container's own labels may only choose its board and its routes.
 fn service_labels(mut labels: Labels, of_container: Option<&Labels>) -> Labels {
-    let strategy = of_container.and_then(|labels| labels.get_key_value("bramble.strategy"));
-    labels.extend(strategy.map(|(label, value)| (label.clone(), value.clone())));
+    let options = ["bramble.strategy", spec::ROUTE_LABEL, "bramble.reach"].into_iter();
+    let options = options.filter_map(|label| of_container?.get_key_value(label));
+    labels.extend(options.map(|(label, value)| (label.clone(), value.clone())));
     labels
 }
 

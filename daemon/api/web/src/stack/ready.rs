@@ -56,8 +56,12 @@ impl Ready {
         hints.map(|hint| hint.replace("BOARD", board)).collect()
     }
 
-    /// The answer with which this service was started: a port that it publishes, or a variable of its program.
+    /// The answer with which this service was started: a port that it publishes, its route, or a variable of its program.
     pub fn answer_in(&self, spec: &ServiceSpec, name: &str) -> Option<String> {
+        if name == "NAME" {
+            let route = spec.labels.get(spec::ROUTE_LABEL)?;
+            return route.strip_suffix(".local").map(str::to_owned);
+        }
         if name != "PORT" {
             let container = spec.task_template.container_spec.as_ref()?;
             let mut variables = container.env.iter().flatten();
@@ -167,10 +171,15 @@ mod tests {
     }
 
     #[test]
-    fn vaultwarden_knows_the_address_that_its_certificate_names() {
-        let file = find("vaultwarden").unwrap().file;
-        assert!(file.contains("DOMAIN: https://${BOARD}.local:${PORT}\n"));
-        assert!(file.contains("subjectAltName=DNS:${BOARD}.local,"));
+    fn vaultwarden_knows_its_route_and_keeps_it() {
+        let ready = find("vaultwarden").unwrap();
+        assert!(ready.file.contains("DOMAIN: https://${NAME}.local\n"));
+        assert!(ready.file.contains("bramble.route: ${NAME}.local\n"));
+        let spec = ServiceSpec {
+            labels: [(spec::ROUTE_LABEL.to_owned(), "keys.local".to_owned())].into(),
+            ..ServiceSpec::default()
+        };
+        assert_eq!(ready.answer_in(&spec, "NAME").unwrap(), "keys");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Networks that the tasks of services are attached to.
 
 use model::errdefs::Error;
-use model::{Network, NetworkAttachmentConfig, PortConfig, ServiceSpec};
+use model::{Network, NetworkAttachmentConfig, ServiceSpec};
 use state::View;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -147,6 +147,5 @@ fn find<'a>(view: &'a View, wanted: &str) -> Option<&'a Network> {
 
 /// True if a service needs the routing mesh.
 pub(super) fn publishes(spec: &ServiceSpec) -> bool {
-    let ports = spec.endpoint_spec.iter().flat_map(|endpoint| &endpoint.ports);
-    ports.flatten().any(PortConfig::is_of_mesh)
+    spec::needs_ingress(&spec.labels, spec.ports())
 }

@@ -14,6 +14,7 @@ pub(super) use topology::Topology;
 use entries::{Attached, Place};
 use imbl::OrdMap;
 use model::network_map::{Endpoint, NetworkMap, NetworkMapChange, NetworkService, Overlay, Peer};
+use model::route::Routing;
 use model::{MTU_OPTION, Network, NetworkId, NodeId, Protocol, Task, WireguardKey};
 use state::View;
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ pub(super) struct NodeMap {
     networks: Networks,
     lans: Networks,
     ports: Arc<Ports>,
+    routing: Arc<Routing>,
     /// Set if the node's release can't read the ranges among the ports: true if they are few enough to be listed port by port.
     unfolds: Option<bool>,
 }
@@ -71,6 +73,11 @@ impl NodeMap {
             networks: networks.map(with_members).collect(),
             lans: lans(view, me).map(with_members).collect(),
             ports: topology.ports.clone(),
+            // An earlier release has no proxy, and needs no keys.
+            routing: match is_earlier {
+                true => Arc::default(),
+                false => topology.routing.clone(),
+            },
             unfolds: (is_earlier && topology.ports.has_ranges)
                 .then(|| model::ranges_fit_unfolded(view.services().map(|service| &**service))),
         }
@@ -84,6 +91,7 @@ impl NodeMap {
             networks: networks.map(|network| self.filled(network)).collect(),
             ports: self.ports.everywhere.clone(),
             lans: self.whole_lans(),
+            routing: self.routing.clone(),
             ..self.frame()
         };
         if let Some(fits) = self.unfolds {
@@ -126,6 +134,9 @@ impl NodeMap {
         let mut network_map = self.frame();
         if self.ports != other.ports {
             network_map.ports.clone_from(&self.ports.everywhere);
+        }
+        if self.routing != other.routing {
+            network_map.routing = self.routing.clone();
         }
         if self.lans != other.lans {
             network_map.lans = self.whole_lans();

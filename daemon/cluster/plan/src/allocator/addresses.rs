@@ -50,7 +50,7 @@ fn networks_of(draft: &Draft<'_>, task: &Task) -> Vec<NetworkId> {
     wanted(
         draft,
         task.spec.networks.as_deref().unwrap_or_default(),
-        &task.origin.ports,
+        spec::needs_ingress(&task.origin.service_labels, &task.origin.ports),
     )
 }
 

@@ -11,16 +11,11 @@ pub(super) fn asked(task: &Task, network: &NetworkId) -> Option<Ipv4Addr> {
     wish.ipv4_address()
 }
 
-/// The overlays of who is in `networks` and publishes `ports`: the routing mesh's first.
-pub(super) fn wanted(
-    draft: &Draft<'_>,
-    networks: &[NetworkAttachmentConfig],
-    ports: &[PortConfig],
-) -> Vec<NetworkId> {
+/// The overlays among `networks`, after the routing mesh's if that is needed.
+pub(super) fn wanted(draft: &Draft<'_>, networks: &[NetworkAttachmentConfig], mesh: bool) -> Vec<NetworkId> {
     if networks.iter().any(|network| network.target() == "host") {
         return Vec::new();
     }
-    let mesh = ports.iter().any(PortConfig::is_of_mesh);
     let ingress = mesh.then(|| draft.ingress());
     // A mesh that is not there yet is a network without addresses.
     let ingress = ingress.map(|found| found.map(|network| network.id.clone()).unwrap_or_default());
@@ -37,7 +32,11 @@ pub(super) fn virtual_wanted(draft: &Draft<'_>, service: &Service) -> Vec<Networ
         return Vec::new();
     }
     let ports = service.endpoint.ports.as_deref().unwrap_or_default();
-    wanted(draft, service.spec.networks(), ports)
+    wanted(
+        draft,
+        service.spec.networks(),
+        ports.iter().any(PortConfig::is_of_mesh),
+    )
 }
 
 /// The networks in which a service is to have a virtual address: those that it wants, and those that it has left, until its last

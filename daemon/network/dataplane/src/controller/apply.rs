@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, net::Ipv4Addr, time::Duration};
 
 use exec::NetworkFailure;
-use model::{PortProtocol, PortSpan, TaskId, network_map::NetworkMap};
+use model::{PortProtocol, PortSpan, TaskId, network_map::NetworkMap, route::ProxyPorts};
 use netstate::desired::{LocalEndpoint, Scope};
 use tokio::time::Instant;
 
@@ -41,6 +41,17 @@ impl BoardNetwork {
         }
         self.set_unrouted().await;
         self.apply_networks(&before, &draining_before).await
+    }
+
+    /// Redirects ports 80 and 443 to the routes' proxy, or stops that.
+    pub(super) async fn set_proxy(&mut self, ports: Option<ProxyPorts>) -> Result<(), Error> {
+        if self.desired.proxy.is_none() && ports.is_none() {
+            return Ok(());
+        }
+        self.desired.proxy = ports;
+        self.set_program_ports().await;
+        self.save_attachments().await;
+        self.filter().await
     }
 
     /// True if the kernel can be assumed to have what was applied last.
@@ -121,10 +132,12 @@ impl BoardNetwork {
                 .unwrap_or_default(),
             false => Ports::new(),
         };
+        let of_proxy = self.desired.proxy.iter().flat_map(|_| [80, 443]);
         let ports = network_map
             .ports
             .iter()
             .flat_map(|port| ports::suspects(port.span(), &listed))
+            .chain(of_proxy.map(|port| (PortProtocol::Tcp, port)))
             .collect();
         let mut at_addresses = BoundPorts::new();
         for bound in &network_map.bound_ports {

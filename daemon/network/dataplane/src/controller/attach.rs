@@ -81,6 +81,7 @@ impl BoardNetwork {
                 | Request::ReconcileLan { .. }
                 | Request::Retain { .. }
                 | Request::Vacate { .. }
+                | Request::SetProxy { .. }
                 | Request::SetPathMtu { .. }
                 | Request::Close { .. } => {}
             }

@@ -8,6 +8,7 @@ use std::{
 
 use exec::{NetworkFailure, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
+use model::route::ProxyPorts;
 use model::{Subnet, TaskId};
 use tokio::sync::oneshot;
 
@@ -46,6 +47,13 @@ pub enum Request {
         /// The networks whose addresses it has.
         reply: oneshot::Sender<Result<Vec<(String, Subnet)>, Error>>,
     },
+    /// Redirect ports 80 and 443 to the routes' proxy, or stop that.
+    SetProxy {
+        /// The proxy's ports.
+        ports: Option<ProxyPorts>,
+        /// The result.
+        reply: Done,
+    },
     /// Limit the size of packets to another board.
     SetPathMtu {
         /// The board's address.
@@ -82,6 +90,7 @@ impl Request {
             Request::Detach { task, .. } => Some(task),
             Request::Apply { .. }
             | Request::ReconcileLan { .. }
+            | Request::SetProxy { .. }
             | Request::SetPathMtu { .. }
             | Request::Retain { .. }
             | Request::Vacate { .. }
@@ -108,6 +117,7 @@ impl Request {
             Request::ReconcileLan { reply, .. } => drop(reply.send(result.map(|()| Vec::new()))),
             Request::Apply { reply, .. } => drop(reply.send(result.map(|()| Vec::new()))),
             Request::Detach { reply, .. }
+            | Request::SetProxy { reply, .. }
             | Request::SetPathMtu { reply, .. }
             | Request::Retain { reply, .. }
             | Request::Vacate { reply }

@@ -49,6 +49,7 @@ impl BoardNetwork {
     /// Removes all networks of the cluster.
     async fn tear_down_overlays(&mut self) -> Result<(), Error> {
         self.desired.apply(&NetworkMap::default());
+        self.desired.proxy = None;
         self.prune().await?;
         let links = self.links.all().await?;
         let results = [

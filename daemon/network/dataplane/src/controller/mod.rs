@@ -31,6 +31,7 @@ use std::{
 use dns::Names;
 use exec::{NetworkFailure, Sandbox, SandboxOptions};
 use model::network_map::NetworkMap;
+use model::route::ProxyPorts;
 use model::{Subnet, TaskId, WireguardKey};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -165,6 +166,14 @@ impl Network {
     /// If the kernel refuses the packet filter. [`reconcile_lan`](Self::reconcile_lan) retries, and reports routes that were refused.
     pub async fn set_path_mtu(&self, to: Ipv4Addr, mtu: u32) -> Result<(), Error> {
         self.ask(|reply| Request::SetPathMtu { to, mtu, reply }).await?
+    }
+
+    /// Redirects ports 80 and 443 to the routes' proxy, where nothing else has them. That outlasts the daemon.
+    ///
+    /// # Errors
+    /// If the kernel refuses the packet filter.
+    pub async fn set_proxy(&self, ports: Option<ProxyPorts>) -> Result<(), Error> {
+        self.ask(|reply| Request::SetProxy { ports, reply }).await?
     }
 
     /// The board's public key for encrypted networks, as of now; none if its kernel has no WireGuard.

@@ -62,6 +62,9 @@ impl BoardNetwork {
                         let result = self.reconcile_lan(unreached).await;
                         let _ = reply.send(result);
                     }
+                    Some(Request::SetProxy { ports, reply }) => {
+                        let _ = reply.send(self.set_proxy(ports).await);
+                    }
                     Some(Request::SetPathMtu { to, mtu, reply }) => {
                         let result = self.set_path_mtu(to, mtu).await;
                         // Before the reply: the caller's next measurement starts from the new MTU.

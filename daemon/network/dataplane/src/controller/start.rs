@@ -41,6 +41,7 @@ pub async fn open(config: Config) -> Result<BoardNetwork, Error> {
     let saved_state = read_saved_state(&config.state_file).await?;
     let mut desired = DesiredState::new(config.bridge.clone(), config.subnet);
     desired.port_80 = config.port_80;
+    desired.proxy = saved_state.proxy;
     let links = Links::open()?;
     let wireguard = Wireguard::open().await?;
     if wireguard.is_none() {

@@ -56,6 +56,7 @@ pub fn board_table(desired: &DesiredState) -> Table {
     add_prompting(&mut table);
     between_boards::add_sets_and_chains(&mut table, desired);
     add_translations(&mut table, desired);
+    super::proxy::add_redirects(&mut table, desired);
     add_filters(&mut table, desired);
     board_ipv6::add(&mut table, desired);
     table
@@ -203,7 +204,7 @@ fn add_lookups(table: &mut Table, desired: &DesiredState) {
         rule("meta l4proto . th dport vmap @mesh"),
         jump(table, "", ranges::MESH),
         // Last: whoever publishes port 80, or listens at it, has it. A published port without containers is to refuse.
-        desired.port_80.map(|port| {
+        desired.port_80.filter(|_| desired.proxy.is_none()).map(|port| {
             format!("tcp dport 80 meta l4proto . th dport != @unserved redirect to :{port}").into()
         }),
     ];

@@ -2,6 +2,7 @@
 
 use imbl::OrdMap;
 use model::network_map::{Endpoint, MeshPort, NetworkService};
+use model::route::Route;
 use model::{
     EndpointMode, NetworkId, Node, NodeId, PortConfig, Service, ServiceId, Task, TaskId, TaskState,
     TaskStatus, WireguardKey,
@@ -136,6 +137,12 @@ impl Inputs {
             .into_iter()
             .flat_map(|service| mesh_ports(service))
             .collect()
+    }
+
+    /// A service's routes.
+    pub fn routes(&self, id: &ServiceId) -> Vec<Route> {
+        let service = self.view.service(id);
+        service.map_or_else(Vec::new, |service| spec::routes_of(service))
     }
 
     /// The latest that its board has said of a task.

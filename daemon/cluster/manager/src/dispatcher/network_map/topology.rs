@@ -1,9 +1,10 @@
-//! The members of all networks, and the mesh's ports, kept up to date by the differences of the store and the reports. Pure.
+//! The members of all networks, the mesh's ports and the routes, kept up to date by the differences of the store and the reports. Pure.
 
 use super::entries::{Attached, Inputs, Place, PublishedPort};
 use crate::dispatcher::feed::Concerned;
 use imbl::OrdMap;
 use model::network_map::{BoundPort, MeshPort, NetworkService};
+use model::route::{Route, Routing};
 use model::{Network, NetworkId, Node, NodeId, NodeState, Protocol, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
@@ -18,6 +19,9 @@ pub(in crate::dispatcher) struct Topology {
     /// Of services that hold any.
     published: OrdMap<ServiceId, Arc<Vec<PublishedPort>>>,
     pub(super) ports: Arc<Ports>,
+    /// Of services that have any.
+    routes: OrdMap<ServiceId, Arc<Vec<Route>>>,
+    pub(super) routing: Arc<Routing>,
     /// False while a node of an earlier release is up, which would drop packets of full size silently.
     pub(super) full_packets: bool,
 }
@@ -87,9 +91,19 @@ impl Topology {
                 ports if ports.is_empty() => next.published.remove(id),
                 ports => next.published.insert(id.clone(), Arc::new(ports)),
             };
+            match new.routes(id) {
+                routes if routes.is_empty() => next.routes.remove(id),
+                routes => next.routes.insert(id.clone(), Arc::new(routes)),
+            };
         }
         if next.published != self.published {
             next.ports = Arc::new(Ports::of(next.published.values().flat_map(|ports| ports.iter())));
+        }
+        if next.routes != self.routes {
+            let routes = next.routes.values().flat_map(|routes| routes.iter().cloned());
+            let mut routes: Vec<Route> = routes.collect();
+            routes.sort_by(|one, other| one.name.cmp(&other.name));
+            Arc::make_mut(&mut next.routing).routes = routes;
         }
         if !Node::table(view).ptr_eq(Node::table(&old.view)) {
             next.full_packets = view.nodes().all(|node| accepts_full_packets(node));
@@ -124,7 +138,10 @@ impl Topology {
 
     /// The nodes whose maps may differ from those at an earlier moment.
     pub fn concerned_since(&self, before: &Self) -> Concerned {
-        if self.ports != before.ports || self.full_packets != before.full_packets {
+        if self.ports != before.ports
+            || self.routing != before.routing
+            || self.full_packets != before.full_packets
+        {
             return Concerned::All;
         }
         let (old, new) = (before.view(), self.view());

@@ -1,23 +1,21 @@
-//! The daemon's connection to a names process.
+//! The daemon's connection to a companion.
 
 use std::{
-    collections::BTreeMap,
     io::{self, ErrorKind},
     path::Path,
     time::Duration,
 };
 
-use model::TaskId;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::{io::AsyncReadExt, net::UnixStream, time::timeout};
 
 use crate::{
-    process,
-    protocol::{Answer, receive, send, send_shutdown},
-    state::{State, StateChange},
+    process_name,
+    protocol::{receive, send, send_shutdown},
 };
 
 /// For an answer: far longer than rules for hundreds of tasks take on the slowest board.
@@ -30,44 +28,36 @@ pub struct Connection {
     stream: UnixStream,
     /// Its process id, if the kernel knows it.
     process: Option<i32>,
-    /// The state that was sent last.
-    sent: State,
+    kind: &'static str,
 }
 
 impl Connection {
-    /// A new connection, over which no state was sent yet.
-    pub fn new(stream: UnixStream, process: Option<i32>) -> Self {
-        let sent = State::default();
+    pub(crate) fn new(kind: &'static str, stream: UnixStream, process: Option<i32>) -> Self {
         Connection {
             stream,
             process,
-            sent,
+            kind,
         }
     }
 
     /// To the process that listens there, if there is one.
-    pub async fn to(socket: &Path) -> Option<Self> {
+    pub(crate) async fn to(kind: &'static str, socket: &Path) -> Option<Self> {
         let stream = UnixStream::connect(socket).await.ok()?;
         let process = stream.peer_cred().ok().and_then(|peer| peer.pid());
-        Some(Connection::new(stream, process))
+        Some(Connection::new(kind, stream, process))
     }
 
-    /// Brings the process to a state. Returns the tasks that are not answered, with the reasons.
+    /// Sends a request, and waits for its answer.
     ///
     /// # Errors
-    /// If it is gone, or does not answer in time.
-    pub async fn apply(&mut self, mut wanted: State) -> io::Result<BTreeMap<TaskId, String>> {
-        // The map that it has stays until another is known.
-        wanted.network_map = wanted.network_map.or_else(|| self.sent.network_map.clone());
-        let change = StateChange::between(&self.sent, &wanted);
+    /// If the process is gone, or does not answer in time.
+    pub async fn ask<Answer: DeserializeOwned>(&mut self, request: &impl Serialize) -> io::Result<Answer> {
         let exchange = async {
-            send(&mut self.stream, &change).await?;
-            receive::<Answer>(&mut self.stream).await
+            send(&mut self.stream, request).await?;
+            receive(&mut self.stream).await
         };
         let answer = timeout(TIMEOUT, exchange).await.map_err(io::Error::from)??;
-        self.sent = wanted;
-        let answer = answer.ok_or_else(|| io::Error::from(ErrorKind::InvalidData))?;
-        Ok(answer.failed)
+        answer.ok_or_else(|| io::Error::from(ErrorKind::InvalidData))
     }
 
     /// Ends when the process does: it writes nothing unasked.
@@ -99,7 +89,8 @@ impl Connection {
         let Some(process) = self.process else { return };
         // Its number may be another's by now; and a process that a killed daemon had just started did not yet listen itself.
         let name = std::fs::read_to_string(format!("/proc/{process}/comm")).unwrap_or_default();
-        if name.trim_end() == process::NAME && kill(Pid::from_raw(process), Signal::SIGKILL).is_ok() {
+        if name.trim_end() == process_name(self.kind) && kill(Pid::from_raw(process), Signal::SIGKILL).is_ok()
+        {
             let _ = timeout(SHUTDOWN_TIMEOUT, self.ended()).await;
         }
     }

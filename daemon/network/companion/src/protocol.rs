@@ -1,21 +1,16 @@
-//! Messages between the daemon and the names process: over a unix socket, one request and one answer at a time.
+//! Messages between the daemon and a companion: over a Unix socket, one request and one answer at a time.
 //!
 //! ```text
-//!   daemon                                   names process
-//!     length, StateChange (JSON)  ─────────→   makes it so
-//!                                ←──────────   length, Answer (JSON)
-//!     length 0                   ──────────→   answers what it was asked, and ends
+//!   daemon                                   companion
+//!     length, request (JSON)     ──────────→   applies it
+//!                                ←──────────   length, answer (JSON)
+//!     length 0                   ──────────→   finishes its work, and closes the connection
 //! ```
-//! Only processes of the very same program speak of differences to each other: the socket's name says whose it is (see
-//! [`supervisor`](crate::supervisor)). What must stay the same for ever is the last line, by which a new program takes the place of an older one.
+//! Only processes of the same executable exchange requests. The last line must never change: a new release replaces an older one with it.
 
-use std::{
-    collections::BTreeMap,
-    io::{self, ErrorKind},
-};
+use std::io::{self, ErrorKind};
 
-use model::TaskId;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::UnixStream,
@@ -23,13 +18,6 @@ use tokio::{
 
 /// The longest message, in bytes: enough for a hundred thousand endpoints.
 const MAX_MESSAGE: u32 = 32 << 20;
-
-/// The outcome, once all is done that can be: no socket is left of a task that is not wanted any more.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub struct Answer {
-    /// Tasks that nobody answers, and the reasons.
-    pub failed: BTreeMap<TaskId, String>,
-}
 
 /// Sends a message.
 ///
@@ -75,14 +63,15 @@ pub async fn receive<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result
 mod tests {
     use super::*;
 
+    type Answer = Vec<String>;
+
     #[tokio::test]
     async fn messages_arrive_and_malformed_ones_are_refused() {
         let (mut one, mut other) = UnixStream::pair().unwrap();
-        let failed = BTreeMap::from([("a".into(), "no such file".to_owned())]);
-        send(&mut one, &Answer { failed }).await.unwrap();
+        send(&mut one, &["no such file"]).await.unwrap();
         send_shutdown(&mut one).await.unwrap();
         let received: Answer = receive(&mut other).await.unwrap().unwrap();
-        assert_eq!(received.failed.len(), 1);
+        assert_eq!(received, ["no such file"]);
         assert!(receive::<Answer>(&mut other).await.unwrap().is_none());
 
         for nonsense in [&u32::MAX.to_be_bytes()[..], &[0, 0, 0, 2, b'{', b'{']] {

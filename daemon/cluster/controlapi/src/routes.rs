@@ -1,0 +1,101 @@
+//! Routes: each name belongs to one service, and none is the web page's.
+
+use model::errdefs::Error;
+use model::{Service, ServiceId, ServiceSpec};
+use spec::{LabelOptions, ROUTE_LABEL};
+use state::View;
+
+/// Checks that the names of a spec's routes are free. Standalone containers may share a name, as they may share a port: Compose scales and
+/// replaces containers that way.
+pub fn available(
+    view: &View,
+    own: Option<&ServiceId>,
+    spec: &ServiceSpec,
+    is_standalone: bool,
+) -> Result<(), Error> {
+    let wanted = LabelOptions::checked(&spec.labels).routes;
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let may_share = |other: &Service| is_standalone && other.standalone.is_some();
+    let others = view
+        .services()
+        .filter(|other| Some(&other.id) != own && !may_share(other));
+    let of_services = others.flat_map(|other| {
+        let kind = other.standalone.as_ref().map_or("service", |_| "container");
+        let routes = spec::routes_of(other).into_iter();
+        routes.map(move |route| (route.name, format!("{kind} {}", other.spec.name)))
+    });
+    let mut taken = page_names(view).chain(of_services);
+    match taken.find(|(name, _)| wanted.iter().any(|route| route.name == *name)) {
+        Some((name, owner)) => Err(Error::invalid(format!(
+            "label {ROUTE_LABEL}: {name} is already the name of {owner}: choose another name"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The names at which browsers open the web page, with their owners. A service with such a name would get the page's cookies.
+fn page_names(view: &View) -> impl Iterator<Item = (String, String)> {
+    let cluster = view.cluster().and_then(|cluster| cluster.spec.name.as_deref());
+    let cluster = cluster.map(|name| (name, "the cluster's web page".to_owned()));
+    let hostnames = view.nodes().map(|node| node.description.hostname.as_str());
+    let boards = hostnames.map(|name| (name, format!("board {name}")));
+    cluster.into_iter().chain(boards).flat_map(|(name, owner)| {
+        let name = name.to_ascii_lowercase();
+        let local = format!("{}.local", name.split('.').next().unwrap_or_default());
+        [(local, owner.clone()), (name, owner)]
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Cluster, Node, Standalone};
+    use state::Transaction;
+
+    fn routed(name: &str, route: &str) -> ServiceSpec {
+        ServiceSpec {
+            name: name.to_owned(),
+            labels: [(ROUTE_LABEL.to_owned(), route.to_owned())].into(),
+            ..ServiceSpec::default()
+        }
+    }
+
+    #[test]
+    fn a_name_has_one_owner() {
+        let (mut cluster, mut node, mut transaction) =
+            (Cluster::default(), Node::default(), Transaction::new());
+        (cluster.id, cluster.spec.name) = ("c".into(), Some("Home".to_owned()));
+        (node.id, node.description.hostname) = ("n".into(), "pi.example.org".to_owned());
+        transaction.create(cluster);
+        transaction.create(node);
+        for (name, standalone) in [("photos", None), ("tv", Some(Standalone::default()))] {
+            transaction.create(Service {
+                id: name.into(),
+                spec: routed(name, name),
+                standalone,
+                ..Service::default()
+            });
+        }
+        let view = View::default().apply(1, &transaction).unwrap();
+        let check = |own: Option<&str>, route, is_standalone| {
+            let own = own.map(ServiceId::from);
+            available(&view, own.as_ref(), &routed("new", route), is_standalone)
+        };
+        for (route, is_standalone, owner) in [
+            ("a,Photos.local:81", false, "service photos"),
+            ("photos", true, "service photos"),
+            ("tv", false, "container tv"),
+            ("home", true, "the cluster's web page"),
+            ("pi", false, "board pi.example.org"),
+            ("pi.example.org", false, "board pi.example.org"),
+        ] {
+            let error = check(None, route, is_standalone).unwrap_err().to_string();
+            assert!(error.contains(owner), "{route}: {error}");
+        }
+        check(Some("photos"), "photos", false).unwrap();
+        check(None, "tv", true).unwrap();
+        check(None, "photos.example.org", false).unwrap();
+    }
+}

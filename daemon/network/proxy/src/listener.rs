@@ -1,0 +1,257 @@
+//! The proxy's two ports: admission, TLS, HTTP/1.1 and HTTP/2, and the drain before the process exits.
+
+use crate::backends::BUFFER;
+use crate::certificates::provider;
+use crate::handler::{self, Client};
+use crate::lan::Lan;
+use crate::process::RETRY_DELAY;
+use crate::site::Site;
+use crate::table::Update;
+use admission::{Limits, Overflow, Pool, Source};
+use http::HeaderValue;
+use hyper::server::conn::{http1, http2};
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use model::route::ProxyPorts;
+use parking_lot::Mutex;
+use rustls::ServerConfig;
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use socket2::{Domain, SockRef, Socket, TcpKeepalive, Type};
+use std::convert::Infallible;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+/// Clients on the LAN have a pool of their own, so that the internet can't lock them out.
+const LAN: Limits = limits(1024, 256);
+const INTERNET: Limits = limits(512, 64);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// For a request's head, and between two requests of HTTP/1.1.
+const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
+/// The silence after which a client is probed.
+const KEEPALIVE: Duration = Duration::from_secs(60);
+const MAX_STREAMS: u32 = 100;
+/// Handshakes that were redirected here before the packet filter changed complete within this time.
+const LAST_ARRIVALS: Duration = Duration::from_secs(1);
+/// For uploads and WebSockets of a proxy that was replaced.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(600);
+
+const fn limits(total: usize, per_source: usize) -> Limits {
+    Limits {
+        overflow: Overflow::RefuseSource,
+        ..Limits::trusted(total, per_source)
+    }
+}
+
+/// The proxy's ports, which are served from the moment that they are open.
+pub struct Listeners {
+    pub ports: ProxyPorts,
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    site: Mutex<Arc<Site>>,
+    subnets: Mutex<Lan>,
+    lan: Pool,
+    internet: Pool,
+    connections: TaskTracker,
+    draining: CancellationToken,
+}
+
+impl Listeners {
+    /// Listens at two free ports.
+    pub fn open() -> io::Result<Self> {
+        let shared = Arc::new(Shared {
+            site: Mutex::default(),
+            subnets: Mutex::default(),
+            lan: Pool::new("connections from the LAN", LAN),
+            internet: Pool::new("connections from the internet", INTERNET),
+            connections: TaskTracker::new(),
+            draining: CancellationToken::new(),
+        });
+        let mut tls = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .map_err(io::Error::other)?
+            .with_no_client_auth()
+            .with_cert_resolver(shared.clone());
+        tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        let start = |tls| -> io::Result<u16> {
+            let listener =
+                listen(Ipv6Addr::UNSPECIFIED.into()).or_else(|_| listen(Ipv4Addr::UNSPECIFIED.into()))?;
+            let port = listener.local_addr()?.port();
+            tokio::spawn(shared.clone().accept(listener, tls));
+            Ok(port)
+        };
+        let ports = ProxyPorts {
+            http: start(None)?,
+            https: start(Some(Arc::new(tls).into()))?,
+        };
+        Ok(Self { ports, shared })
+    }
+
+    /// Applies an update to all later requests. Returns the problems of its certificates.
+    pub fn update(&self, update: Update) -> Vec<String> {
+        let (site, problems) = self.shared.site().updated(update);
+        *self.shared.site.lock() = Arc::new(site);
+        problems
+    }
+
+    /// Stops accepting connections, and waits for the requests in flight.
+    pub async fn drain(self) {
+        sleep(LAST_ARRIVALS).await;
+        self.shared.draining.cancel();
+        self.shared.connections.close();
+        let _ = timeout(DRAIN_TIMEOUT, self.shared.connections.wait()).await;
+    }
+}
+
+fn listen(address: std::net::IpAddr) -> io::Result<TcpListener> {
+    let address = SocketAddr::new(address, 0);
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+    if address.is_ipv6() {
+        socket.set_only_v6(false)?;
+    }
+    socket.set_nonblocking(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(1024)?;
+    TcpListener::from_std(socket.into())
+}
+
+impl Shared {
+    fn site(&self) -> Arc<Site> {
+        self.site.lock().clone()
+    }
+
+    async fn accept(self: Arc<Self>, listener: TcpListener, tls: Option<TlsAcceptor>) {
+        while let Some(accepted) = self.draining.run_until_cancelled(listener.accept()).await {
+            let Ok((stream, peer)) = accepted else {
+                sleep(RETRY_DELAY).await;
+                continue;
+            };
+            let Some(client) = self.admit(&stream, peer, tls.is_some()) else {
+                continue;
+            };
+            let (ticket, serving) = (
+                client.ticket.clone(),
+                self.clone().serve(stream, client, tls.clone()),
+            );
+            tokio::spawn(async move {
+                tokio::select! {
+                    biased;
+                    _ = serving => {}
+                    () = ticket.ended() => {}
+                }
+            });
+        }
+    }
+
+    fn admit(&self, stream: &TcpStream, peer: SocketAddr, is_tls: bool) -> Option<Client> {
+        let address = peer.ip().to_canonical();
+        let is_on_lan = self.subnets.lock().contains(address);
+        let pool = match is_on_lan {
+            true => &self.lan,
+            false if self.site().is_public() => &self.internet,
+            false => return None,
+        };
+        let ticket = pool
+            .admit(Source::new(address, stream.local_addr().ok()?.ip()))
+            .ok()?;
+        stream.set_nodelay(true).ok()?;
+        let keepalive = TcpKeepalive::new().with_time(KEEPALIVE);
+        SockRef::from(stream).set_tcp_keepalive(&keepalive).ok()?;
+        Some(Client {
+            address: HeaderValue::try_from(address.to_string()).ok()?,
+            is_on_lan,
+            is_tls,
+            ticket,
+            _open: self.connections.token(),
+        })
+    }
+
+    /// Serves a connection. Its errors only concern the client, which sees it close.
+    async fn serve(
+        self: Arc<Self>,
+        stream: TcpStream,
+        client: Client,
+        tls: Option<TlsAcceptor>,
+    ) -> Option<()> {
+        // Boxed, so that the binary has each protocol once.
+        let (stream, is_http2): (Box<dyn Stream>, bool) = match tls {
+            Some(tls) => {
+                let handshake = Box::pin(timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)));
+                let stream = handshake.await.ok()?.ok()?;
+                let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+                (Box::new(stream), is_http2)
+            }
+            None => (Box::new(stream), false),
+        };
+        let (shared, client) = (self.clone(), Arc::new(client));
+        let service = service_fn(move |request| {
+            let (site, client) = (shared.site(), client.clone());
+            Box::pin(async move { Ok::<_, Infallible>(handler::answer(&site, &client, request).await) })
+        });
+        if is_http2 {
+            let connection = http2::Builder::new(TokioExecutor::new())
+                .timer(TokioTimer::new())
+                .max_concurrent_streams(MAX_STREAMS)
+                .max_header_list_size(u32::try_from(BUFFER).ok()?)
+                .max_send_buf_size(BUFFER)
+                .serve_connection(TokioIo::new(stream), service);
+            self.until_drained(connection, |open| open.graceful_shutdown())
+                .await;
+        } else {
+            let connection = http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(HEAD_TIMEOUT)
+                .max_buf_size(BUFFER)
+                .serve_connection(TokioIo::new(stream), service)
+                .with_upgrades();
+            self.until_drained(connection, |open| open.graceful_shutdown())
+                .await;
+        }
+        Some(())
+    }
+
+    /// Drives a connection to its end. `finish` asks it to take no more requests.
+    fn until_drained<C: Future + Send + 'static>(
+        &self,
+        connection: C,
+        finish: fn(Pin<&mut C>),
+    ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        let draining = self.draining.clone();
+        Box::pin(async move {
+            let mut connection = pin!(connection);
+            tokio::select! {
+                biased;
+                _ = &mut connection => return,
+                () = draining.cancelled() => finish(connection.as_mut()),
+            }
+            connection.await;
+        })
+    }
+}
+
+impl ResolvesServerCert for Shared {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.site().certificates.of(hello.server_name()?).cloned()
+    }
+}
+
+impl fmt::Debug for Shared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Shared").finish_non_exhaustive()
+    }
+}
+
+trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}

@@ -1,0 +1,91 @@
+//! The daemon's side of the proxy: starts the process, and sends it tables.
+
+use crate::process::KIND;
+use crate::table::{Table, Updated};
+use companion::{Connection, Launcher};
+use model::route::ProxyPorts;
+use std::io;
+use std::path::Path;
+
+/// The daemon's handle to the proxy. The process keeps running when the handle is dropped.
+pub struct Supervisor {
+    launcher: Launcher,
+    connection: Option<Connection>,
+    /// The table that the process has confirmed over this connection.
+    applied: Option<(Table, ProxyPorts)>,
+    /// False until processes of other versions have been shut down.
+    is_alone: bool,
+}
+
+impl Supervisor {
+    /// Finds the proxy that an earlier daemon started. `folder` holds its socket, and must not survive a reboot.
+    ///
+    /// # Errors
+    /// If the daemon's executable can't be inspected.
+    pub async fn open(folder: &Path) -> io::Result<Self> {
+        let launcher = Launcher::new(KIND, folder, vec![KIND.to_owned()])?;
+        Ok(Self {
+            connection: launcher.find().await,
+            launcher,
+            applied: None,
+            is_alone: false,
+        })
+    }
+
+    /// Makes the proxy serve a table, and starts the process if necessary. Returns its ports, or `None` for a table without routes.
+    ///
+    /// # Errors
+    /// If the process can't be started or does not answer. The next call starts a new process.
+    pub async fn serve(&mut self, table: &Table) -> io::Result<Option<ProxyPorts>> {
+        if table.hosts.is_empty() {
+            return Ok(None);
+        }
+        let applied = self.applied.take();
+        if let Some((_, ports)) = applied.as_ref().filter(|(known, _)| known == table) {
+            let ports = *ports;
+            self.applied = applied;
+            return Ok(Some(ports));
+        }
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => self.launcher.start()?,
+        };
+        let update = table.update(applied.as_ref().map(|(known, _)| known));
+        match connection.ask(&update).await {
+            Ok(Updated { ports, problems }) => {
+                for problem in problems {
+                    tracing::warn!(problem, "the proxy can't use a certificate");
+                }
+                (self.connection, self.applied) = (Some(connection), Some((table.clone(), ports)));
+                Ok(Some(ports))
+            }
+            Err(error) => {
+                connection.kill().await;
+                Err(error)
+            }
+        }
+    }
+
+    /// Shuts down the processes that `table` does not need. Call it once the packet filter sends them no more connections.
+    pub async fn retire_unused(&mut self, table: &Table) {
+        if table.hosts.is_empty()
+            && let Some(connection) = self.connection.take()
+        {
+            self.applied = None;
+            connection.shut_down().await;
+            self.launcher.forget();
+        }
+        if !std::mem::replace(&mut self.is_alone, true) && self.launcher.shut_down_others().await > 0 {
+            tracing::info!("replaced a proxy of another version");
+        }
+    }
+
+    /// Waits until the process exits unexpectedly. Cancel safe.
+    pub async fn exited(&mut self) {
+        match &mut self.connection {
+            Some(connection) => connection.ended().await,
+            None => std::future::pending().await,
+        }
+        (self.connection, self.applied) = (None, None);
+    }
+}

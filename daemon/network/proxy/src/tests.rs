@@ -1,0 +1,286 @@
+//! The proxy between real sockets: raw HTTP/1.1 on both sides, and hyper's client for HTTP/2.
+
+use crate::backends::{BUFFER, MAX_REQUESTS};
+use crate::listener::Listeners;
+use crate::table::{Host, Update};
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use model::Hidden;
+use model::route::{Https, Reach, ServedCertificate};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::time::timeout;
+use verdict::InTime as _;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const OK: &str = "HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 2\r\n\r\nok";
+
+fn update(hosts: &[(&str, &[SocketAddr])], https: Https) -> Update {
+    let host = |(name, backends): &(&str, &[SocketAddr])| {
+        let (reach, backends) = (Reach::Lan, backends.iter().copied().collect());
+        ((*name).to_owned(), Host { reach, backends })
+    };
+    Update {
+        hosts: hosts.iter().map(host).collect(),
+        fallback: None,
+        https: Some(https),
+    }
+}
+
+fn proxy(hosts: &[(&str, &[SocketAddr])]) -> Listeners {
+    let proxy = Listeners::open().unwrap();
+    proxy.update(update(hosts, Https::default()));
+    proxy
+}
+
+async fn backend() -> (TcpListener, SocketAddr) {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let address = listener.local_addr().unwrap();
+    (listener, address)
+}
+
+/// A port that refuses connections while the socket lives.
+fn closed_port() -> (TcpSocket, SocketAddr) {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+    let address = socket.local_addr().unwrap();
+    (socket, address)
+}
+
+async fn ask(proxy: &Listeners, request: &str) -> TcpStream {
+    let address = (Ipv4Addr::LOCALHOST, proxy.ports.http);
+    let mut client = TcpStream::connect(address).await.unwrap();
+    write(&mut client, request).await;
+    client
+}
+
+async fn get(proxy: &Listeners, host: &str, path: &str) -> TcpStream {
+    ask(proxy, &format!("GET {path} HTTP/1.1\r\nhost: {host}\r\n\r\n")).await
+}
+
+async fn write(stream: &mut TcpStream, text: &str) {
+    stream.write_all(text.as_bytes()).await.unwrap();
+}
+
+async fn read_until(stream: &mut TcpStream, end: &str) -> String {
+    let mut text = String::new();
+    while !text.ends_with(end) {
+        let byte = timeout(PATIENCE, stream.read_u8()).await.in_time();
+        text.push(
+            byte.unwrap_or_else(|error| panic!("{error} after {text:?}"))
+                .into(),
+        );
+    }
+    text
+}
+
+async fn status(client: &mut TcpStream) -> String {
+    read_until(client, "\r\n\r\n").await[9..12].to_owned()
+}
+
+/// The next connection of a backend, and the head of its request.
+async fn next(backend: &TcpListener) -> (TcpStream, String) {
+    let (mut stream, _) = timeout(PATIENCE, backend.accept()).await.in_time().unwrap();
+    let head = read_until(&mut stream, "\r\n\r\n").await;
+    (stream, head)
+}
+
+#[tokio::test]
+async fn bodies_are_streamed_in_both_directions() {
+    let (listener, address) = backend().await;
+    let proxy = proxy(&[("a.local", &[address])]);
+    let request = "PUT /x?y HTTP/1.1\r\nhost: A.local.\r\ntransfer-encoding: chunked\r\n\r\n3\r\none\r\n";
+    let mut client = ask(&proxy, request).await;
+    let (mut task, head) = next(&listener).await;
+    assert!(head.starts_with("PUT /x?y HTTP/1.1\r\n"), "{head}");
+    assert!(head.contains("x-forwarded-for: 127.0.0.1\r\n"), "{head}");
+    read_until(&mut task, "one\r\n").await;
+    write(
+        &mut task,
+        "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n3\r\ntwo\r\n",
+    )
+    .await;
+    read_until(&mut client, "two\r\n").await;
+    write(&mut client, "0\r\n\r\n").await;
+    read_until(&mut task, "0\r\n\r\n").await;
+}
+
+#[tokio::test]
+async fn a_websocket_outlives_updates_and_delays_the_drain() {
+    let (listener, address) = backend().await;
+    let proxy = proxy(&[("a.local", &[address])]);
+    let upgrade = "connection: Upgrade\r\nupgrade: websocket\r\n\r\n";
+    let mut client = ask(&proxy, &format!("GET / HTTP/1.1\r\nhost: a.local\r\n{upgrade}")).await;
+    let (mut task, head) = next(&listener).await;
+    assert!(head.contains("upgrade: websocket"), "{head}");
+    write(
+        &mut task,
+        &format!("HTTP/1.1 101 Switching Protocols\r\n{upgrade}"),
+    )
+    .await;
+    assert_eq!(status(&mut client).await, "101");
+    proxy.update(update(&[], Https::default()));
+    let mut idle = get(&proxy, "a.local", "/").await;
+    assert_eq!(status(&mut idle).await, "404");
+
+    let drained = tokio::spawn(proxy.drain());
+    let closed = timeout(PATIENCE, idle.read_to_end(&mut Vec::new()))
+        .await
+        .in_time();
+    closed.unwrap();
+    write(&mut client, "ping").await;
+    read_until(&mut task, "ping").await;
+    write(&mut task, "pong").await;
+    read_until(&mut client, "pong").await;
+    assert!(!drained.is_finished());
+    drop((client, task));
+    timeout(PATIENCE, drained).await.in_time().unwrap();
+}
+
+#[tokio::test]
+async fn a_request_is_retried_only_if_that_is_safe() {
+    let ((listener, address), (_socket, closed)) = (backend().await, closed_port());
+    let proxy = proxy(&[("a.local", &[address, closed])]);
+    let post = "POST / HTTP/1.1\r\nhost: a.local\r\ncontent-length: 4\r\n\r\ndata";
+    // One of the two begins with the closed port.
+    for _ in 0..2 {
+        let mut client = ask(&proxy, post).await;
+        let (mut task, _) = next(&listener).await;
+        read_until(&mut task, "data").await;
+        write(&mut task, OK).await;
+        assert_eq!(status(&mut client).await, "200");
+    }
+    proxy.update(update(&[("a.local", &[address])], Https::default()));
+    let mut client = get(&proxy, "a.local", "/").await;
+    drop(next(&listener).await);
+    write(&mut next(&listener).await.0, OK).await;
+    assert_eq!(status(&mut client).await, "200");
+    let mut client = ask(&proxy, post).await;
+    drop(next(&listener).await);
+    assert_eq!(status(&mut client).await, "502");
+}
+
+#[tokio::test]
+async fn errors_say_what_is_wrong() {
+    let (_socket, closed) = closed_port();
+    let proxy = proxy(&[("down.local", &[]), ("port.local", &[closed])]);
+    for (host, code, text) in [
+        ("other.local", "404", "No service has the route other.local."),
+        ("down.local", "503", "no healthy task"),
+        ("port.local", "502", "bramble.route=port.local:PORT"),
+        ("a b", "400", "one host"),
+    ] {
+        let mut client = get(&proxy, host, "/").await;
+        assert_eq!(status(&mut client).await, code);
+        read_until(&mut client, text).await;
+    }
+    let head = "GET / HTTP/1.1\r\nhost: down.local\r\nlarge: ";
+    let mut client = ask(&proxy, &format!("{head}{}", "x".repeat(BUFFER - head.len()))).await;
+    assert_eq!(status(&mut client).await, "431");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_head_loses_its_connection() {
+    let proxy = proxy(&[]);
+    let mut client = ask(&proxy, "GET / HTTP/1.1\r\n").await;
+    let mut answer = String::new();
+    client.read_to_string(&mut answer).await.unwrap();
+    assert_eq!(answer, "");
+}
+
+/// An HTTP/2 client that has verified the certificate of `a.example.org`, and a proxy that has a broken certificate too.
+async fn http2(hosts: &[(&str, &[SocketAddr])]) -> (Listeners, impl AsyncFn() -> Sender + use<>) {
+    let names = vec!["*.example.org".to_owned()];
+    let made = rcgen::generate_simple_self_signed(names.clone()).unwrap();
+    let certificate = |key: String| ServedCertificate {
+        names: names.clone(),
+        chain: made.cert.pem(),
+        key: Hidden::new(key),
+    };
+    let https = Https {
+        certificates: vec![
+            certificate(String::new()),
+            certificate(made.signing_key.serialize_pem()),
+        ],
+        challenges: [("token".to_owned(), "proof".to_owned())].into(),
+    };
+    let proxy = Listeners::open().unwrap();
+    assert_eq!(proxy.update(update(hosts, https)).len(), 1);
+    let mut roots = rustls::RootCertStore::empty();
+    roots.add(made.cert.der().clone()).unwrap();
+    let mut config = rustls::ClientConfig::builder_with_provider(crate::certificates::provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    let (tls, port) = (
+        tokio_rustls::TlsConnector::from(Arc::new(config)),
+        proxy.ports.https,
+    );
+    let connect = async move || {
+        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await.unwrap();
+        let stream = tls.connect("a.example.org".try_into().unwrap(), stream).await;
+        let handshake =
+            hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(stream.unwrap()));
+        let (sender, connection) = handshake.await.unwrap();
+        tokio::spawn(connection);
+        sender
+    };
+    (proxy, connect)
+}
+
+type Sender = hyper::client::conn::http2::SendRequest<Full<Bytes>>;
+
+fn request(url: &str, body: &'static str) -> http::Request<Full<Bytes>> {
+    http::Request::post(url).body(body.into()).unwrap()
+}
+
+#[tokio::test]
+async fn http2_is_passed_on_as_http1_and_challenges_are_answered() {
+    let (listener, address) = backend().await;
+    let (proxy, connect) = http2(&[("a.example.org", &[address])]).await;
+    let mut sender = connect().await;
+    let response = tokio::spawn(sender.send_request(request("https://a.example.org/x", "data")));
+    let (mut task, head) = next(&listener).await;
+    for line in [
+        "host: a.example.org",
+        "x-forwarded-proto: https",
+        "content-length: 4",
+    ] {
+        assert!(head.contains(line), "{head}");
+    }
+    read_until(&mut task, "data").await;
+    write(&mut task, OK).await;
+    let body = response.await.unwrap().unwrap().into_body();
+    assert_eq!(body.collect().await.unwrap().to_bytes(), "ok");
+
+    let mut client = get(&proxy, "a.example.org", "/.well-known/acme-challenge/token").await;
+    read_until(&mut client, "\r\n\r\nproof").await;
+}
+
+#[tokio::test]
+async fn a_hanging_service_does_not_stop_other_routes() {
+    // Each request holds two sockets.
+    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
+    setrlimit(Resource::RLIMIT_NOFILE, most, most).unwrap();
+    let ((hanging, first), (listener, second)) = (backend().await, backend().await);
+    let (proxy, connect) = http2(&[("a.example.org", &[first]), ("b.local", &[second])]).await;
+    let (mut waiting, mut sender) = (Vec::new(), connect().await);
+    for count in 1..=MAX_REQUESTS {
+        let response = sender.send_request(request("https://a.example.org/", ""));
+        waiting.push((response, next(&hanging).await.0));
+        if count % 64 == 0 {
+            sender = connect().await;
+        }
+    }
+    assert_eq!(status(&mut get(&proxy, "a.example.org", "/").await).await, "503");
+    let mut client = get(&proxy, "b.local", "/").await;
+    write(&mut next(&listener).await.0, OK).await;
+    assert_eq!(status(&mut client).await, "200");
+}
