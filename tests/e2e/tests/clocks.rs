@@ -1,7 +1,7 @@
 //! Clocks that are wrong: a board without a battery wakes up in 1970, a person mistypes the year.
 
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, docker, insist, leader, settled, until};
+use bramble_e2e::{TIMEOUT, bramble, docker, insist, leader, settled, until};
 use lab::{Board, Lab};
 
 fn create(lab: &Lab, ask: &Board, name: &str) -> Result<()> {
@@ -28,7 +28,21 @@ pub fn boards_start_in_1970_and_a_year_ahead(lab: &Lab) -> Result<()> {
         "service create -d --name web --replicas 3 busybox sleep 1000",
     )?;
     settled(lab, lab.board(1), "web", 3)?;
+    docker(
+        lab.board(1),
+        "service create -d --name named --replicas 0 -l bramble.route=named busybox",
+    )?;
+    let https = || bramble(lab.board(1), &["https"]).ok();
+    let said = https()?;
+    ensure!(
+        said.contains("clock is not set") && !said.contains("valid"),
+        "{said}"
+    );
     set_all(lab, "+0")?;
+    lab.wait_for("the route's certificate", TIMEOUT, || {
+        Ok(https()?.contains("valid until").then_some(()))
+    })?;
+    insist(lab, lab.board(1), &["service", "rm", "named"])?;
     create(lab, lab.board(1), "after-the-time-came")?;
     let up = docker(lab.board(1), "ps --format {{.Status}}")?;
     ensure!(!up.contains("years"), "{up}");

@@ -120,6 +120,11 @@ impl NodeMap {
         })
     }
 
+    /// True if the node answers this HTTP-01 challenge.
+    pub fn has_challenge(&self, token: &str) -> bool {
+        self.routing.https.challenges.contains_key(token)
+    }
+
     /// The parts that every change repeats.
     fn frame(&self) -> NetworkMap {
         NetworkMap {

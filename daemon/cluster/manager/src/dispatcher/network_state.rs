@@ -121,12 +121,8 @@ impl NetworkStates {
 
     fn all_have_challenge(&self, token: &str, now: Instant) -> bool {
         let inner = self.inner.lock();
-        let has_it = |state: &NetworkState| {
-            state
-                .applied
-                .as_ref()
-                .is_some_and(|map| map.whole(0).routing.https.challenges.contains_key(token))
-        };
+        let has_it =
+            |state: &NetworkState| state.applied.as_ref().is_some_and(|map| map.has_challenge(token));
         inner.away.values().all(|since| *since + TIMEOUT <= now) && inner.states.values().all(has_it)
     }
 

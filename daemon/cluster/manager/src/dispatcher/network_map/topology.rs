@@ -3,8 +3,9 @@
 use super::entries::{Attached, Inputs, Place, PublishedPort};
 use crate::dispatcher::feed::Concerned;
 use imbl::OrdMap;
+use model::https::Certificate;
 use model::network_map::{BoundPort, MeshPort, NetworkService};
-use model::route::{Route, Routing};
+use model::route::{Https, Route, Routing};
 use model::{Network, NetworkId, Node, NodeId, NodeState, Protocol, Service, ServiceId, Task, TaskId};
 use plan::Reports;
 use state::{Kind as _, View, changed};
@@ -104,6 +105,13 @@ impl Topology {
             let mut routes: Vec<Route> = routes.collect();
             routes.sort_by(|one, other| one.name.cmp(&other.name));
             Arc::make_mut(&mut next.routing).routes = routes;
+        }
+        if next.routes != self.routes || !Certificate::table(view).ptr_eq(Certificate::table(&old.view)) {
+            // The store keeps certificates that boards without routes have no use for.
+            Arc::make_mut(&mut next.routing).https = match next.routes.is_empty() {
+                true => Https::default(),
+                false => controlapi::certificates::served(view),
+            };
         }
         if !Node::table(view).ptr_eq(Node::table(&old.view)) {
             next.full_packets = view.nodes().all(|node| accepts_full_packets(node));
