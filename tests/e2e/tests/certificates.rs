@@ -108,7 +108,7 @@ impl Site<'_> {
         ensure!(from_page == bramble(board, &["https", "authority"]).ok()?);
         fs::write(self.authority(), from_page)?;
         self.served_by_all(&self.authority(), LOCAL)?;
-        contains(&conditions(board)?, "no-certificate")
+        has_condition(board, "no-certificate")
     }
 
     fn set_up(&self, directory: &str, key: &str) -> Result<String> {
@@ -152,10 +152,7 @@ impl Site<'_> {
         );
         let board = self.lab.board(3);
         println!("{}", bramble(board, &["https"]).ok()?);
-        contains(
-            &conditions(board)?,
-            &format!("ordering a certificate for {UNKNOWN} failed"),
-        )?;
+        has_condition(board, &format!("ordering a certificate for {UNKNOWN} failed"))?;
         let shown = board.api("GET", "/bramble/https", None)?.json()?.to_string();
         ensure!(!shown.contains(KEY) && !shown.contains("PRIVATE KEY"), "{shown}");
         Ok(())
@@ -318,8 +315,11 @@ fn certificate(board: &Board, name: &str) -> Result<Value> {
     Ok(route.with_context(|| format!("no route {name}"))?["Certificate"].clone())
 }
 
-fn conditions(board: &Board) -> Result<String> {
-    Ok(board.api("GET", "/bramble/conditions", None)?.json()?.to_string())
+fn has_condition(board: &Board, text: &str) -> Result<()> {
+    wait_for("the condition", TIMEOUT, || {
+        let all = board.api("GET", "/bramble/conditions", None)?.json()?;
+        contains(&all.to_string(), text).map(Some)
+    })
 }
 
 fn constraints(authority: &Path) -> Result<String> {
