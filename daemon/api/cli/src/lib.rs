@@ -62,7 +62,7 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: Option<https::Command>,
-        /// Socket of the Engine API [default: the one in DOCKER_HOST, else /run/docker.sock].
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
