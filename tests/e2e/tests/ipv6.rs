@@ -90,8 +90,17 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
     part("a board that forwards still follows its router", || {
         advertised_address(lab, first, NEXT_PREFIX).map(drop)
     })?;
+    part("a container has the label too", || {
+        docker(
+            first,
+            "run -d --name six-open --label bramble.reach=internet -p 8602:80 whoami",
+        )?;
+        addresses
+            .iter()
+            .try_for_each(|address| answers(lab, STRANGER, *address, 8602))
+    })?;
     docker(first, "service rm six")?;
-    docker(first, "rm -f six-alone").map(drop)
+    docker(first, "rm -f six-alone six-open").map(drop)
 }
 
 /// Advertises the switch as the router of a prefix, until the board has made itself an address there.

@@ -283,7 +283,7 @@ pub fn each_ready_service_is_a_stack_file(lab: &Lab) -> Result<()> {
     let ready = "[...document.querySelectorAll('.ready [data-open]')].map((one) => one.dataset.open)";
     let ready = browser.value(ready)?;
     let ready = ready.as_array().context("there are no ready services")?;
-    ensure!(ready.len() == 10, "{ready:?}");
+    ensure!(ready.len() == 11, "{ready:?}");
     for path in ready {
         let path = path.as_str().unwrap_or_default();
         browser.click(&format!("[data-open='{path}']"))?;

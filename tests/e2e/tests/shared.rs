@@ -3,8 +3,8 @@
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
     containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
-    networks, orchestration, page_address, page_lost, page_roles, page_shell, page_size, page_slow,
-    page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks, standalone,
+    networks, orchestration, page_address, page_addresses, page_lost, page_roles, page_shell, page_size,
+    page_slow, page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks, standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{manager_and_worker, part, script, until};
@@ -91,6 +91,9 @@ fn one_board_serves_the_web_page() -> Result<()> {
     clear(lab)?;
     part("relative folders", || {
         page_stacks::relative_folders_are_refused_with_a_remedy(lab)
+    })?;
+    part("addresses", || {
+        page_addresses::the_floating_address_is_set_and_routes_are_listed(lab)
     })
 }
 

@@ -3,9 +3,10 @@
 use crate::conditions;
 use crate::refusal::readable;
 use futures::future::join_all;
+use model::https::{HTTPS_ROUTE, HttpsStatus};
 use model::{
-    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, Node, NodeId, NodeState, Operation, Service, Task,
-    Timestamp,
+    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, FLOATING_ROUTE, FloatingStatus, Node, NodeId,
+    NodeState, Operation, Service, Task, Timestamp,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -52,6 +53,10 @@ pub(crate) struct ClusterState {
     pub operations: Vec<Operation>,
     /// Standalone containers.
     pub containers: Vec<Container>,
+    /// The floating address, as this board sees it; none without an answer.
+    pub floating: Option<FloatingStatus>,
+    /// Routes and their certificates; none without an answer, as from a leader of an earlier release.
+    pub https: Option<HttpsStatus>,
 }
 
 /// A line of `docker ps`.
@@ -171,14 +176,16 @@ impl Observer {
 
     /// Fetches everything except the given reports. `known`: the previous list of containers.
     async fn look(&self, reports: &BTreeMap<NodeId, BoardReport>, known: &[Container]) -> ClusterState {
-        let (own, conditions, containers, nodes) = futures::join!(
+        let (own, floating, conditions, containers, nodes) = futures::join!(
             self.ask("/bramble/board"),
+            self.ask(FLOATING_ROUTE),
             self.list(CONDITIONS_ROUTE),
             within(CONTAINERS_TIMEOUT, self.engine.list(CONTAINERS)),
             self.list::<Node>("/nodes")
         );
         let state = ClusterState {
             own: own.unwrap_or_default(),
+            floating: floating.ok(),
             conditions: conditions.unwrap_or_else(|error| vec![conditions::unknown(&error.to_string())]),
             // A timeout does not mean that there are no containers.
             containers: containers.unwrap_or_else(|_| known.to_vec()),
@@ -193,9 +200,10 @@ impl Observer {
                 };
             }
         };
-        let (reports, operations, services, tasks) = futures::join!(
+        let (reports, operations, https, services, tasks) = futures::join!(
             join_all(nodes.iter().map(|node| self.report(node, reports.get(&node.id)))),
             self.list::<Operation>(OPERATIONS),
+            self.ask(HTTPS_ROUTE),
             self.list::<Service>("/services?status=true"),
             self.list::<Task>("/tasks")
         );
@@ -204,6 +212,7 @@ impl Observer {
             conditions: conditions::with_reports(state.conditions, &nodes, &reports),
             // A leader of an earlier release has none.
             operations: operations.unwrap_or_default(),
+            https: https.ok(),
             reports,
             nodes,
             ..state

@@ -10,6 +10,7 @@
 
 mod access;
 mod actions;
+mod addresses;
 mod assets;
 mod boards;
 mod cluster;

@@ -2,6 +2,7 @@
 
 use crate::access::{Access, NewPassword, Settings};
 use crate::actions;
+use crate::addresses;
 use crate::assets::{self, EDITION, tag, tagged};
 use crate::boards::gauges;
 use crate::cluster::{ClusterState, Observer};
@@ -93,6 +94,7 @@ pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> 
         .route("/view", get(view))
         .route("/panel/{kind}/{id}", get(panel))
         .route("/act/{kind}/{id}", post(act))
+        .route("/address", post(change_address))
         .route("/start", post(start))
         .route(STACK, post(start_stack))
         .route("/update", post(update))
@@ -306,6 +308,18 @@ async fn act(
     page.observer.note_change();
     done.map_err(Error::internal)?
         .map_err(|error| mistake(error, field))
+}
+
+/// Sets or removes the floating address.
+async fn change_address(
+    State(page): State<Arc<Page>>,
+    headers: HeaderMap,
+    Form(form): Form<addresses::Form>,
+) -> Result<&'static str, Refusal> {
+    let engine = page.engine.with_role(page.access.role(&headers).await?);
+    let done = addresses::change(&engine, &form).await?;
+    page.observer.note_change();
+    Ok(done)
 }
 
 /// Starts a service.

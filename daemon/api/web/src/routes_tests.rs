@@ -199,7 +199,7 @@ async fn files_are_sent_once_and_are_small() {
 }
 
 /// The least role of each request, or `anybody`; the route; and the path and form that are sent.
-const ROUTES: [[&str; 4]; 20] = [
+const ROUTES: [[&str; 4]; 23] = [
     ["anybody", "GET /", "/", ""],
     ["anybody", "GET /authority.crt", "/authority.crt", ""],
     [
@@ -229,6 +229,9 @@ const ROUTES: [[&str; 4]; 20] = [
     ["deploy", "POST /start", "/start", "image=nginx"],
     ["deploy", "POST /stack", "/stack", "act=check"],
     ["deploy", "POST /stack", "/stack", "act=start"],
+    ["admin", "POST /address", "/address", "act=set&address=10.0.0.50"],
+    ["admin", "POST /address", "/address", "act=dhcp"],
+    ["admin", "POST /address", "/address", "act=remove"],
     ["admin", "POST /password", "/password", ""],
     ["admin", "POST /update", "/update", "act=check&url=none"],
     ["admin", "POST /update", "/update", "act=start&url=none"],

@@ -1,9 +1,11 @@
 //! Services and standalone containers as the page shows them, one row each. Pure.
 
+use crate::addresses;
 use crate::boards::Level;
 use crate::cluster::{ClusterState, Container, ContainerPort};
 use crate::order;
 use crate::refusal::readable;
+use model::https::RouteStatus;
 use model::{
     Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState, Timestamp,
     UpdateState,
@@ -37,6 +39,8 @@ pub(crate) struct Row {
     pub place: String,
     /// Such as `for 3 hours`.
     pub since: String,
+    /// The names of its routes, with their URLs.
+    pub routes: Vec<(String, String)>,
     pub ports: Vec<Port>,
     /// Errors, and updates in progress.
     pub notes: Vec<String>,
@@ -67,7 +71,7 @@ pub(crate) fn containers(state: &ClusterState, host: &str, now: Timestamp) -> Ve
     let mut rows: Vec<Row> = state
         .containers
         .iter()
-        .map(|container| of_container(container, host, now))
+        .map(|container| of_container(state, container, host, now))
         .collect();
     rows.sort_by_cached_key(|row| order::key(&row.name));
     rows
@@ -134,9 +138,17 @@ fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestam
             .first()
             .map(|task| lasting(task.status.timestamp, now))
             .unwrap_or_default(),
+        routes: routes(state, |route| route.service_id == service.id),
         ports: ports_of(state, service, &running, host),
         notes,
     }
+}
+
+fn routes(state: &ClusterState, is_own: impl Fn(&RouteStatus) -> bool) -> Vec<(String, String)> {
+    let all = state.https.iter().flat_map(|https| &https.routes);
+    let own = all.filter(|route| is_own(route));
+    own.map(|route| (route.name.clone(), addresses::url(route)))
+        .collect()
 }
 
 /// The state of a task that will run, unless it fails.
@@ -285,9 +297,9 @@ fn update_of(service: &Service) -> Option<(Level, String)> {
     Some((Level::Warm, text))
 }
 
-fn of_container(container: &Container, host: &str, now: Timestamp) -> Row {
+fn of_container(state: &ClusterState, container: &Container, host: &str, now: Timestamp) -> Row {
     let names = || container.names.iter().map(|name| name.trim_start_matches('/'));
-    let (level, state) = match container.state.as_str() {
+    let (level, text) = match container.state.as_str() {
         "running" if container.details.health.as_deref() == Some("unhealthy") => (Level::Warm, "unhealthy"),
         "running" => (Level::Well, "running"),
         "paused" => (Level::Quiet, "paused"),
@@ -310,12 +322,13 @@ fn of_container(container: &Container, host: &str, now: Timestamp) -> Row {
             .to_owned(),
         image: short_image(&container.image),
         level,
-        state: state.to_owned(),
+        state: text.to_owned(),
         place: names()
             .find_map(|name| Some(name.split_once('/')?.0))
             .unwrap_or_default()
             .to_owned(),
         since: since(container, now),
+        routes: routes(state, |route| names().any(|name| name == route.service)),
         ports,
         notes: Vec::new(),
     }

@@ -263,7 +263,7 @@ fn a_container_says_which_board_has_it() {
         ],
     }))
     .unwrap();
-    let row = of_container(&container, "::1", Timestamp::UNIX_EPOCH);
+    let row = of_container(&ClusterState::default(), &container, "::1", Timestamp::UNIX_EPOCH);
     assert_eq!((row.name.as_str(), row.place.as_str()), ("db", "attic"));
     // An earlier release does not tell since when.
     assert_eq!((row.level, row.since.as_str()), (Level::Well, ""));
@@ -297,7 +297,7 @@ fn a_container_that_is_not_healthy_needs_attention() {
     ] {
         let container = json!({ "Names": ["/db"], "State": "running", "BrambleState": { "Health": health } });
         let container = serde_json::from_value(container).unwrap();
-        let row = of_container(&container, "h", Timestamp::UNIX_EPOCH);
+        let row = of_container(&ClusterState::default(), &container, "h", Timestamp::UNIX_EPOCH);
         assert_eq!((row.level, row.state.as_str()), (level, text));
     }
 }
@@ -353,7 +353,13 @@ fn a_range_of_ports_is_one_entry() {
         text: "10000-10100/udp".to_owned(),
     };
     assert_eq!(
-        of_container(&container, "home.local", Timestamp::UNIX_EPOCH).ports,
+        of_container(
+            &ClusterState::default(),
+            &container,
+            "home.local",
+            Timestamp::UNIX_EPOCH
+        )
+        .ports,
         [range]
     );
 }

@@ -1,5 +1,6 @@
 //! The page's markup. `maud` escapes all untrusted text, and a strict content security policy (`guard`) allows only the page's own scripts.
 
+mod addresses;
 mod boards;
 mod conditions;
 mod graph;
@@ -57,8 +58,11 @@ pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: 
             section aria-labelledby="boards" {
                 div.title {
                     h2 #boards { "Boards" }
-                    @if role == AccessRole::Admin && state.has_images() {
-                        button.plain type="button" data-open="/panel/update/all" aria-label="Update the boards" { "Update" }
+                    div {
+                        button.plain type="button" data-open="/panel/addresses/all" { "Addresses" }
+                        @if role == AccessRole::Admin && state.has_images() {
+                            button.plain type="button" data-open="/panel/update/all" aria-label="Update the boards" { "Update" }
+                        }
                     }
                 }
                 (boards::list(&boards))

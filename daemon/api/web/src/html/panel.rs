@@ -1,6 +1,6 @@
 //! The panel: one object in detail, with its actions.
 
-use super::{conditions, graph, head, notes, operations, password, place_and_time, stack};
+use super::{addresses, conditions, graph, head, notes, operations, password, place_and_time, stack};
 use crate::boards::{Board, Level};
 use crate::cluster::ClusterState;
 use crate::conditions::about;
@@ -32,6 +32,7 @@ pub(crate) fn panel(
         "containers" => container(state, role, id, now),
         "nodes" => board(state, role, id, days, now),
         "operations" => operations::panel(&state.operations, role, id, now),
+        "addresses" => Some(addresses::panel(state, role, now)),
         "new" => stack::panel(state, id),
         "password" if role == AccessRole::Admin => Some(password::panel()),
         "shell" => Some(shell(id)),

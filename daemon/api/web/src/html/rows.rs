@@ -25,7 +25,7 @@ pub(super) fn list(kind: &str, rows: &[Row]) -> Markup {
     }
 }
 
-/// Links to pages, and the other ports.
+/// Links to routes and pages, and the other ports.
 fn ports(row: &Row) -> Markup {
     let others: Vec<&str> = row
         .ports
@@ -35,6 +35,9 @@ fn ports(row: &Row) -> Markup {
         .collect();
     html! {
         p.ports {
+            @for (name, url) in &row.routes {
+                a href=(url) target="_blank" rel="noreferrer" { (name) }
+            }
             @for Port { url, text } in &row.ports {
                 @if let Some(url) = url {
                     a href=(url) target="_blank" rel="noreferrer" aria-label={ "Open :" (text) " of " (row.name) } {

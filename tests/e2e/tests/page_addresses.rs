@@ -1,0 +1,68 @@
+//! The panel "Addresses" of the web page, in a real browser.
+
+use anyhow::{Context as _, Result, ensure};
+use bramble_e2e::{contains, docker, page};
+use lab::Lab;
+
+const FLOATING: &str = "10.9.0.100";
+const FIELD: &str = "#set-address input";
+
+pub fn the_floating_address_is_set_and_routes_are_listed(lab: &Lab) -> Result<()> {
+    let board = lab.board(1);
+    docker(
+        board,
+        "service create -d --name photos --label bramble.route=photos,photos.example.org whoami",
+    )?;
+    docker(board, "run -d --name notes --label bramble.route=notes whoami")?;
+    let mut browser = page::open(lab, board)?;
+    for name in ["photos", "notes"] {
+        browser.until(&format!(
+            "!!document.querySelector('.row a[href=\"https://{name}.local/\"]')"
+        ))?;
+    }
+    browser.pictures("addresses-1-rows")?;
+    browser.click("[data-open='/panel/addresses/all']")?;
+    for text in ["None yet", "photos, port 80", "valid until", "HTTP only"] {
+        browser.sees(text)?;
+    }
+    let link = browser.value("document.querySelector('#sheet a[href$=\".crt\"]').pathname")?;
+    let authority = lab.get((board.address(), 2378).into(), link.as_str().context("no link")?)?;
+    ensure!(
+        authority.status == 200,
+        "the authority's link: {}",
+        authority.status
+    );
+    contains(
+        authority.header("content-type").unwrap_or_default(),
+        "x509-ca-cert",
+    )?;
+
+    // The second address is the switch's.
+    for (address, mistake) in [
+        ("home", "invalid"),
+        ("10.9.0.1", "in use"),
+        ("192.0.2.7", "subnet"),
+    ] {
+        browser.fill(FIELD, address)?;
+        browser.enter()?;
+        browser.until(&format!(
+            "document.querySelector('#set-address:has([aria-invalid]) .note')?.textContent.includes('{mistake}')"
+        ))?;
+    }
+    browser.pictures("addresses-2-mistake")?;
+    browser.fill(FIELD, FLOATING)?;
+    browser.enter()?;
+    browser.until("/10\\.9\\.0\\.100.*board-1/s.test(document.querySelector('#floating').innerText)")?;
+    lab.get(format!("{FLOATING}:2378").parse()?, "/")?;
+    browser.click("#phones summary")?;
+    browser.pictures("addresses-3-held")?;
+
+    // The lab has no DHCP server.
+    browser.click("#sheet [value=dhcp]")?;
+    browser.sees("waiting for DHCP")?;
+    browser.click("#remove-address summary")?;
+    browser.click("#sheet [value=remove]")?;
+    browser.sees("None yet")?;
+    docker(board, "rm -f notes")?;
+    docker(board, "service rm photos").map(drop)
+}
