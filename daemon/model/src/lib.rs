@@ -21,7 +21,7 @@
 //! | `ReplicatedVolume::copies`, `::writer`, `::epoch` … | the leader's plan; that a copy is outdated: also the leader, for the writer |
 //! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
 //! | `Operation::status` | the leader's plan |
-//! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; that one is to be replaced: the user, through `controlapi` |
+//! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; requests for a replacement: the user, through `controlapi` |
 //!
 //! This crate must not know clocks, sockets or logs.
 #![deny(missing_docs)]

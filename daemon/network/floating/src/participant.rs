@@ -184,7 +184,7 @@ struct Participant<'a> {
     interface: Interface,
     election: Election,
     leasing: Option<Leasing>,
-    /// The address in the kernel, and when it is to be renewed.
+    /// The address in the kernel, and the time of its next renewal.
     added: Option<(Ipv4Addr, Instant)>,
     /// The address that an earlier daemon may have left in the kernel.
     leftover: Option<Ipv4Addr>,

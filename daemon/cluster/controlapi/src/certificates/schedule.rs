@@ -23,7 +23,7 @@ pub struct Plan {
     pub changes: Transaction,
     /// The orders to place once `changes` are committed.
     pub orders: Vec<Order>,
-    /// True if an account is to be registered, though no order may need it yet.
+    /// True if the leader must register an account, even before an order needs one.
     pub registers: bool,
     /// The time at which something becomes due.
     pub wake_at: Option<Timestamp>,
