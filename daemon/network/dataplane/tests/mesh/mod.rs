@@ -13,7 +13,7 @@ use std::{
 use crate::place::{
     self, ask,
     boards::{APP, Boards, CALLER, MESH, at, changes, gate, lan, serving},
-    call, call_udp, inside, serve, serve_at,
+    call, call_from_port, call_udp, inside, serve, serve_at,
 };
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -121,6 +121,11 @@ fn a_program_of_the_board_keeps_its_port() {
         let own = |seen| BTreeMap::from([(format!("program saw {seen}"), 6)]);
         assert_eq!(ask(None, lan(0), 8080, 6).await, own(CALLER));
         assert_eq!(ask(None, lan(1), 8080, 30).await, thirds(CALLER));
+        // The second call finds the first one's socket in TIME_WAIT, and not the listener.
+        for _ in 0..2 {
+            let answer = call_from_port(20_000, lan(0), 8080).await.unwrap();
+            assert_eq!(answer, format!("program saw {CALLER}"));
+        }
         boards.apply().await;
         assert_eq!(ask(Some(&here), lan(0), 8080, 6).await, own(lan(0)));
         // Also while nobody is behind the port.

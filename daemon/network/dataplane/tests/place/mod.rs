@@ -264,6 +264,20 @@ pub async fn call(from: Option<&Path>, address: impl Into<IpAddr>, port: u16) ->
     .await
 }
 
+/// The same for a caller on the board that has chosen its own port.
+pub async fn call_from_port(own: u16, address: Ipv4Addr, port: u16) -> std::io::Result<String> {
+    let socket = tokio::net::TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::UNSPECIFIED, own).into())?;
+    let mut stream = socket.connect((address, port).into()).await?.into_std()?;
+    inside(None, move || {
+        stream.set_nonblocking(false)?;
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        std::io::read_to_string(&mut stream)
+    })
+    .await
+}
+
 /// The answer of the UDP server at an address to a caller in a namespace.
 pub async fn call_udp(from: Option<&Path>, address: impl Into<IpAddr>, port: u16) -> std::io::Result<String> {
     let to = SocketAddr::new(address.into(), port);

@@ -12,7 +12,7 @@ use model::{
 use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value, Values};
 
 use super::ranges::{self, add_ranges, jump};
-use super::{NO_TRIES, add_prompting, between_boards, board_ipv6};
+use super::{NO_TRIES, OF_PROGRAM, add_prompting, between_boards, board_ipv6};
 use crate::{
     desired::DesiredState,
     overlay::bridge_name,
@@ -198,7 +198,7 @@ fn add_lookups(table: &mut Table, desired: &DesiredState) {
     let arrived = [
         rule("dnat ip to meta l4proto . th dport map @host_ports"),
         jump(table, "", ranges::HOST),
-        Some(Rule::Optional("socket wildcard { 0, 1 } accept".into())),
+        Some(Rule::Optional(OF_PROGRAM.into())),
         rule("ip daddr != 127.0.0.0/8 ip daddr . meta l4proto . th dport vmap @bound"),
         jump(table, "ip daddr != 127.0.0.0/8 ", ranges::BOUND),
         rule("meta l4proto . th dport vmap @mesh"),
@@ -281,7 +281,7 @@ fn add_own_filters(table: &mut Table, desired: &DesiredState) {
         "iifname @overlays jump gone".into(),
         format!("iifname \"{bridge}\" ip saddr @closed jump gone").into(),
         format!("iifname \"{bridge}\" meta nfproto ipv6 drop").into(),
-        Rule::Optional("meta l4proto . th dport @unserved socket wildcard { 0, 1 } accept".into()),
+        Rule::Optional(format!("meta l4proto . th dport @unserved {OF_PROGRAM}").into()),
         "fib daddr type local meta l4proto . th dport @unserved jump gone".into(),
     ];
     let overlays = &desired.network_map().networks;

@@ -13,6 +13,7 @@ use model::{
 };
 use nftables::{Balance, Rule, Set, Table, Type};
 
+use super::OF_PROGRAM;
 use super::ranges::{jump, translate};
 use crate::{
     desired::DesiredState,
@@ -102,7 +103,7 @@ fn add_translations(table: &mut Table, desired: &DesiredState, ingress: &Overlay
     ];
     let ranges = jump(table, "", RANGES);
     table.chain("published6", lookups.map(Rule::from).into_iter().chain(ranges));
-    let of_program = Rule::Optional("socket wildcard { 0, 1 } accept".into());
+    let of_program = Rule::Optional(OF_PROGRAM.into());
     table.chain("arrived6", [of_program, "jump published6".into()]);
     table.chain(
         "arriving",

@@ -1,5 +1,6 @@
 //! Redirects ports 80 and 443 to the routes' proxy, by IPv4 and IPv6.
 
+use super::OF_PROGRAM;
 use crate::desired::DesiredState;
 use model::PortProtocol;
 use nftables::{Rule, Table};
@@ -19,7 +20,7 @@ pub(super) fn add_redirects(table: &mut Table, desired: &DesiredState) {
     };
     let others = [
         "iifname @overlays accept".into(),
-        Rule::Optional("socket wildcard { 0, 1 } accept".into()),
+        Rule::Optional(OF_PROGRAM.into()),
     ];
     table.base_chain(
         "proxy_arriving",

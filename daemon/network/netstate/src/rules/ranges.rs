@@ -10,6 +10,7 @@ use std::{
 use model::PortSpan;
 use nftables::{Rule, Shift, Table};
 
+use super::OF_PROGRAM;
 use crate::desired::DesiredState;
 
 /// The chain of ranges in mode `host`.
@@ -61,7 +62,7 @@ pub(super) fn add_ranges(table: &mut Table, desired: &DesiredState) {
     {
         let (backends, called) = (desired.backends(port), called(port.span()));
         if backends.is_empty() {
-            let of_program = Rule::Optional(format!("{called} socket wildcard {{ 0, 1 }} accept").into());
+            let of_program = Rule::Optional(format!("{called} {OF_PROGRAM}").into());
             table.chain(
                 UNSERVED,
                 [
