@@ -5,6 +5,7 @@
 
 use anyhow::Result;
 use clap::Parser;
+use lab::Lab;
 use std::time::Duration;
 
 use system::System;
@@ -19,6 +20,7 @@ mod network;
 mod nodes;
 mod plan;
 mod pull;
+mod routes;
 mod rules;
 mod system;
 mod table;
@@ -41,6 +43,7 @@ Examples:
   cargo lab bench -- --nodes 1000                   three managers with 1,000 simulated nodes and 30,000 tasks
   cargo lab bench -- --pull 200                     an image of 200 MB on five boards, by a slow line
   cargo lab bench -- --plan 1000x30000              what decisions cost with 1,000 nodes and 30,000 tasks
+  cargo lab bench -- --routes                       the proxy of routes beside Caddy and Traefik
   cargo lab bench -- --rules                        what a changed endpoint costs the packet filters
   tests/vm/run volumes                              writes to local, replicated and NFS volumes, on machines")]
 struct Arguments {
@@ -83,28 +86,42 @@ struct Arguments {
     /// Measure only how long a lost board's tasks take to run elsewhere
     #[arg(long, conflicts_with_all = ["replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes"])]
     failover: bool,
+    /// Measure the proxy of routes beside Caddy and Traefik instead
+    #[arg(long, conflicts_with_all = ["only", "replicas", "idle", "network", "networks", "lists", "pull", "rules", "volumes", "failover"])]
+    routes: bool,
 }
 
 fn main() -> Result<()> {
     let arguments = Arguments::parse();
     if arguments.volumes {
-        return volumes();
+        // The machines see this one's programs.
+        lab::setup::nfs_server()?;
+        on_boards(3, &volumes::COLUMNS, |lab, tell| volumes::all(lab, tell))
+    } else if arguments.routes {
+        lab::setup::load_generator()?;
+        on_boards(1, &routes::COLUMNS, |lab, tell| {
+            routes::all(lab, arguments.rounds, tell)
+        })
+    } else if arguments.rules {
+        tabulate(&["netlink", "nft", "times"], |tell| rules::all(tell))
+    } else if let Some(size) = arguments.plan {
+        tabulate(&plan::COLUMNS, |tell| plan::all(size, tell))
+    } else if let Some(size) = arguments.lists {
+        on_boards(3, &lists::COLUMNS, |lab, tell| lists::all(lab, size, tell))
+    } else if let Some(count) = arguments.nodes {
+        nodes::raise_file_limit()?;
+        on_cluster(|lab, tell| nodes::all(lab, count, tell))
+    } else if let Some(size) = arguments.networks {
+        on_cluster(|lab, tell| many::all(lab, size, tell))
+    } else if arguments.network {
+        on_cluster(|lab, tell| network::all(lab, &arguments, tell))
+    } else {
+        beside_others(&arguments)
     }
-    if arguments.rules {
-        return rules();
-    }
-    if let Some(size) = arguments.plan {
-        return plan(size);
-    }
-    if let Some(size) = arguments.lists {
-        return lists(size);
-    }
-    if let Some(count) = arguments.nodes {
-        return nodes(count);
-    }
-    if arguments.network || arguments.networks.is_some() {
-        return network(&arguments);
-    }
+}
+
+/// Measures Bramble, Docker Swarm and bare containerd, one after the other.
+fn beside_others(arguments: &Arguments) -> Result<()> {
     let systems: Vec<_> = [System::Bramble, System::Swarm, System::Containerd]
         .into_iter()
         .filter(|one| *one != System::Containerd || arguments.pull.is_none() && !arguments.failover)
@@ -125,8 +142,8 @@ fn main() -> Result<()> {
         let lab = system.up(if arguments.pull.is_some() { pull::BOARDS } else { 3 })?;
         match arguments.pull {
             Some(megabytes) => pull::all(&lab, megabytes, tell)?,
-            None if *system == System::Containerd => bare::all(&lab, &arguments, tell)?,
-            None => measure::all(&lab, &arguments, tell)?,
+            None if *system == System::Containerd => bare::all(&lab, arguments, tell)?,
+            None => measure::all(&lab, arguments, tell)?,
         }
         lab.down()?;
     }
@@ -134,78 +151,34 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-fn rules() -> Result<()> {
-    let columns = ["netlink", "nft", "times"].map(String::from);
-    let mut table = Table::new(columns.clone().into_iter());
-    rules::all(|column, what, value| {
-        println!("{what}: {}: {value}", columns[column]);
-        table.add(column, what, value);
-    })?;
-    println!("\n{table}");
-    Ok(())
-}
+/// Takes a figure for a column and a row.
+type Tell<'a> = &'a mut dyn FnMut(usize, &str, String);
 
-fn plan(size: plan::Size) -> Result<()> {
-    let mut table = Table::new(plan::COLUMNS.map(String::from).into_iter());
-    plan::all(size, |column, what, value| {
-        println!("{}: {what}: {value}", plan::COLUMNS[column]);
+/// Prints each figure as it comes, and then the table of all, also if the measurement fails midway.
+fn tabulate(columns: &[&str], measure: impl FnOnce(Tell<'_>) -> Result<()>) -> Result<()> {
+    let mut table = Table::new(columns.iter().map(ToString::to_string));
+    let measured = measure(&mut |column, what, value| {
+        println!("{}: {what}: {value}", columns[column]);
         table.add(column, what, value);
-    })?;
-    println!("\n{table}");
-    Ok(())
-}
-
-fn lists(size: lists::Size) -> Result<()> {
-    let lab = System::Bramble.up(3)?;
-    let mut table = Table::new(lists::COLUMNS.map(String::from).into_iter());
-    lists::all(&lab, size, |column, what, value| {
-        println!("{}: {what}: {value}", lists::COLUMNS[column]);
-        table.add(column, what, value);
-    })?;
-    lab.down()?;
-    println!("\n{table}");
-    Ok(())
-}
-
-fn nodes(count: u16) -> Result<()> {
-    nodes::raise_file_limit()?;
-    let lab = System::Bramble.up(3)?;
-    let mut table = Table::new(["Bramble".to_owned()].into_iter());
-    let measured = nodes::all(&lab, count, |what, value| {
-        println!("{what}: {value}");
-        table.add(0, what, value);
     });
-    lab.down()?;
     println!("\n{table}");
     measured
 }
 
-fn volumes() -> Result<()> {
-    // The machines see this one's programs.
-    lab::setup::nfs_server()?;
-    let lab = System::Bramble.up(3)?;
-    let mut table = Table::new(volumes::COLUMNS.map(String::from).into_iter());
-    let measured = volumes::all(&lab, |column, what, value| {
-        println!("{}: {what}: {value}", volumes::COLUMNS[column]);
-        table.add(column, what, value);
-    });
-    lab.down()?;
-    println!("\n{table}");
-    measured
+/// The same on so many boards with Bramble.
+fn on_boards(
+    boards: usize,
+    columns: &[&str],
+    measure: impl FnOnce(&Lab, Tell<'_>) -> Result<()>,
+) -> Result<()> {
+    let lab = System::Bramble.up(boards)?;
+    tabulate(columns, |tell| measure(&lab, tell))?;
+    lab.down()
 }
 
-fn network(arguments: &Arguments) -> Result<()> {
-    let lab = System::Bramble.up(3)?;
-    let mut table = Table::new(["Bramble".to_owned()].into_iter());
-    let tell = |what: &str, value: String| {
-        println!("{what}: {value}");
-        table.add(0, what, value);
-    };
-    match arguments.networks {
-        Some(size) => many::all(&lab, size, tell)?,
-        None => network::all(&lab, arguments, tell)?,
-    }
-    lab.down()?;
-    println!("\n{table}");
-    Ok(())
+/// The same for three boards and one column.
+fn on_cluster(measure: impl FnOnce(&Lab, &mut dyn FnMut(&str, String)) -> Result<()>) -> Result<()> {
+    on_boards(3, &["Bramble"], |lab, tell| {
+        measure(lab, &mut |what, value| tell(0, what, value))
+    })
 }

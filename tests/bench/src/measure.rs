@@ -70,17 +70,15 @@ fn loaded_board(lab: &Lab) -> Result<String> {
     Ok(measured)
 }
 
-/// The anonymous memory and page tables of a board's daemon with its DNS process, of containerd and of the shims, after a rest.
+/// The anonymous memory and page tables of a board's daemon with its DNS process and proxy, of containerd and of the shims, after a rest.
 pub fn private_memory(lab: &Lab, board: &Board) -> Result<String> {
     rest(lab, REST)?;
     let (mut daemon, mut containerd, mut shims) = (0.0, 0.0, 0.0);
     for pid in board.processes() {
-        // It may have ended since.
-        let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
-        let sum = match name.trim() {
+        let sum = match process_name(pid).as_str() {
             "containerd" => &mut containerd,
             "containerd-shim" => &mut shims,
-            "bramble-names" => &mut daemon,
+            "bramble-names" | "bramble-proxy" => &mut daemon,
             _ if Some(pid) == board.daemon_pid() => &mut daemon,
             _ => continue,
         };
@@ -208,8 +206,14 @@ pub fn memory(board: &Board) -> Result<f64> {
     megabytes(board.daemon_pid().context("the daemon does not run")?, "VmRSS:")
 }
 
+/// The name of a process; empty if the process has ended.
+pub fn process_name(pid: i32) -> String {
+    let name = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+    name.trim_end().to_owned()
+}
+
 /// A field of a process's status.
-fn megabytes(pid: i32, field: &'static str) -> Result<f64> {
+pub fn megabytes(pid: i32, field: &'static str) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     let line = status
         .lines()

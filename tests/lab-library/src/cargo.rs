@@ -94,6 +94,11 @@ pub fn release_daemon() -> PathBuf {
     given().unwrap_or_else(|| target().join("release").join(DAEMON))
 }
 
+/// The program of `cargo lab bench`.
+pub fn release_bench() -> PathBuf {
+    target().join("release/bramble-bench")
+}
+
 /// The folder that cargo builds in.
 pub(crate) fn target() -> PathBuf {
     let given = env::var_os("CARGO_TARGET_DIR").filter(|value| !value.is_empty());

@@ -106,6 +106,9 @@ const ACME: [(&str, Sign); 6] = [
     ("pebble", Sign::Program("pebble")),
 ];
 
+/// Packages for h2load.
+const LOAD_GENERATOR: [(&str, Sign); 1] = [("nghttp2-client", Sign::Program("h2load"))];
+
 /// Packages for the kernel's NFS server.
 const NFS_SERVER: [(&str, Sign); 1] = [("nfs-kernel-server", Sign::Program("exportfs"))];
 
@@ -186,6 +189,14 @@ pub fn browser() -> Result<()> {
 /// When its package cannot be had.
 pub fn proxy() -> Result<()> {
     install_missing(&PROXY, |_| ()).map(drop)
+}
+
+/// Installs h2load.
+///
+/// # Errors
+/// When its package cannot be had.
+pub fn load_generator() -> Result<()> {
+    install_missing(&LOAD_GENERATOR, |_| ()).map(drop)
 }
 
 /// Installs what an NFS server needs beside the kernel. None is started.

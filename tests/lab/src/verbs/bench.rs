@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use clap::Args;
-use lab::cargo::{cargo, given, release_daemon};
+use lab::cargo::{building, cargo, given, release_bench, release_daemon};
 
 use super::show;
 
@@ -17,12 +17,20 @@ pub struct Bench {
 
 impl Bench {
     pub fn run(self) -> Result<()> {
-        // Packet filters are changed without a daemon.
-        if given().is_none() && !self.args.iter().any(|one| one == "--rules") {
-            show(&mut cargo(&["build", "--release", "--package", "bramble"]))?;
+        // One build for both: separate builds would compile shared libraries twice, with different features.
+        let mut build = cargo(&[
+            "build",
+            "--release",
+            "--package=bramble-bench",
+            "--package=bramble",
+        ]);
+        // Packet filters and plans are measured without a daemon.
+        if given().is_some() || self.args.iter().any(|one| one == "--rules" || one == "--plan") {
+            build.arg("--bin=bramble-bench");
         }
+        show(&mut build)?;
         show(
-            cargo(&["run", "--quiet", "--release", "--package", "bramble-bench", "--"])
+            building(release_bench())
                 .args(self.args)
                 .env("BRAMBLE_BIN", release_daemon()),
         )
