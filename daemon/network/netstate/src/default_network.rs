@@ -87,7 +87,9 @@ fn blocks(range: Subnet, boards: &BTreeSet<Ipv4Addr>) -> BTreeMap<Subnet, Ipv4Ad
             losers.push(*board);
         }
     }
-    for board in losers {
+    // Each loser gets a free block while there is any, and the rest would search in vain.
+    let unused = (count as usize).saturating_sub(blocks.len());
+    for board in losers.into_iter().take(unused) {
         let mut candidates = (1..count).map(|step| block(board, step));
         if let Some(free) = candidates.find(|candidate| !blocks.contains_key(candidate)) {
             blocks.insert(free, board);
