@@ -433,6 +433,15 @@ fn the_cluster_comes_back_on_new_cards() -> Result<()> {
                 --mount source=db,target=/data busybox sh -c";
     insist(&lab, board, &words_with(twin, "echo twin > /data/rows"))?;
     docker(board, "service rm twin")?;
+    let site = "service create -d --name site --replicas 0 --label bramble.route=site busybox";
+    docker(board, site)?;
+    // Devices have installed it.
+    let authority = |board| {
+        lab.wait_for("the routes' authority", bramble_e2e::TIMEOUT, || {
+            bramble(board, &["https", "authority"]).ok().map(Some)
+        })
+    };
+    let installed = authority(board)?;
     let cluster = docker(board, "info --format {{.Swarm.Cluster.ID}}")?;
     let key = key(&bramble(board, &["backup", "init", place]).ok()?)?;
     contains(&bramble(board, &["backup"]).ok()?, "cluster saved")?;
@@ -461,6 +470,8 @@ fn the_cluster_comes_back_on_new_cards() -> Result<()> {
         said == cluster
     })?;
     contains(&docker(first, "secret ls")?, "bramble-backup")?;
+    contains(&installed, "BEGIN CERTIFICATE")?;
+    contains(&authority(first)?, &installed)?;
     runs_with_data(&lab, first, "db")?;
     until(&lab, first, "service ps --no-trunc large", |said| {
         said.contains("bramble restore --volume large")

@@ -35,9 +35,10 @@ fn floating_address() -> Result<()> {
 pub fn address_survives_boards_and_quorum(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     let ports = format!("-p {PORT}:80 -p {PORT}:80/udp");
+    let route = "--label bramble.route=photos";
     docker(
         board,
-        &format!("service create -d --name floating --mode global {ports} whoami:latest"),
+        &format!("service create -d --name floating --mode global {ports} {route} whoami:latest"),
     )?;
     part("bad addresses", || bad_addresses_are_refused(lab))?;
     contains(&address(board, &format!("set {FLOATING}"))?, "Holder:  board-")?;
@@ -241,6 +242,7 @@ fn everything_answers_at_the_address(lab: &Lab) -> Result<()> {
         })
     };
     resolves(&lab.name().to_string(), FLOATING)?;
+    resolves("photos", FLOATING)?;
     let holder = lab.board(holder);
     resolves(&holder.name(), holder.address())?;
     let advertised = docker(holder, "info --format {{.Swarm.NodeAddr}}")?;
