@@ -29,6 +29,8 @@ const JOINS: usize = 32;
 const SUBNET: Ipv4Addr = Ipv4Addr::new(10, 200, 0, 0);
 /// A step is given up after so long without progress.
 const STALL: Duration = Duration::from_secs(60);
+/// Between two lines about a long step.
+const PROGRESS: Duration = Duration::from_secs(30);
 /// The time for which idle managers are watched.
 const IDLE: Duration = Duration::from_secs(3);
 
@@ -205,7 +207,7 @@ impl<T: FnMut(&str, String)> Run<'_, T> {
 
     /// Waits until a count reaches its goal, and gives the time; or says how far it came.
     fn reach_by(&self, goal: usize, since: Stopwatch, pause: Duration, look: impl Fn() -> usize) -> String {
-        let (mut most, mut progress) = (0, Stopwatch::now());
+        let (mut most, mut progress, mut shown) = (0, Stopwatch::now(), Stopwatch::now());
         loop {
             let count = look();
             if count >= goal {
@@ -213,6 +215,10 @@ impl<T: FnMut(&str, String)> Run<'_, T> {
             }
             if count > most {
                 (most, progress) = (count, Stopwatch::now());
+            }
+            if shown.elapsed() > PROGRESS {
+                println!("… {count} of {goal} after {:.0} s", since.seconds());
+                shown = Stopwatch::now();
             }
             if progress.elapsed() > STALL {
                 let (seconds, error) = (since.seconds(), self.shared.last_error.lock());

@@ -126,12 +126,17 @@ impl Agent {
         sleep(backoff.advance().mul_f64(rand::random_range(0.5..1.0))).await;
     }
 
+    /// Like a real agent, calls the other managers without a backoff if the chosen one refuses the connection.
     async fn dial(&self, tls: Arc<ClientConfig>) -> Result<rpc::Dialed> {
-        let socket = TcpSocket::new_v4()?;
-        socket.bind((self.address, 0).into())?;
         let dialing = Box::pin(async {
-            let stream = socket.connect(self.manager).await?;
-            anyhow::Ok(rpc::handshake(stream, self.manager, tls, &Clock::system(), None).await?)
+            for manager in [&[self.manager], &self.shared.managers[..]].concat() {
+                let socket = TcpSocket::new_v4()?;
+                socket.bind((self.address, 0).into())?;
+                if let Ok(stream) = socket.connect(manager).await {
+                    return Ok(rpc::handshake(stream, manager, tls, &Clock::system(), None).await?);
+                }
+            }
+            bail!("no manager accepts connections")
         });
         timeout(DIAL_TIMEOUT, dialing).await.context("connecting")?
     }
