@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Parser)]
 #[command(after_help = "\
 Examples:
-  cargo lab bench                                   all, some five minutes
+  cargo lab bench                                   all, about twelve minutes
   cargo lab bench -- --only bramble --rounds 5      no Swarm beside it, more rounds
   cargo lab bench -- --idle 600                     ten idle minutes
   cargo lab bench -- --failover                     only the loss of a board
