@@ -31,7 +31,7 @@ use losses::Losses;
 use operator::Operator;
 use outcome::Outcome;
 use random::event;
-use watch::{Health, PORT, Seen, Watch};
+use watch::{Health, SERVICES, Seen, Watch};
 
 /// The cluster must be whole so long after the last fault.
 const WHOLE: Duration = Duration::from_secs(30);
@@ -89,12 +89,14 @@ impl Chaos {
         kinds::prepare(&lab, &kinds)?;
         lab.start_all()?;
         lab.ready()?;
-        let web = format!(
-            "service create -d --name web --replicas {} --publish {PORT}:80 whoami",
-            self.boards
-        );
-        docker(lab.board(1), &web)?;
-        settled(&lab, lab.board(1), "web", self.boards)?;
+        for (name, port, options) in SERVICES {
+            let create = format!("service create -d --name {name} --publish {port}:80 {options}");
+            docker(
+                lab.board(1),
+                &format!("{create} --replicas {} whoami", self.boards),
+            )?;
+            settled(&lab, lab.board(1), name, self.boards)?;
+        }
         notes::begin(&lab)?;
         journals::begin(&lab)?;
         let ended = self.live(&lab, &kinds);
@@ -167,7 +169,9 @@ impl Chaos {
             ensure!(broken.is_empty(), "{}", broken.join("\n  "));
             Ok(())
         })?;
-        settled(lab, lab.board(1), "web", self.boards)?;
+        for (name, ..) in SERVICES {
+            settled(lab, lab.board(1), name, self.boards)?;
+        }
         notes::check(lab, &synced)?;
         journals.iter().try_for_each(|journal| journal.check(lab))?;
         operator.check(&journals)?;
@@ -330,7 +334,9 @@ fn nothing_left(lab: &Lab) -> Result<()> {
         Ok(Some(()))
     })?;
     lab::must_become("all containers to end", TIMEOUT, || {
-        let _ = docker(lab.board(1), "service rm web");
+        for (name, ..) in SERVICES {
+            let _ = docker(lab.board(1), &format!("service rm {name}"));
+        }
         notes::end(lab);
         journals::end(lab);
         let left: Vec<String> = lab.boards().iter().flat_map(containers).collect();

@@ -4,7 +4,11 @@ use std::{collections::BTreeMap, fmt::Write, time::Duration};
 
 use clap::ValueEnum;
 
-use super::{kinds::Kind, memory::Memory, watch::Seen};
+use super::{
+    kinds::Kind,
+    memory::Memory,
+    watch::{SERVICES, Seen},
+};
 
 /// The outcome of all faults.
 #[derive(Debug, Default)]
@@ -28,18 +32,20 @@ impl Outcome {
                 let _ = writeln!(text, "{:<14} {times:>5}  {help}", kind.get_name());
             }
         }
+        let failed = SERVICES.map(|(service, ..)| format!("failed at {service}"));
         let _ = writeln!(
             text,
-            "\n{:<10} {:>20} {:>8} {:>12} {:>12}",
-            "board", "requests while well", "failed", "memory", "in the end"
+            "\n{:<10} {:>20} {:>20} {:>12} {:>12}",
+            "board", failed[0], failed[1], "memory", "in the end"
         );
         for (number, seen) in (1..).zip(boards) {
+            let share = |service: usize| format!("{} of {}", seen.failed[service], seen.asked[service]);
             let _ = writeln!(
                 text,
-                "{:<10} {:>20} {:>8} {:>9} MB {:>9} MB",
+                "{:<10} {:>20} {:>20} {:>9} MB {:>9} MB",
                 format!("board-{number}"),
-                seen.asked,
-                seen.failed,
+                share(0),
+                share(1),
                 seen.most / 1000,
                 seen.last / 1000
             );
@@ -65,8 +71,8 @@ mod tests {
             ..Outcome::default()
         };
         let seen = Seen {
-            asked: 900,
-            failed: 2,
+            asked: [900, 899],
+            failed: [2, 0],
             most: 71_400,
             last: 60_000,
             ..Seen::default()
@@ -76,8 +82,8 @@ fault          times
 kill               3  A daemon is killed
 cut               12  A cable is pulled
 
-board       requests while well   failed       memory   in the end
-board-1                     900        2        71 MB        60 MB
+board             failed at web     failed at spread       memory   in the end
+board-1                2 of 900             0 of 899        71 MB        60 MB
 
 whole at most 7.3 s after a round of faults
 ";

@@ -1,4 +1,4 @@
-//! Observation of the boards during faults: answers at a published port, lines that programs sync to volumes, and the daemons' memory.
+//! Observation of the boards during faults: answers at published ports, lines that programs sync to volumes, and the daemons' memory.
 
 use std::{
     sync::{
@@ -14,8 +14,10 @@ use lab::{Lab, Name, Stopwatch};
 
 use super::notes;
 
-/// The published port.
-pub const PORT: u16 = 8080;
+/// The services whose ports are asked in turn: name, port and options. Replicas of the first gather on the boards that were lost least recently,
+/// so a single fault may take all of them.
+pub const SERVICES: [(&str, u16, &str); 2] =
+    [("web", 8080, ""), ("spread", 8079, "--replicas-max-per-node 1")];
 /// A board that was put right may take so long to be well.
 const RECOVERY: Duration = Duration::from_secs(10);
 /// Between two requests to a board.
@@ -28,9 +30,9 @@ const SELDOM: u64 = 50;
 /// The observations of one board.
 #[derive(Debug, Clone, Default)]
 pub struct Seen {
-    /// Requests to its published port while it was well, and those of them that failed.
-    pub asked: u64,
-    pub failed: u64,
+    /// For each of [`SERVICES`]: the requests while the board was well, and those of them that failed.
+    pub asked: [u64; SERVICES.len()],
+    pub failed: [u64; SERVICES.len()],
     /// Memory of its daemon in kB: the most, and the last.
     pub most: u64,
     pub last: u64,
@@ -102,7 +104,7 @@ impl Drop for Watch {
 )]
 fn look(lab: &Lab, number: usize, stop: &AtomicBool, health: &Health, since: Stopwatch) -> Result<Seen> {
     let (board, mut seen) = (lab.board(number), Seen::default());
-    for round in 0_u64.. {
+    for (round, turn) in (0_u64..).zip((0..SERVICES.len()).cycle()) {
         if stop.load(Ordering::Relaxed) {
             break;
         }
@@ -115,16 +117,19 @@ fn look(lab: &Lab, number: usize, stop: &AtomicBool, health: &Health, since: Sto
             seen.synced.extend(notes::write(lab, number, round));
         }
         let (before, asked) = (health.is_well(number), since.seconds());
-        let answer = lab.get((board.address(), PORT).into(), "/").and_then(|answer| {
+        let (service, port, _) = SERVICES[turn];
+        let answer = lab.get((board.address(), port).into(), "/").and_then(|answer| {
             ensure!(answer.status == 200, "status {}", answer.status);
             Ok(())
         });
         // What fails while a fault begins is that fault's.
         if before && health.is_well(number) {
-            seen.asked += 1;
+            seen.asked[turn] += 1;
             if let Err(error) = answer {
-                seen.failed += 1;
-                println!("[{asked:6.1} s]       board-{number} is well, but a request failed: {error:#}");
+                seen.failed[turn] += 1;
+                println!(
+                    "[{asked:6.1} s]       board-{number} is well, but a request to {service} failed: {error:#}"
+                );
             }
         }
         thread::sleep(PAUSE);
