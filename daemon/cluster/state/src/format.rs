@@ -23,10 +23,12 @@ pub enum Format {
     ImageNames = 7,
     /// Adds the certificates of routes, and their settings.
     Certificates = 8,
+    /// Adds what a cluster needs to look after itself: alerts, updates of images, data disks, witnesses.
+    Upkeep = 9,
 }
 
 impl Format {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
@@ -34,6 +36,7 @@ impl Format {
         Self::ReplacedKeys,
         Self::ImageNames,
         Self::Certificates,
+        Self::Upkeep,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -57,7 +60,8 @@ impl Format {
             | Self::PortRanges
             | Self::ReplacedKeys
             | Self::ImageNames
-            | Self::Certificates => Protocol::V2,
+            | Self::Certificates
+            | Self::Upkeep => Protocol::V2,
         };
         node.protocol() >= since && !node.description.is_on_trial()
     }
