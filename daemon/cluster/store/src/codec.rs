@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn another_version_is_an_error() {
-        assert_eq!(decode::<u8>(&[9, b'1']), Err(Unreadable::Newer(9)));
+        assert_eq!(decode::<u8>(&[99, b'1']), Err(Unreadable::Newer(99)));
         assert!(decode::<u8>(&[]).is_err());
     }
 }
