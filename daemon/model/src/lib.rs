@@ -14,6 +14,7 @@
 //! | `Task::desired_state`, `Task::node_id`, existence of tasks | the leader's plan (`draft/src/writers.rs`: by which planner) |
 //! | `Task::status` | the agent of the task's node (up to `assigned`: the plan) |
 //! | `Service::update_status`, `Service::endpoint` | the leader's plan |
+//! | `Service::updates` | the leader's plan; dismissing a failure: the user, through `controlapi` |
 //! | `Network::driver_state`, `Network::ipam_options`, `Task::networks_attachments`, `Node::places` | the leader's plan |
 //! | `Meta::version`, `Node::spec_version`, `Service::spec_since` | `state`, when it applies a transaction |
 //! | `Node::status`, `Node::description`, `Node::lan_since` | the leader, from the node's session |
@@ -28,6 +29,7 @@
 
 pub mod access;
 pub mod any_case;
+mod app_update;
 mod backoff;
 pub mod board;
 pub mod cluster;
@@ -94,6 +96,7 @@ mod volume_driver;
 pub mod wireguard;
 
 pub use access::*;
+pub use app_update::*;
 pub use backoff::Backoff;
 pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit};
 pub use cluster::*;

@@ -1,4 +1,4 @@
-//! Operations: long work on volumes that the leader advances step by step, and that outlives the client, the leader and the boards.
+//! Operations: long work on volumes and apps that the leader advances step by step, and that outlives the client, the leader and the boards.
 //!
 //! ```text
 //!  running ── commit ──→ finishing ──→ done
@@ -13,7 +13,7 @@ mod step;
 pub use backups::{Backup, BackupOutput, BackupStatus, BackupStep, Restore, backup_secret};
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
 
-use crate::{Meta, NodeId, OperationId, ServiceId};
+use crate::{AppProgress, Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::fmt;
@@ -85,6 +85,10 @@ pub enum OperationSpec {
     CheckBackups,
     /// Restores a volume from a backup.
     Restore(Restore),
+    /// Updates a service to a newer image of its tag, and rolls it back if that fails.
+    UpdateApp(UpdateApp),
+    /// Restores a service's volumes as they were before its failed update.
+    RestoreApp(RestoreApp),
 }
 
 impl OperationSpec {
@@ -95,7 +99,17 @@ impl OperationSpec {
             Self::MoveReplicated(spec) => &spec.volumes,
             Self::Replicate(spec) => std::slice::from_ref(&spec.volume),
             Self::Restore(spec) => std::slice::from_ref(&spec.volume),
-            Self::Backup(_) | Self::CheckBackups => &[],
+            Self::RestoreApp(spec) => &spec.volumes,
+            Self::Backup(_) | Self::CheckBackups | Self::UpdateApp(_) => &[],
+        }
+    }
+
+    /// The service of an app's update or restore.
+    pub fn app(&self) -> Option<&ServiceId> {
+        match self {
+            Self::UpdateApp(spec) => Some(&spec.service),
+            Self::RestoreApp(spec) => Some(&spec.service),
+            _ => None,
         }
     }
 }
@@ -162,6 +176,8 @@ pub struct OperationStatus {
     pub stopped: Vec<ServiceId>,
     /// Of a backup: what was saved so far.
     pub backup: Option<BackupStatus>,
+    /// Of an app's update or restore.
+    pub app: Option<Box<AppProgress>>,
     /// The reason for a failure. A restore that is done has one if files are lost.
     pub error: Option<String>,
     /// Results and warnings for the user, in order.
@@ -237,12 +253,20 @@ pub enum Phase {
     Pruning,
     /// A board writes the files of a backup.
     Restoring,
+    /// An app's update waits for its turn.
+    Queued,
+    /// An app's tasks are replaced, and have to keep running.
+    Watching,
+    /// An app goes back to its previous image.
+    #[serde(rename = "rolling-back")]
+    RollingBack,
 }
 
 impl fmt::Display for Phase {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SavingCluster => out.pad("saving the cluster"),
+            Self::RollingBack => out.pad("rolling back"),
             _ => out.pad(&format!("{self:?}").to_lowercase()),
         }
     }

@@ -45,6 +45,9 @@ pub struct Service {
     /// The same for the image of the previous spec, if that is of another registry.
     #[serde(rename = "BramblePreviousRegistryAuth")]
     pub previous_registry_auth: Option<crate::Hidden<String>>,
+    /// The state of the updates that the label `bramble.update` asks for; absent until the tag has had a newer image.
+    #[serde(rename = "BrambleUpdates")]
+    pub updates: Option<Box<crate::AppUpdates>>,
     /// Set of a standalone container, which the store keeps as a service. No API answer about services shows those.
     #[serde(rename = "BramblePlain")]
     pub standalone: Option<Standalone>,
@@ -201,9 +204,7 @@ impl TaskSpec {
 impl ServiceSpec {
     /// The registry of its image.
     pub fn registry(&self) -> &str {
-        let container = self.task_template.container_spec.as_ref();
-        let image = container.and_then(|container| container.image.as_deref());
-        crate::split_registry(image.unwrap_or_default()).0
+        crate::split_registry(self.image()).0
     }
 
     /// The stack that the service belongs to.

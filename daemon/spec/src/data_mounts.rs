@@ -49,7 +49,8 @@ pub fn data_mounts(task: &Task) -> impl Iterator<Item = DataMount> {
     mounts.filter_map(move |mount| data_mount(task, mount))
 }
 
-fn data_mount(task: &Task, mount: &Mount) -> Option<DataMount> {
+/// One of the task's mounts, if it may hold data.
+pub fn data_mount(task: &Task, mount: &Mount) -> Option<DataMount> {
     let source = mount.source.as_deref()?;
     let mut name = source.to_owned();
     if source.contains("{{") {

@@ -7,10 +7,12 @@
 mod device;
 mod page;
 mod route;
+mod update;
 
 pub use device::{Device, is_on_every_board};
 pub use page::ServicePage;
 pub use route::{ROUTE_LABEL, RouteName, needs_ingress, routes_of};
+pub use update::{UpdateBackup, UpdatePolicy, UpdateWindow};
 
 use crate::{HostOptions, NamespaceMode, Schedule, bytes};
 use jiff::SignedDuration;
@@ -22,7 +24,9 @@ const PREFIX: &str = "bramble.";
 /// The valid labels, for error messages.
 const KNOWN: &str = "bramble.devices, bramble.privileged, bramble.shm_size, bramble.pid, bramble.ipc, \
      bramble.depends_on, bramble.strategy, bramble.rebalance, bramble.volume_affinity, bramble.start_limit, \
-     bramble.schedule, bramble.page, bramble.route and bramble.reach";
+     bramble.schedule, bramble.page, bramble.route, bramble.reach, bramble.update and \
+     bramble.update.{window,interval,min_age,healthy_time,backup}";
+const NO_UPDATES: &str = "not supported for jobs, which have no rolling updates";
 /// The maximum number of dependencies of a service.
 const MAX_DEPENDENCIES: usize = 64;
 
@@ -51,6 +55,8 @@ pub struct LabelOptions {
     pub routes: Vec<RouteName>,
     /// `bramble.reach`: the clients that the routes answer, and the published ports at IPv6 addresses.
     pub reach: Reach,
+    /// `bramble.update` and its settings: how the service follows its image's tag.
+    pub update: UpdatePolicy,
 }
 
 /// The rule by which the best of the suitable boards is chosen.
@@ -116,10 +122,7 @@ impl LabelOptions {
             );
         }
         if options.start_limit.is_some() && spec.is_job() {
-            return refuse(
-                "start_limit",
-                "not supported for jobs, which have no rolling updates",
-            );
+            return refuse("start_limit", NO_UPDATES);
         }
         if !options.routes.is_empty() && spec.is_job() {
             return refuse("route", "not supported for jobs, whose tasks end");
@@ -153,7 +156,8 @@ impl LabelOptions {
         if options.depends_on.iter().any(|name| spec.called(name)) {
             return refuse("depends_on", "a service can't wait for itself");
         }
-        Ok(options)
+        let misuse = options.update.misuse(spec);
+        misuse.map_or(Ok(options), |(name, problem)| refuse(name, &problem))
     }
 
     fn read(&mut self, name: &str, value: &str) -> Result<(), String> {
@@ -186,6 +190,7 @@ impl LabelOptions {
             "page" => self.page = Some(value.parse()?),
             "route" => self.routes = route::names(value)?,
             "reach" => self.reach = route::reach(value)?,
+            _ if self.update.read(name, value)? => {}
             _ => return Err(format!("not known; the valid labels are {KNOWN}")),
         }
         Ok(())

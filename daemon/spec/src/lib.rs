@@ -39,14 +39,14 @@ mod timestamp;
 
 pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is_privileged};
 pub use constraint::{Constraint, ConstraintError};
-pub use data_mounts::{DataMount, data_mounts, folder};
+pub use data_mounts::{DataMount, data_mount, data_mounts, folder};
 pub use dirty::{is_dirty, touches_tasks};
 pub use filters::{Filters, Names};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;
 pub use label_options::{
-    Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, ServicePage, Strategy, is_on_every_board,
-    needs_ingress, routes_of,
+    Device, LabelOptionError, LabelOptions, ROUTE_LABEL, RouteName, ServicePage, Strategy, UpdateBackup,
+    UpdatePolicy, UpdateWindow, is_on_every_board, needs_ingress, routes_of,
 };
 pub use placement::{constraints, fits};
 pub use references::ServiceReferences;

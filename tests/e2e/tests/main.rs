@@ -4,6 +4,7 @@
 
 mod addresses;
 mod any_board;
+mod app_updates;
 mod backup;
 mod backup_operations;
 mod bad_input;

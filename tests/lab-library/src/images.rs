@@ -130,6 +130,36 @@ pub(crate) fn with_layer(
     )
 }
 
+/// The next release of an image: the same layers and tag, with another command. Returns it with the digest that the tag then has.
+pub(crate) fn with_command(image: &Image, command: &[&str]) -> Result<(Image, String)> {
+    let mut config: Value = serde_json::from_slice(&fs::read(blob(&image.config))?)?;
+    config["config"]["Cmd"] = json!(command);
+    // Returns the parent with its reference to the child replaced, and the child's digest.
+    let linked = |parent: &str, pointer: &str, child: &str| -> Result<(String, String)> {
+        let (mut parent, digest) = (serde_json::from_str::<Value>(parent)?, keep(child)?);
+        if let Some(reference) = parent.pointer_mut(pointer) {
+            reference["digest"] = json!(digest);
+            reference["size"] = json!(child.len());
+        }
+        Ok((parent.to_string(), digest))
+    };
+    let lock = fs::File::create(labs().join("images/lock"))?;
+    lock.lock()?;
+    let (manifest, config) = linked(&image.manifest, "/config", &config.to_string())?;
+    let (index, manifest_digest) = linked(&image.index, "/manifests/0", &manifest)?;
+    let digest = keep(&index)?;
+    let release = Image {
+        repository: image.repository.clone(),
+        tag: image.tag.clone(),
+        layers: image.layers.clone(),
+        config,
+        manifest_digest,
+        manifest,
+        index,
+    };
+    Ok((release, digest))
+}
+
 /// Makes an image of busybox and a static program, which no registry has yet. `source` needs only Rust's standard library.
 pub(crate) fn program(name: &str, source: &str) -> Result<Image> {
     let fill = |root: &Path| tree::program(root, &format!("bin/{name}"), source);

@@ -63,6 +63,7 @@ pub struct Postgres {
     /// The boards' addresses, with commas between them.
     hosts: String,
     log: PathBuf,
+    image: images::Image,
 }
 
 impl Postgres {
@@ -91,7 +92,17 @@ impl Postgres {
             switch: lab.switch(),
             hosts: hosts.join(","),
             log: lab.name().logs().join("postgresql.log"),
+            image,
         })
+    }
+
+    /// Moves the image's tag to a release that runs a shell script, and returns the tag's new digest.
+    ///
+    /// # Errors
+    /// When the registry does not take the image.
+    pub fn release(&self, lab: &Lab, script: &str) -> Result<String> {
+        let (image, digest) = images::with_command(&self.image, &["sh", "-c", script])?;
+        registry::add_release(lab.name(), &image).map(|()| digest)
     }
 
     /// A client, such as `psql`, on the switch. It asks the first board that answers. What it complains about goes to a log.

@@ -88,6 +88,13 @@ pub(crate) fn add(lab: &Name, image: &Image) -> Result<()> {
         .map_err(Into::into)
 }
 
+/// Puts an image into the lab's registry that has its layers already.
+pub(crate) fn add_release(lab: &Name, image: &Image) -> Result<()> {
+    let layers = image.layers.iter();
+    let layers = layers.map(|layer| (image.repository.as_str(), layer.as_str()));
+    push(lab, image, &mut layers.collect())
+}
+
 fn push<'a>(lab: &Name, image: &'a Image, pushed: &mut HashSet<(&'a str, &'a str)>) -> Result<()> {
     let repository = &image.repository;
     let blobs = image.layers.iter().chain([&image.config]);

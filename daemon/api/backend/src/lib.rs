@@ -176,6 +176,14 @@ impl server::Backend for Backend {
         self.image_in_registry(name, auth).await
     }
 
+    async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error> {
+        let manager = self.manager()?;
+        let found = manager.merged().await?.view.service(service).cloned();
+        let found = found.ok_or_else(|| Error::not_found(format!("service {service}")))?;
+        self.check_tag(&manager, &found).await;
+        Ok(())
+    }
+
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {
         let view = self.node.store()?.view();
         view.cluster()?;

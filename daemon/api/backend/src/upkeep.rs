@@ -2,6 +2,7 @@
 
 mod cluster_events;
 mod held_volumes;
+mod image_checks;
 mod image_cleanup;
 mod images_of_copies;
 mod leftover_volumes;
@@ -35,6 +36,7 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
         "volumes of removed tasks",
         leftover_volumes::follow(this()).boxed(),
     );
+    spawn("checks of tags", image_checks::follow(this()).boxed());
     spawn("image names", crate::image_names::follow(this()).boxed());
     // These two finish a removal that is under way before they stop.
     let cleanup = image_cleanup::follow(this(), backend.image_cleanup, shutdown.clone());

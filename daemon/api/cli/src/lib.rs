@@ -2,6 +2,7 @@
 //! other client does.
 
 mod address;
+mod app;
 pub mod backup;
 mod bundle;
 mod change;
@@ -66,6 +67,16 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
+    /// Check services for newer images, update one, or restore its data after a failed update.
+    #[command(after_help = app::EXAMPLES)]
+    App {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<app::Command>,
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
     /// Back up volumes and the cluster itself to a disk or a server, on demand or nightly.
     #[command(after_help = backup::EXAMPLES)]
     Backup(backup::Backup),
@@ -79,7 +90,7 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
-    /// List, follow and cancel volume moves, backups and restores.
+    /// List, follow and cancel volume moves, backups, restores and updates of apps.
     #[command(after_help = operation::EXAMPLES)]
     Operation {
         /// The subcommand.
@@ -113,6 +124,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
             runtime.block_on(Box::pin(operation::run(command, &find(api)?)))
         }
         Command::Https { command, api } => runtime.block_on(Box::pin(https::run(command, &find(api)?))),
+        Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Console(console) => {

@@ -1,6 +1,6 @@
 //! `bramble operation`, and the way in which other commands start an operation and follow it.
 
-use crate::terminal::{show_progress, size};
+use crate::terminal::{ago, show_progress, size};
 use anyhow::bail;
 use clap::Subcommand;
 use client::{ApiClient, explain_older_release, status};
@@ -110,6 +110,14 @@ pub(crate) async fn carry_out(api_client: &ApiClient, spec: &OperationSpec) -> a
     }
 }
 
+/// Follows an operation that this command has not started.
+///
+/// # Errors
+/// If it fails or is cancelled.
+pub(crate) async fn follow_to_success(api_client: &ApiClient, id: &OperationId) -> anyhow::Result<Operation> {
+    succeeded(follow(api_client, id.as_str()).await?)
+}
+
 async fn cancel(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
     let asked = api_client
         .ask(Method::PUT, &format!("{PATH}/{id}/cancel"), None)
@@ -205,11 +213,7 @@ fn table(all: Vec<Operation>, quiet: bool, now: Timestamp) -> String {
         format!("{id:SHORT_ID$.SHORT_ID$}   {started:11}   {title:width$}   {state}\n")
     };
     let rows = all.iter().map(|operation| {
-        let started = match now.duration_since(operation.meta.created_at).as_mins().max(0) {
-            minutes @ ..120 => format!("{minutes} min ago"),
-            minutes @ ..2880 => format!("{} h ago", minutes / 60),
-            minutes => format!("{} days ago", minutes / 1440),
-        };
+        let started = ago(operation.meta.created_at, now);
         row(
             operation.id.as_str(),
             &started,

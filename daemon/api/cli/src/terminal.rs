@@ -19,6 +19,15 @@ pub(crate) fn percent(progress: &Value) -> String {
     }
 }
 
+/// `3 h ago`
+pub(crate) fn ago(time: model::Timestamp, now: model::Timestamp) -> String {
+    match now.duration_since(time).as_mins().max(0) {
+        minutes @ ..120 => format!("{minutes} min ago"),
+        minutes @ ..2880 => format!("{} h ago", minutes / 60),
+        minutes => format!("{} days ago", minutes / 1440),
+    }
+}
+
 /// Writes over the last line of a terminal.
 pub(crate) fn show_progress(text: &str) {
     if std::io::stderr().is_terminal() {

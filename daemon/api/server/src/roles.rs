@@ -164,6 +164,8 @@ const VIEW: &[&str] = &[
     "/info",
     "/events",
     "/bramble/address",
+    "/bramble/apps",
+    "/bramble/apps/*",
     "/bramble/board",
     "/bramble/conditions",
     "/bramble/discovery",

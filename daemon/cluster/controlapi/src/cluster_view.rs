@@ -2,8 +2,8 @@
 
 use crate::{PublicView, conditions, nodes, volumes};
 use model::{
-    Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation, OperationSpec, Progress,
-    Reachability, ReplicatedVolume, StepEvent, Task, TaskStatus, Timestamp, VolumeId, VolumeReport,
+    AppStatus, Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation, OperationSpec,
+    Progress, Reachability, ReplicatedVolume, StepEvent, Task, TaskStatus, Timestamp, VolumeId, VolumeReport,
 };
 use plan::{Reports, with_unstored};
 use rand::SeedableRng as _;
@@ -146,6 +146,11 @@ impl ClusterView {
             StepEvent::Interrupted(reason) => Some(Progress::message(format!("retrying: {reason}"))),
             StepEvent::Done(_) | StepEvent::Failed(_) => None,
         }
+    }
+
+    /// The services that follow their tags, by name.
+    pub fn apps(&self) -> Vec<AppStatus> {
+        plan::app_statuses(&self.view, &self.reports, self.now, &mut self.rng())
     }
 
     /// The conditions of the whole cluster.

@@ -8,6 +8,7 @@
 //! request, public_view                                       what the Engine API submits, and what it reads
 //! services, networks, nodes, cluster, secrets and configs   what the docker command asks of a swarm
 //! routes                                                     the owners of host names
+//! apps                                                       failed updates of services that follow their tags
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority
@@ -23,6 +24,7 @@
 
 pub mod access;
 pub mod adoption;
+pub mod apps;
 pub mod authority;
 pub mod certificates;
 pub mod cluster;

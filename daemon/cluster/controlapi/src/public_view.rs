@@ -7,7 +7,7 @@ use crate::{ClusterView, access, certificates, conditions, image_names, key_rota
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
-    Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, NodeId, Operation,
+    AppStatus, Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, NodeId, Operation,
     ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId, backup_secret,
 };
 use std::sync::Arc;
@@ -117,6 +117,11 @@ impl PublicView {
     /// All operations with their progress, oldest first.
     pub fn operations(&self) -> Vec<Operation> {
         self.0.operations()
+    }
+
+    /// The services that follow their tags, by name.
+    pub fn apps(&self) -> Vec<AppStatus> {
+        self.0.apps()
     }
 
     /// The image names that users gave.

@@ -9,7 +9,7 @@ use crate::key_rotation::Keys;
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
 use crate::{
-    access, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations, releases,
+    access, apps, cluster, image_names, key_rotation, local_volumes, networks, nodes, operations, releases,
     services, standalone, volumes,
 };
 use model::errdefs::Error;
@@ -46,6 +46,8 @@ pub enum Request {
     UpdateService(ServiceId, Version, Box<ServiceRequest>, SpecSource),
     /// Removes a service.
     RemoveService(ServiceId),
+    /// Forgets a service's failed update.
+    DismissAppFailure(ServiceId),
     /// Creates a network.
     CreateNetwork(NetworkId, Box<NetworkSpec>),
     /// Removes a network that no service uses.
@@ -151,6 +153,7 @@ impl Request {
                 Ok(transaction)
             }
             Self::RemoveService(id) => services::remove(view, &id),
+            Self::DismissAppFailure(id) => apps::dismiss(view, &id, now),
             Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
             Self::RemoveNetwork(id) => networks::remove(view, &id),
             Self::Secret(id, edit) => edit.decide::<Secret>(view, &id, now),
@@ -205,6 +208,7 @@ impl Request {
             | Self::RevokeAccess(_)
             | Self::RemoveNode { .. }
             | Self::RemoveService(_)
+            | Self::DismissAppFailure(_)
             | Self::RemoveNetwork(_)
             | Self::Secret(..)
             | Self::Config(..)

@@ -1,7 +1,7 @@
 //! The steps of operations that the leader has to perform, and their outcomes.
 
 use crate::Manager;
-use model::{Operation, OperationId, Step, StepEvent};
+use model::{Operation, OperationId, ServiceId, Step, StepEvent};
 use plan::with_unstored;
 use std::collections::BTreeMap;
 
@@ -23,6 +23,11 @@ impl Manager {
                 (!has_outcome).then(|| ((operation.id.clone(), number), step))
             });
         open.collect()
+    }
+
+    /// Takes a registry's answer about the tag in a service's `image`: the digest, or an error.
+    pub fn report_image_check(&self, service: &ServiceId, image: &str, answer: Result<String, String>) {
+        self.inner.reported.take_image_check(service, image, answer);
     }
 
     /// Takes a report on a step of an operation.

@@ -9,7 +9,7 @@
 //!
 //! ```text
 //! local volumes  which boards have the data of which programs
-//! operations     the next step of each; moves for volumes whose service has to leave its board
+//! operations     the next step of each; moves for volumes whose service has to leave its board; updates of apps
 //! allocator      ports for services that publish some; subnets, VXLAN numbers and addresses in networks
 //! lost nodes     tasks whose board will never report again are orphaned
 //! orchestrator   as many tasks as the service wants, none without a service:
@@ -51,7 +51,7 @@ pub use draft::{
     StepReport, parts, with_unstored,
 };
 pub use local_volumes::{DataWait, after_fire, data_waits, saved_volumes};
-pub use operations::{check_operation, volumes_saved_by};
+pub use operations::{app_statuses, check_operation, volumes_saved_by};
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use scheduler::move_obstacle;

@@ -117,7 +117,7 @@ pub(crate) fn create(
         job_iteration: iteration(service),
         origin: TaskOrigin {
             service_name: service.spec.name.clone(),
-            service_labels: service.spec.labels.clone(),
+            service_labels: labels_for_boards(service),
             spec_version: service.spec_version.unwrap_or_default(),
             ports: service.endpoint.ports.clone().unwrap_or_default(),
             made_at: Some(draft.now).filter(|now| created_at > after(*now, SKEW)),
@@ -137,6 +137,13 @@ pub(crate) fn create(
     };
     task.desired_state = if held { TaskState::Ready } else { goal(&task) };
     draft.add_task(task)
+}
+
+/// Only the leader reads the labels of updates. A board of an earlier release that meets an unknown label ignores all, such as `bramble.devices`.
+fn labels_for_boards(service: &Service) -> model::Labels {
+    let mut labels = service.spec.labels.clone();
+    labels.retain(|label, _| !label.starts_with(model::UPDATE_LABEL));
+    labels
 }
 
 /// A task is always younger than those before it in its place, whatever the clocks of two leaders say: age tells

@@ -4,6 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may stop where it finds nonsense")]
 
+mod app_updates;
 mod architectures;
 mod backups;
 mod cost;

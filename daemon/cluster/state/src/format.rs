@@ -80,6 +80,7 @@ impl Object {
             }
             Self::Service(service) if service.has_port_ranges() => Format::PortRanges,
             Self::Task(task) if task.has_port_ranges() => Format::PortRanges,
+            Self::Operation(operation) if operation.spec.app().is_some() => Format::Upkeep,
             _ => self.key().format(),
         }
     }
@@ -88,6 +89,9 @@ impl Object {
 impl View {
     /// The oldest format that holds all objects of this view.
     pub fn format(&self) -> Format {
+        if self.operations().any(|operation| operation.spec.app().is_some()) {
+            return Format::Upkeep.max(self.format_of_kinds());
+        }
         if self.cluster_keys().is_some_and(has_replaced_keys) {
             return Format::ReplacedKeys.max(self.format_of_kinds());
         }

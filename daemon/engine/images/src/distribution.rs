@@ -91,6 +91,20 @@ impl Images {
         }
     }
 
+    /// The digest that a registry has for a tag, by a HEAD request. Unlike [`Self::resolve`], it never answers with the boards' image.
+    ///
+    /// # Errors
+    /// If the registry refuses, or does not answer in time.
+    pub async fn digest_in_registry(
+        &self,
+        name: &str,
+        credentials: Option<Credentials>,
+    ) -> Result<String, errdefs::Error> {
+        let reference = Reference::parse(name).map_err(errdefs::Error::Invalid)?;
+        let head = self.registry.with(credentials).head_patiently(&reference).await;
+        head.map(|head| head.digest).map_err(unavailable)
+    }
+
     /// The image that a registry has by a name. One that is not needed gets little time for its first answer.
     async fn in_registry(
         &self,

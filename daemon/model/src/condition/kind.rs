@@ -116,6 +116,14 @@ kinds! {
     TasksFailing = "tasks-failing", Warning;
     /// An update or rollback of the service has stopped.
     UpdatePaused = "update-paused", Warning;
+    /// The service's update to a newer image was rolled back.
+    AppUpdateFailed = "app-update-failed", Warning;
+    /// The service can't be updated as its label asks, or the pull or backup for its update failed.
+    AppUpdateBlocked = "app-update-blocked", Warning;
+    /// The service's registry does not tell the digest of its tag.
+    AppCheckFailed = "app-check-failed", Warning;
+    /// The service's tag has a newer image.
+    AppUpdateAvailable = "app-update-available", Hint;
     /// No board that is up has a complete copy of the replicated volume.
     VolumeUnavailable = "volume-unavailable", Critical;
     /// A board can't keep or open its copy of the replicated volume.

@@ -85,6 +85,9 @@ pub struct StepRequest {
     pub number: u32,
     /// The work to do.
     pub action: Action,
+    /// The service's login, for the pull of an app's update. It is not part of the stored step, which every role may read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registry_auth: Option<crate::Hidden<String>>,
 }
 
 /// A board's report on a step.

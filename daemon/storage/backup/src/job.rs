@@ -49,8 +49,8 @@ pub enum Work {
     Save(Saving),
     /// Looks for damage, and repairs what can be repaired.
     Check(Depth),
-    /// Removes all snapshots but the last of each day for so many days.
-    Forget(usize),
+    /// Removes all snapshots but the last of each day for so many days, and those with these ids.
+    Forget(usize, Vec<String>),
     /// Writes what is below a snapshot's path into an empty folder.
     Restore {
         /// The snapshot's id.
@@ -135,7 +135,7 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         Work::List => json!(opened()?.snapshots()?),
         Work::Save(saving) => json!(opened()?.save(saving)?),
         Work::Check(depth) => json!(opened()?.check(*depth)?),
-        Work::Forget(days) => json!(opened()?.forget(*days)?),
+        Work::Forget(days, protected) => json!(opened()?.forget(*days, protected)?),
         Work::Restore {
             snapshot,
             path,

@@ -27,11 +27,12 @@ pub struct Forgotten {
 }
 
 impl Opened {
-    /// Removes all of our snapshots but the last of each day for so many days, and what only they had. Does nothing while the repository is in use.
+    /// Removes all of our snapshots but the last of each day for so many days and the `protected` ones, and what only they had. Does
+    /// nothing while the repository is in use.
     ///
     /// # Errors
     /// If the repository can't be read or written.
-    pub fn forget(&self, days: usize) -> Result<Forgotten, Error> {
+    pub fn forget(&self, days: usize, protected: &[String]) -> Result<Forgotten, Error> {
         let _lock = match self.lock(Mode::Exclusive, SHORT_WAIT) {
             Err(Error::Locked { holder, .. }) => {
                 return Ok(Forgotten {
@@ -45,7 +46,8 @@ impl Opened {
         let mut damaged = self.own_snapshots()?;
         damaged.retain(|snapshot| snapshot.tags.contains(DAMAGED));
         self.settle_losses(damaged)?;
-        let old = old(&in_order(self.own_snapshots()?.iter()), days);
+        let mut old = old(&in_order(self.own_snapshots()?.iter()), days);
+        old.retain(|id| !protected.contains(id));
         for id in old.iter().filter_map(|id| id.parse().ok()) {
             self.storage.discard(Kind::Snapshot, &id)?;
         }

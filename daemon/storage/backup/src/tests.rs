@@ -361,7 +361,7 @@ fn an_interrupted_backup_resumes_with_its_uploads_after_a_prune() {
             }
         };
         board.open_with(line).save(&board.saving()).unwrap_err();
-        board.open().forget(1).unwrap();
+        board.open().forget(1, &[]).unwrap();
         assert!(board.save().added < 10_000, "{fails_at:?}");
         assert_eq!(board.restore("back"), Restored::default());
     }
@@ -451,11 +451,12 @@ fn another_board_writes_to_the_disk_by_http() {
 fn old_snapshots_go_and_what_others_need_stays() {
     let board = Board::new();
     fs::write(board.path("db/_data/file"), "one").unwrap();
-    board.save();
+    let protected = [board.save().id];
     fs::write(board.path("db/_data/file"), "two").unwrap();
     board.save();
-    assert_eq!(board.open().forget(3).unwrap().removed, 1);
-    assert_eq!(board.open().forget(3).unwrap().removed, 0);
+    assert_eq!(board.open().forget(3, &protected).unwrap().removed, 0);
+    assert_eq!(board.open().forget(3, &[]).unwrap().removed, 1);
+    assert_eq!(board.open().forget(3, &[]).unwrap().removed, 0);
     board.restore("back");
     assert_eq!(fs::read(board.path("back/_data/file")).unwrap(), b"two");
 }
@@ -472,7 +473,7 @@ fn snapshots_of_other_programs_stay() {
     }
     opened.repository.save_snapshots(others).unwrap();
     board.save();
-    assert_eq!(board.open().forget(1).unwrap().removed, 1);
+    assert_eq!(board.open().forget(1, &[]).unwrap().removed, 1);
     assert_eq!(board.open().snapshots().unwrap().len(), 2);
 }
 
@@ -498,6 +499,6 @@ fn a_snapshot_of_a_time_to_come_is_not_the_newest_for_ever() {
     for (folder, removed) in [("first", 2), ("second", 0)] {
         board.restore(folder);
         assert_eq!(fs::read(board.path(folder).join("_data/file")).unwrap(), b"three");
-        assert_eq!(board.open().forget(1).unwrap().removed, removed);
+        assert_eq!(board.open().forget(1, &[]).unwrap().removed, removed);
     }
 }

@@ -124,7 +124,7 @@ impl Backups for Backend {
         match request.action {
             BackupAction::Forget | BackupAction::Check => {
                 let job = repository.job(match (request.action, request.share) {
-                    (BackupAction::Forget, _) => Work::Forget(request.days),
+                    (BackupAction::Forget, _) => Work::Forget(request.days, request.protected),
                     (_, true) => Work::Check(Depth::Share),
                     (_, false) => Work::Check(Depth::All),
                 });

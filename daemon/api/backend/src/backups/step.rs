@@ -96,7 +96,11 @@ impl Backend {
             .await?
             .reveal_backup_secret()
             .ok_or_else(|| Error::NotFound("backups are no longer set up".to_owned()))?;
-        let request = request(&secret, operation, step);
+        let mut request = request(&secret, operation, step);
+        if matches!(step, BackupStep::Forget(_)) {
+            let view = self.manager()?.store().view();
+            request["Protected"] = controlapi::apps::protected_snapshots(&view).into();
+        }
         let board = node.map_or(&self.node.config.hostname, |node| &node.description.hostname);
         report(Progress::message(format!(
             "waiting for {board}, which runs one backup job at a time"

@@ -4,7 +4,7 @@ use super::steps::StepContext;
 use crate::Backend;
 use exec::local::ContainerList as _;
 use futures::future::join_all;
-use model::{LocalContainer, LocalState, OperationId, Progress, ServiceId, StepOutput, Transfer};
+use model::{Hidden, LocalContainer, LocalState, OperationId, Progress, ServiceId, StepOutput, Transfer};
 use runtime::Held;
 use server::Error;
 use std::collections::BTreeMap;
@@ -16,14 +16,16 @@ impl Backend {
         &self,
         context: &StepContext,
         names: &[String],
+        login: Option<&Hidden<String>>,
     ) -> Result<StepOutput, Error> {
         let (images, board) = (self.runtime.images(), &self.node.config.hostname);
+        let credentials = runtime::credentials(login)?;
         for name in names {
             context.report(Progress::message(name));
-            if Box::pin(images.of_cluster(name)).await.is_ok() {
+            if credentials.is_none() && Box::pin(images.of_cluster(name)).await.is_ok() {
                 continue;
             }
-            let pulled = Box::pin(images.for_service(name, async { Ok(None) })).await;
+            let pulled = Box::pin(images.for_service(name, async { Ok(credentials.clone()) })).await;
             pulled
                 .map_err(|error| Error::Conflict(format!("{board} can't pull the image {name}: {error}")))?;
         }

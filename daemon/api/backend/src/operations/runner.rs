@@ -5,7 +5,7 @@ use containers::Cluster as _;
 use controlapi::Request;
 use futures::StreamExt as _;
 use manager::Manager;
-use model::{Action, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
+use model::{Action, Hidden, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations as _;
@@ -66,6 +66,7 @@ async fn run(backend: Arc<Backend>, manager: Manager, (operation, number): (Oper
         operation: operation.clone(),
         number,
         action: step.action.clone(),
+        registry_auth: login_for(&manager, &operation, &step),
     };
     let mut interrupted_since = None;
     loop {
@@ -88,6 +89,14 @@ async fn run(backend: Arc<Backend>, manager: Manager, (operation, number): (Oper
         manager.report_step(&operation, number, event);
         sleep(RETRY_INTERVAL).await;
     }
+}
+
+/// The registry login of the service whose update pulls an image. The board has the login already, as it runs the service.
+fn login_for(manager: &Manager, operation: &OperationId, step: &Step) -> Option<Hidden<String>> {
+    let view = manager.store().view();
+    let service = view.service(view.operation(operation)?.spec.app()?)?;
+    let is_pull = matches!(step.action, Action::Pull(_));
+    service.registry_auth.clone().filter(|_| is_pull)
 }
 
 /// Has a step performed, and returns its last event.

@@ -113,10 +113,10 @@ impl Steps {
             cancel: context.cancel.clone(),
             kept: kept.clone(),
         };
-        slots.insert(request.operation, slot);
+        slots.insert(request.operation.clone(), slot);
         tokio::spawn(async move {
             let mut kept = kept.lock().await;
-            let last = match Box::pin(backend.act(&context, &mut kept, request.action)).await {
+            let last = match Box::pin(backend.act(&context, &mut kept, request)).await {
                 Ok(output) => StepEvent::Done(output),
                 Err(Error::Unavailable(reason)) => StepEvent::Interrupted(reason),
                 Err(error) => StepEvent::Failed(error.to_string()),
@@ -145,16 +145,25 @@ fn until_last(events: watch::Receiver<StepEvent>) -> Stream<StepEvent> {
 }
 
 impl Backend {
-    async fn act(&self, context: &StepContext, kept: &mut Kept, action: Action) -> Result<StepOutput, Error> {
+    async fn act(
+        &self,
+        context: &StepContext,
+        kept: &mut Kept,
+        request: StepRequest,
+    ) -> Result<StepOutput, Error> {
         // It has waited for the step before it, and a later one has come meanwhile.
         if context.cancel.is_cancelled() {
             return Err(Error::Conflict("the operation is past this step".to_owned()));
         }
-        match action {
+        match request.action {
             Action::Measure(volumes) => self.measure(volumes).await,
             Action::Pull(images) => {
                 context
-                    .cancellable(Box::pin(self.pull_images(context, &images)))
+                    .cancellable(Box::pin(self.pull_images(
+                        context,
+                        &images,
+                        request.registry_auth.as_ref(),
+                    )))
                     .await
             }
             Action::Copy(transfer) => self.copy_in_use(context, &mut kept.staged, &transfer).await,
@@ -227,6 +236,7 @@ impl Backend {
             operation: operation.clone(),
             number: u32::MAX,
             action: Action::Settle { committed },
+            registry_auth: None,
         };
         let Ok(events) = self
             .shared()

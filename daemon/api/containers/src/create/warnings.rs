@@ -33,6 +33,13 @@ pub(super) fn of(request: &CreateRequest, groups: &str) -> Vec<String> {
                 .to_owned(),
         );
     }
+    if request
+        .labels
+        .iter()
+        .any(|labels| labels.contains_key(model::UPDATE_LABEL))
+    {
+        all.push("The label bramble.update has no effect: only services update themselves.".to_owned());
+    }
     all
 }
 

@@ -27,6 +27,8 @@ pub struct BackupRequest {
     pub pause: bool,
     /// Days of which a snapshot is kept.
     pub days: usize,
+    /// Ids of snapshots that are kept whatever their age.
+    pub protected: Vec<String>,
     /// Id of the snapshot to read.
     pub snapshot: String,
     /// The snapshot's path to read, such as `/volumes/db`.

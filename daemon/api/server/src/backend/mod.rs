@@ -55,6 +55,8 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     fn accepts_certificate(&self, certificate: &str) -> Option<bool>;
     /// An image as a registry has it; `auth` is shown to the registry.
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error>;
+    /// Asks a service's registry for the digest of its tag now, and notes the answer or the registry's error. Only the leader does.
+    async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error>;
 

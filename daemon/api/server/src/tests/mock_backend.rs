@@ -131,6 +131,9 @@ impl Backend for MockBackend {
             ..Distribution::default()
         })
     }
+    async fn check_image(&self, _: &model::ServiceId) -> Result<(), Error> {
+        Ok(())
+    }
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         Ok(spec::ServiceReferences::default())
     }

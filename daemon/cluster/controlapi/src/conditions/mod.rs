@@ -1,5 +1,6 @@
 //! The conditions of a cluster, as a function of the store's view and the nodes' reports. Nothing here is stored.
 
+mod apps;
 mod backups;
 mod boards;
 mod certificates;
@@ -44,6 +45,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
             .filter(|one| !is_explained(one)),
     );
     all.extend(waits);
+    all.extend(apps::conditions(cluster));
     all.extend(local_volumes::conditions(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));

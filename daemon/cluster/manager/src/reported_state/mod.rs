@@ -6,6 +6,7 @@
 mod clocks;
 mod conditions;
 mod deadlines;
+mod image_checks;
 mod losses;
 mod operations;
 mod volumes;
@@ -272,6 +273,11 @@ impl ReportedState {
         reports
             .unreachable_managers
             .retain(|id, _| view.node(id).is_some());
+        for id in reports.image_checks.clone().keys() {
+            if view.service(id).is_none() {
+                reports.image_checks.remove(id);
+            }
+        }
         reports.note_drained(view, now);
         let managers = managers.iter();
         reports.note_managers(

@@ -75,6 +75,7 @@ impl PlanCache {
             volumes,
             inventories,
             steps,
+            image_checks,
             // Only the quorum's rule reads these two, and it runs in every plan.
             leader: _,
             unreachable_managers: _,
@@ -97,6 +98,7 @@ impl PlanCache {
         self.catch_up_tasks(stored.chain(reported).cloned(), now);
 
         let are_volumes_changed = self.catch_up_volumes()
+            || *image_checks != reports.image_checks
             || Secret::table(&old_view) != Secret::table(view)
             || (drained, volumes, inventories, steps)
                 != (

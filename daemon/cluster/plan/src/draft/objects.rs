@@ -201,6 +201,15 @@ impl<'a> Draft<'a> {
         self.cache.label_options.get(service).cloned().unwrap_or_default()
     }
 
+    /// The services that follow their image's tag.
+    pub fn updated_services(&self) -> Vec<Arc<Service>> {
+        let all = self.cache.label_options.iter();
+        let followers = all.filter(|(_, options)| options.update.is_on());
+        followers
+            .filter_map(|(id, _)| self.service(id).cloned())
+            .collect()
+    }
+
     /// All networks.
     pub fn networks(&self) -> impl Iterator<Item = &Arc<Network>> {
         self.cache.networks.values()

@@ -3,8 +3,8 @@
 use imbl::OrdMap;
 use jiff::SignedDuration;
 use model::{
-    Availability, NodeId, NodeState, OperationId, StepEvent, Task, TaskId, TaskState, TaskStatus, Timestamp,
-    Unfit, VolumeId, VolumeInventory, VolumeReport,
+    Availability, ImageCheck, NodeId, NodeState, OperationId, ServiceId, StepEvent, Task, TaskId, TaskState,
+    TaskStatus, Timestamp, Unfit, VolumeId, VolumeInventory, VolumeReport,
 };
 use state::{Kind as _, View};
 use std::collections::BTreeMap;
@@ -37,6 +37,8 @@ pub struct Reports {
     pub inventories: BTreeMap<NodeId, Arc<VolumeInventory>>,
     /// The newest report on a step of each operation.
     pub steps: BTreeMap<OperationId, StepReport>,
+    /// The registries' last answers about the tags that services follow.
+    pub image_checks: OrdMap<ServiceId, ImageCheck>,
     /// Objects of kinds that the store can't take yet, because a manager of an earlier release could not read them.
     pub unstored: View,
 }

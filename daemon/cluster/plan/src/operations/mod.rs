@@ -3,6 +3,7 @@
 //! A rule commits by changing other objects and returning [`Next::Finish`]: `plan` stops there, so the commit is one transaction.
 //! Before the commit, an operation can be undone at any point; after it, only clean-up steps remain.
 
+mod apps;
 pub(crate) mod automatic;
 mod backup_schedule;
 mod backups;
@@ -12,6 +13,8 @@ mod replicate;
 mod replicated_moves;
 mod restores;
 
+pub use apps::app_statuses;
+pub(crate) use apps::restore::holds;
 pub use backups::volumes_saved_by;
 
 use crate::draft::{Draft, Subject};
@@ -42,6 +45,8 @@ enum Next {
     Phase(Phase, Option<Step>),
     /// The commit, with the clean-up steps that follow.
     Finish(Vec<Step>),
+    /// The operation is not needed any more, and is undone without an error.
+    Cancel,
 }
 
 /// `outcome`: that of the current step, once it has one.
@@ -53,6 +58,8 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Backup(spec) => backups::next(draft, operation, &spec, outcome),
         OperationSpec::CheckBackups => backups::next_of_check(draft, operation, outcome),
         OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
+        OperationSpec::UpdateApp(spec) => apps::update::next(draft, operation, &spec, outcome),
+        OperationSpec::RestoreApp(spec) => apps::restore::next(draft, operation, &spec, outcome),
     }
 }
 
@@ -67,6 +74,11 @@ fn undo(draft: &mut Draft<'_>, operation: &Operation) -> Vec<Step> {
             Vec::new()
         }
         OperationSpec::Restore(_) => restores::settle(operation, false),
+        OperationSpec::UpdateApp(spec) => {
+            apps::update::undo(draft, operation, spec);
+            Vec::new()
+        }
+        OperationSpec::RestoreApp(_) => Vec::new(),
     }
 }
 
@@ -95,6 +107,8 @@ pub fn check_operation(
         OperationSpec::Backup(spec) => backups::check(&draft, spec),
         OperationSpec::CheckBackups => backups::check_set_up(&draft).map(|()| "backup check".to_owned()),
         OperationSpec::Restore(spec) => restores::check(&draft, spec),
+        OperationSpec::UpdateApp(spec) => apps::update::check(&draft, spec),
+        OperationSpec::RestoreApp(spec) => apps::restore::check(&draft, spec),
     }
 }
 
@@ -113,6 +127,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     }
     automatic::apply(draft);
     backup_schedule::apply(draft);
+    apps::apply(draft);
     let ended = draft.operations().filter(|operation| is_history(operation));
     let mut ended: Vec<_> = ended.map(|one| (one.meta.updated_at, one.id.clone())).collect();
     ended.sort();
@@ -126,7 +141,9 @@ pub(crate) fn opens(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Option<Node
     let mut running = draft
         .operations()
         .filter(|one| one.status.state == OperationState::Running);
-    running.find_map(|operation| replicate::opens(operation, volume))
+    running.find_map(|operation| {
+        replicate::opens(operation, volume).or_else(|| apps::restore::opens(draft, operation, volume))
+    })
 }
 
 /// The operation that has locked one of these volumes, and that volume.

@@ -119,7 +119,12 @@ fn a_server_takes_backups_by_sftp_also_if_the_connection_breaks() {
     let again = server.open(CLUSTER, SERVER).unwrap().save(&board.saving());
     again.unwrap();
     assert_eq!(
-        server.open(CLUSTER, SERVER).unwrap().forget(1).unwrap().removed,
+        server
+            .open(CLUSTER, SERVER)
+            .unwrap()
+            .forget(1, &[])
+            .unwrap()
+            .removed,
         1
     );
 }

@@ -35,7 +35,12 @@ pub(crate) fn of(spec: &ServiceSpec, now: Timestamp) -> Vec<String> {
         let name = driver.name.as_deref().unwrap_or_default();
         containers::log_warnings(name, driver.options.as_ref())
     });
-    let all = spread.chain(options).chain(log);
+    let container = spec.task_template.container_spec.as_ref();
+    let labels = container.and_then(|container| container.labels.as_ref());
+    let misplaced = labels.filter(|labels| labels.contains_key(model::UPDATE_LABEL)).map(|_| {
+        "the label bramble.update has no effect on containers: set it on the service, by --label or under deploy.labels".to_owned()
+    });
+    let all = spread.chain(options).chain(log).chain(misplaced);
     all.chain(first_run(spec, now)).collect()
 }
 

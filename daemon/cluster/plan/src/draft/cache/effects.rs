@@ -3,10 +3,10 @@
 //! | change of | makes due |
 //! |---|---|
 //! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
-//! | a service | all its slots; the volumes if it has mounts |
+//! | a service | all its slots; the volumes if it has mounts, or follows its tag |
 //! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, rebalancing |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
-//! | a volume, an operation, a secret, a report on volumes | volumes |
+//! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes |
 //! | the cluster, the leader | everything |
 //!
 //! A rule that reads anything else has to call `Draft::retry`. The simulated tests compare plans with those of an empty cache.
@@ -81,6 +81,9 @@ impl PlanCache {
     pub(in crate::draft) fn put_service(&mut self, id: &ServiceId, new: Option<Arc<Service>>) {
         let old = set(&mut self.services, id, &new);
         let options = new.as_ref().map(|new| LabelOptions::checked(&new.spec.labels));
+        if options.as_ref().is_some_and(|options| options.update.is_on()) {
+            self.mark(Subject::Volumes);
+        }
         match options.filter(|options| *options != LabelOptions::default()) {
             Some(options) => self.label_options.insert(id.clone(), Arc::new(options)),
             None => self.label_options.remove(id),

@@ -81,7 +81,12 @@ impl Draft<'_> {
 
     /// The host name of a manager whose release keeps operations out of the store; none if they are stored.
     pub fn older_manager(&self) -> Option<String> {
-        let node = self.view.manager_before(Format::Operations)?;
+        self.manager_before(Format::Operations)
+    }
+
+    /// The host name of a manager that could not read a store of this format.
+    pub fn manager_before(&self, format: Format) -> Option<String> {
+        let node = self.view.manager_before(format)?;
         Some(self.node_name(&node.id))
     }
 

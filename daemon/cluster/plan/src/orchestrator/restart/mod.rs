@@ -10,7 +10,7 @@ pub(crate) mod start;
 use crate::draft::time::{after, held_until};
 use crate::draft::{Draft, HostState, Subject};
 use crate::new_task::{StartConditions, create};
-use crate::operations::automatic;
+use crate::operations::{self, automatic};
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
 use crate::{Cause, Reason, constraint_enforcer, local_volumes, platforms, scheduler, volumes};
@@ -88,8 +88,10 @@ fn replace(
     let mut attempts = slot.0.clone();
     attempts.retain(|other| !platforms::is_misplaced(draft, other));
     // A task that a move has stopped did not end by itself, and a misplaced task has never run.
-    let is_restarted =
-        matches!(cause, Cause::VolumeMoves | Cause::Platform) || policy::should_restart(task, &attempts);
+    let is_restarted = matches!(
+        cause,
+        Cause::VolumeMoves | Cause::VolumeRestored | Cause::Platform
+    ) || policy::should_restart(task, &attempts);
     if !is_restarted || !is_kept(draft, service, slot_key, task) {
         draft.add_reason(Reason::Stopped { task: name, cause });
         return false;
@@ -166,6 +168,9 @@ fn cause(draft: &Draft<'_>, task: &Task, displaced: &Displaced) -> Option<Cause>
         HostState::Removed => Some(Cause::NodeGone),
         HostState::Down if crate::lost_nodes::awaits_board(draft, task) => None,
         HostState::Down => Some(Cause::NodeDown),
+        HostState::Present if task.desired_state > TaskState::Ready && operations::holds(draft, task) => {
+            Some(Cause::VolumeRestored)
+        }
         HostState::Present if local_volumes::is_misplaced(draft, task) => Some(Cause::VolumeMoves),
         HostState::Present if automatic::is_awaited(draft, task) => None,
         HostState::Present if leaves_drained(draft, task) => Some(Cause::NodeDrained),

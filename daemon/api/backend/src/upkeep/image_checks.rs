@@ -1,0 +1,101 @@
+//! On the leader, polls the tags that services follow, and reports the answers to the planner.
+
+use crate::Backend;
+use controlapi::ClusterView;
+use manager::Manager;
+use model::{Service, UPDATE_LABEL, tag_and_digest};
+use spec::LabelOptions;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
+
+/// The shortest time between two passes over the services: a busy store changes many times a second.
+const MIN_PAUSE: Duration = Duration::from_millis(500);
+/// The longest time between two passes while a service is polled, as the clock may jump.
+const MAX_PAUSE: Duration = Duration::from_secs(300);
+
+/// Polls whenever this board leads.
+pub async fn follow(backend: Arc<Backend>) {
+    let mut managers = backend.node.manager.clone();
+    loop {
+        let manager = managers.borrow_and_update().clone();
+        let polling = async {
+            if let Some(manager) = manager {
+                poll(&backend, &manager).await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            changed = managers.changed() => if changed.is_err() { return },
+            () = polling => {}
+        }
+    }
+}
+
+/// Runs one check at a time for each registry, so that a registry that hangs delays no other. Returns when the store is closed.
+async fn poll(backend: &Arc<Backend>, manager: &Manager) {
+    let (mut views, mut reports) = (manager.store().watch(), manager.reported());
+    let mut checks: BTreeMap<String, AbortOnDropHandle<()>> = BTreeMap::new();
+    loop {
+        views.mark_unchanged();
+        reports.mark_unchanged();
+        checks.retain(|_, check| !check.is_finished());
+        let mut pause = None;
+        for (wait, service) in schedule(&manager.seen()) {
+            pause = Some(wait.min(pause.unwrap_or(MAX_PAUSE)));
+            if wait.is_zero() {
+                let registry = service.spec.registry().to_owned();
+                checks.entry(registry).or_insert_with(|| {
+                    let (backend, manager) = (backend.clone(), manager.clone());
+                    let check = async move { backend.check_tag(&manager, &service).await };
+                    AbortOnDropHandle::new(tokio::spawn(check))
+                });
+            }
+        }
+        sleep(MIN_PAUSE).await;
+        tokio::select! {
+            changed = views.changed() => if changed.is_err() { return },
+            changed = reports.changed() => if changed.is_err() { return },
+            () = sleep(pause.unwrap_or_default().saturating_sub(MIN_PAUSE)), if pause.is_some() => {}
+        }
+    }
+}
+
+/// The services to poll, each with the time until its next check. The service with the oldest answer comes first.
+fn schedule(cluster: &ClusterView) -> Vec<(Duration, Arc<Service>)> {
+    if cluster.reports.leader.is_none() {
+        return Vec::new();
+    }
+    let mut by_age = BTreeMap::new();
+    let services = cluster.view.services();
+    for service in services.filter(|service| service.spec.labels.contains_key(UPDATE_LABEL)) {
+        let (policy, image) = (
+            LabelOptions::checked(&service.spec.labels).update,
+            service.spec.image(),
+        );
+        if policy.is_on() && tag_and_digest(image).is_some() {
+            let last = cluster.reports.image_checks.get(&service.id);
+            let last = last.filter(|last| last.image == image);
+            let wait = last.map_or(Duration::ZERO, |last| policy.next_check(last, cluster.now));
+            by_age.insert((last.map(|last| last.at), &service.id), (wait, service.clone()));
+        }
+    }
+    by_age.into_values().collect()
+}
+
+impl Backend {
+    /// Asks a service's registry for the digest of its tag, with the service's login.
+    pub(crate) async fn check_tag(&self, manager: &Manager, service: &Service) {
+        let image = service.spec.image();
+        let Some((tag, _)) = tag_and_digest(image) else {
+            return;
+        };
+        let answer = match runtime::credentials(service.registry_auth.as_ref()) {
+            Ok(login) => Box::pin(self.runtime.images().digest_in_registry(tag, login)).await,
+            Err(error) => Err(error),
+        };
+        manager.report_image_check(&service.id, image, answer.map_err(|error| error.to_string()));
+    }
+}

@@ -1,0 +1,260 @@
+//! `bramble app`: services that follow their image's tag.
+
+use crate::operation::{carry_out, follow_to_success};
+use crate::question::confirm;
+use anyhow::{Context as _, bail, ensure};
+use clap::Subcommand;
+use client::{ApiClient, explain_older_release};
+use futures::future::join_all;
+use http::Method;
+use model::{
+    APPS_ROUTE, AppState, AppStatus, AppUpdateMode, OperationSpec, RestoreApp, Timestamp, UpdateApp,
+    first_names, short_digest, tag_and_digest,
+};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  bramble app                   list the services that follow their image's tag
+  bramble app check             ask the registries for newer images now
+  bramble app update photos     pull, back up, update and watch; roll back on failure
+  bramble app restore photos    after a failed update, go back to the data from before it
+  bramble app dismiss photos    after a failed update, keep the data and clear the warning
+
+A label makes a service follow its tag:
+  docker service update --label-add bramble.update=notify photos    only tell of newer images
+  docker service update --label-add bramble.update=auto photos      install them";
+
+/// The subcommands of `bramble app`.
+#[derive(Subcommand)]
+pub enum Command {
+    /// List the services that follow their image's tag.
+    #[command(visible_alias = "list", after_help = EXAMPLES)]
+    Ls,
+    /// Ask the registries for newer images now.
+    #[command(after_help = EXAMPLES)]
+    Check {
+        /// The services [default: all with the label].
+        #[arg(value_parser = name, value_name = "SERVICE")]
+        services: Vec<String>,
+    },
+    /// Update a service now, regardless of its window, the minimum age and earlier failures.
+    #[command(after_help = EXAMPLES)]
+    Update {
+        /// The service.
+        #[arg(value_parser = name)]
+        service: String,
+    },
+    /// Replace a service's volumes with their backups from before its failed update.
+    #[command(after_help = EXAMPLES)]
+    Restore {
+        /// The service.
+        #[arg(value_parser = name)]
+        service: String,
+        /// Do not ask for confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Clear the warning about a failed update, and let its backups be pruned.
+    #[command(after_help = EXAMPLES)]
+    Dismiss {
+        /// The service.
+        #[arg(value_parser = name)]
+        service: String,
+    },
+}
+
+fn name(text: &str) -> Result<String, String> {
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-.".contains(letter);
+    let is_name =
+        text.starts_with(|first: char| first.is_ascii_alphanumeric()) && text.chars().all(is_allowed);
+    is_name
+        .then(|| text.to_owned())
+        .ok_or_else(|| "see docker service ls for names".to_owned())
+}
+
+fn explain(error: anyhow::Error) -> anyhow::Error {
+    explain_older_release(error, "the leader", "update apps")
+}
+
+pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
+    match command.unwrap_or(Command::Ls) {
+        Command::Ls => print!("{}", table(&list(api_client).await?, Timestamp::now())),
+        Command::Check { services } => check_all(api_client, services).await?,
+        Command::Update { service } => Box::pin(update(api_client, &service)).await?,
+        Command::Restore { service, yes } => Box::pin(restore(api_client, &service, yes)).await?,
+        Command::Dismiss { service } => {
+            let path = format!("{APPS_ROUTE}/{service}/dismiss");
+            api_client.ask(Method::PUT, &path, None).await.map_err(explain)?;
+            println!("{service} keeps its data");
+        }
+    }
+    Ok(())
+}
+
+async fn list(api_client: &ApiClient) -> anyhow::Result<Vec<AppStatus>> {
+    api_client.get(APPS_ROUTE).await.map_err(explain)
+}
+
+async fn check(api_client: &ApiClient, service: &str) -> anyhow::Result<AppStatus> {
+    let path = format!("{APPS_ROUTE}/{service}/check");
+    api_client.json(Method::PUT, &path, None).await.map_err(explain)
+}
+
+fn check_error(app: &AppStatus) -> Option<&str> {
+    app.check.as_ref()?.error.as_deref()
+}
+
+async fn check_all(api_client: &ApiClient, mut services: Vec<String>) -> anyhow::Result<()> {
+    if services.is_empty() {
+        let all = list(api_client).await?.into_iter();
+        services.extend(
+            all.filter(|app| app.mode != AppUpdateMode::Off)
+                .map(|app| app.name),
+        );
+    }
+    let checked = join_all(services.iter().map(|service| check(api_client, service))).await;
+    let apps = checked.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
+    print!("{}", table(&apps, Timestamp::now()));
+    let failed = apps.iter().filter(|app| check_error(app).is_some());
+    let failed: Vec<String> = failed.map(|app| app.name.clone()).collect();
+    ensure!(failed.is_empty(), "the check of {} failed", first_names(&failed));
+    Ok(())
+}
+
+async fn update(api_client: &ApiClient, service: &str) -> anyhow::Result<()> {
+    let app = check(api_client, service).await?;
+    if let Some(error) = check_error(&app) {
+        bail!("checking for a newer image failed: {error}");
+    }
+    let ended = match (&app.operation, app.updates.newer, app.reason) {
+        (Some(id), ..) => follow_to_success(api_client, id).await?,
+        (None, Some(newer), _) => {
+            let spec = OperationSpec::UpdateApp(UpdateApp {
+                service: app.id,
+                digest: newer.digest,
+            });
+            match carry_out(api_client, &spec).await {
+                // The check may have started an automatic update.
+                Err(error) if client::status(&error) == Some(409) => {
+                    let app: AppStatus = api_client.get(&format!("{APPS_ROUTE}/{service}")).await?;
+                    follow_to_success(api_client, &app.operation.ok_or(error)?).await?
+                }
+                ended => ended?,
+            }
+        }
+        (None, None, Some(reason)) if app.check.is_none() => bail!("{reason}"),
+        (None, None, _) => {
+            println!("{} is up to date", app.name);
+            return Ok(());
+        }
+    };
+    println!("{}: {}", ended.title, ended.status.state);
+    Ok(())
+}
+
+async fn restore(api_client: &ApiClient, service: &str, is_confirmed: bool) -> anyhow::Result<()> {
+    let path = format!("{APPS_ROUTE}/{service}");
+    let app: AppStatus = api_client.get(&path).await.map_err(explain)?;
+    let missing =
+        || format!("{service} has no failed update with a backup: see bramble backup ls for other backups");
+    let failure = app.updates.failure.with_context(missing)?;
+    let time = failure.snapshots.iter().map(|one| one.time).min();
+    let (time, volumes) = (time.with_context(missing)?, failure.volumes());
+    if !is_confirmed {
+        confirm(&format!(
+            "All changes to {} since {} will be lost. Services that use these volumes stop meanwhile. Continue?",
+            volumes.join(", "),
+            time.strftime("%Y-%m-%d %H:%M:%S UTC")
+        ))?;
+    }
+    let spec = OperationSpec::RestoreApp(RestoreApp {
+        service: app.id,
+        digest: failure.digest,
+        volumes,
+    });
+    let ended = carry_out(api_client, &spec).await?;
+    println!("{}: {}", ended.title, ended.status.state);
+    Ok(())
+}
+
+/// The state as a phrase.
+fn state(app: &AppStatus) -> String {
+    let newer = app
+        .updates
+        .newer
+        .as_ref()
+        .map(|newer| short_digest(&newer.digest));
+    let (newer, reason) = (
+        newer.unwrap_or_default(),
+        app.reason.as_deref().unwrap_or_default(),
+    );
+    match (app.state, &app.operation) {
+        (AppState::Unknown, _) => "unknown".to_owned(),
+        (AppState::Current, _) => "up to date".to_owned(),
+        (AppState::Available, _) => format!("{newer} is available"),
+        (AppState::Waiting, _) => format!("{newer} waits: {reason}"),
+        (AppState::Skipped, _) => format!("skipped: {reason}"),
+        (AppState::Blocked, _) => format!("blocked: {reason}"),
+        (AppState::Updating, Some(id)) => format!("busy: see bramble operation follow {id}"),
+        (AppState::Updating, None) => "busy".to_owned(),
+    }
+}
+
+/// The lines below a service's row.
+fn problems(app: &AppStatus) -> Vec<String> {
+    let (name, updates) = (&app.name, &app.updates);
+    let mut lines = Vec::from_iter(check_error(app).map(|error| format!("the check failed: {error}")));
+    lines.extend(
+        updates
+            .postponed
+            .iter()
+            .map(|last| format!("the last attempt failed: {}", last.error)),
+    );
+    if let Some(failure) = &updates.failure {
+        lines.push(format!(
+            "{} was rolled back: {}",
+            short_digest(&failure.digest),
+            failure.error
+        ));
+        if !failure.snapshots.is_empty() {
+            lines.push(format!(
+                "to go back to the data from before: bramble app restore {name}"
+            ));
+        }
+        lines.push(format!("to clear the warning: bramble app dismiss {name}"));
+    }
+    lines
+}
+
+fn table(apps: &[AppStatus], now: Timestamp) -> String {
+    if apps.is_empty() {
+        return "No service follows its tag. See bramble app --help.\n".to_owned();
+    }
+    let tag =
+        |app: &AppStatus| tag_and_digest(&app.image).map_or(app.image.clone(), |(tag, _)| tag.to_owned());
+    let names = apps
+        .iter()
+        .map(|app| app.name.len())
+        .fold("SERVICE".len(), usize::max);
+    let tags = apps
+        .iter()
+        .map(|app| tag(app).len())
+        .fold("IMAGE".len(), usize::max);
+    let row = |[name, tag, mode, checked, updated, state]: [&str; 6]| {
+        format!("{name:names$}   {tag:tags$}   {mode:6}   {checked:12}   {updated:12}   {state}\n")
+    };
+    let ago = |time: Option<Timestamp>| time.map_or("-".to_owned(), |time| crate::terminal::ago(time, now));
+    let mut text = row(["SERVICE", "IMAGE", "MODE", "CHECKED", "UPDATED", "STATE"]);
+    for app in apps {
+        let mode = format!("{:?}", app.mode).to_lowercase();
+        let (checked, updated) = (
+            ago(app.check.as_ref().map(|check| check.at)),
+            ago(app.updates.updated_at),
+        );
+        text += &row([&app.name, &tag(app), &mode, &checked, &updated, &state(app)]);
+        for line in problems(app) {
+            text += &format!("  {line}\n");
+        }
+    }
+    text
+}

@@ -1,0 +1,28 @@
+//! The registries' answers about the tags that services follow.
+
+use super::{ReportedState, shortened};
+use model::{ImageCheck, ServiceId};
+use std::sync::Arc;
+
+impl ReportedState {
+    /// Takes the digest of the tag in a service's `image`, or the reason why it is unknown.
+    pub fn take_image_check(&self, service: &ServiceId, image: &str, answer: Result<String, String>) {
+        let at = self.clock.now();
+        let mut inner = self.inner.lock();
+        let checks = &mut Arc::make_mut(&mut inner.reports).image_checks;
+        let last = checks.get(service).filter(|last| last.image == image);
+        let failures = last.map_or(0, |last| last.failures).saturating_add(1);
+        // A registry's own words reach terminals and alerts.
+        let plain = |error: &String| shortened(error.replace(char::is_control, " "));
+        let check = ImageCheck {
+            image: image.to_owned(),
+            at,
+            failures: if answer.is_ok() { 0 } else { failures },
+            error: answer.as_ref().err().map(plain),
+            digest: answer.ok(),
+        };
+        checks.insert(service.clone(), check);
+        drop(inner);
+        self.touch();
+    }
+}

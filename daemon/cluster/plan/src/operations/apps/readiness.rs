@@ -1,0 +1,200 @@
+//! Whether a service's automatic update may begin, and otherwise what it waits for.
+
+use super::{data, record};
+use crate::draft::Draft;
+use crate::draft::time::{after, wait};
+use crate::operations::lock_holder;
+use jiff::SignedDuration;
+use model::{
+    AppPostponement, AppUpdateMode, AppUpdates, Backoff, NewerImage, NodeState, Operation, OperationSpec,
+    Service, ServiceId, TaskState, Timestamp, UpdateState, short_digest, tag_and_digest,
+};
+use spec::{UpdatePolicy, UpdateWindow};
+use state::Format;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The backoff after a failed pull or backup begins here, unless the interval of checks is shorter.
+const FIRST_RETRY: Duration = Duration::from_secs(15 * 60);
+/// Less than a day, so that no daily window is missed.
+const LAST_RETRY: Duration = Duration::from_secs(12 * 3600);
+
+/// The states of [`model::AppState`], with their reasons.
+pub(super) enum Readiness {
+    Unknown,
+    Current,
+    Available,
+    /// With the end of the wait, if time alone ends it.
+    Waiting(String, Option<Timestamp>),
+    Skipped(String),
+    Blocked(String),
+    Busy,
+    /// The update to this digest begins now.
+    Due(String),
+}
+
+pub(super) fn of(draft: &Draft<'_>, service: &Service, updates: &AppUpdates) -> Readiness {
+    let options = draft.label_options(&service.id);
+    let (policy, name) = (&options.update, &service.spec.name);
+    if operation_of(draft, &service.id).is_some() {
+        return Readiness::Busy;
+    }
+    let possible = match policy.mode {
+        AppUpdateMode::Off => return Readiness::Unknown,
+        AppUpdateMode::Notify => check_pinned(service),
+        AppUpdateMode::Auto => check_pinned(service).and_then(|()| data::to_save(draft, service).map(drop)),
+    };
+    if let Err(reason) = possible {
+        return Readiness::Blocked(reason);
+    }
+    let answer = record::check(draft, service).filter(|check| check.digest.is_some());
+    let Some(newer) = &updates.newer else {
+        return answer.map_or(Readiness::Unknown, |_| Readiness::Current);
+    };
+    if updates.tried.contains(&newer.digest) {
+        return Readiness::Skipped(format!(
+            "{} was tried before. To try it again: bramble app update {name}",
+            short_digest(&newer.digest)
+        ));
+    }
+    let mature_at = after(newer.since, policy.min_age);
+    if mature_at > draft.now {
+        let reason = format!("the new image reaches its minimum age at {}", in_words(mature_at));
+        return Readiness::Waiting(reason, Some(mature_at));
+    }
+    if policy.mode == AppUpdateMode::Notify {
+        return Readiness::Available;
+    }
+    // The publisher may have withdrawn the image since.
+    if answer.is_none_or(|answer| !policy.min_age.is_zero() && answer.at < mature_at) {
+        return Readiness::Waiting("the next check has to confirm the new image".to_owned(), None);
+    }
+    of_confirmed(draft, service, policy, (newer, updates.postponed.as_ref()))
+}
+
+fn of_confirmed(
+    draft: &Draft<'_>,
+    service: &Service,
+    policy: &UpdatePolicy,
+    (newer, postponed): (&NewerImage, Option<&AppPostponement>),
+) -> Readiness {
+    if let Err(reason) = check_no_offer(service).and_then(|()| check_managers(draft)) {
+        return Readiness::Waiting(reason, None);
+    }
+    let backoff = Backoff::new(policy.interval.unsigned_abs().min(FIRST_RETRY), LAST_RETRY);
+    let retry_at = postponed.and_then(|last| {
+        let pause = SignedDuration::try_from(backoff.nth(last.attempts.saturating_sub(1))).ok()?;
+        wait(last.at, pause, draft.now)
+    });
+    if let Some(at) = retry_at {
+        return Readiness::Waiting(format!("the next attempt is at {}", in_words(at)), retry_at);
+    }
+    if let Some(opens) = closed_until(policy, draft.now) {
+        return Readiness::Waiting(format!("the window opens at {}", in_words(opens)), Some(opens));
+    }
+    match check_steady(draft, service).and_then(|()| check_registry_free(draft, service)) {
+        Ok(()) => Readiness::Due(newer.digest.clone()),
+        Err(reason) => Readiness::Waiting(reason, None),
+    }
+}
+
+fn in_words(time: Timestamp) -> String {
+    time.strftime("%Y-%m-%d %H:%M UTC").to_string()
+}
+
+/// The time at which the window opens; none while it is open, or without a window.
+pub(super) fn closed_until(policy: &UpdatePolicy, now: Timestamp) -> Option<Timestamp> {
+    let window = UpdateWindow::parse(policy.window.as_deref()?);
+    window.map_or(Some(Timestamp::MAX), |window| window.closed_until(now))
+}
+
+/// The service's update or restore that has not ended.
+pub(super) fn operation_of<'d>(draft: &'d Draft<'_>, service: &ServiceId) -> Option<&'d Arc<Operation>> {
+    let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
+    open.find(|one| one.spec.app() == Some(service))
+}
+
+pub(super) fn check_idle(draft: &Draft<'_>, service: &ServiceId) -> Result<(), String> {
+    operation_of(draft, service).map_or(Ok(()), |other| {
+        Err(format!(
+            "\"{}\" is under way: see bramble operation follow {}",
+            other.title, other.id
+        ))
+    })
+}
+
+/// Without a digest, a rollback would get the tag's new image again.
+pub(super) fn check_pinned(service: &Service) -> Result<(), String> {
+    let (image, name) = (service.spec.image(), &service.spec.name);
+    let (problem, tagged) = match image.split_once('@') {
+        _ if tag_and_digest(image).is_some() => return Ok(()),
+        Some((repository, _)) => ("has no tag to follow", format!("{repository}:TAG")),
+        None => ("is not pinned to a digest", image.to_owned()),
+    };
+    Err(format!(
+        "the service's image {problem}: run docker service update --image {tagged} {name}"
+    ))
+}
+
+/// Another update would save data that the failed image may have damaged, and replace the offer to go back.
+pub(super) fn check_no_offer(service: &Service) -> Result<(), String> {
+    let name = &service.spec.name;
+    match record::failure(service).is_some_and(|failure| !failure.snapshots.is_empty()) {
+        true => Err(format!(
+            "the last update failed: first run bramble app restore {name}, or bramble app dismiss {name}"
+        )),
+        false => Ok(()),
+    }
+}
+
+pub(super) fn check_managers(draft: &Draft<'_>) -> Result<(), String> {
+    draft.manager_before(Format::Upkeep).map_or(Ok(()), |board| {
+        Err(format!(
+            "{board} runs an older release, or has a new one on trial: update it first (bramble update)"
+        ))
+    })
+}
+
+/// An update can only be judged on a service that runs, and that nothing else is changing.
+pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), String> {
+    let state = service.update_status.as_ref().map(|status| status.state);
+    if !matches!(
+        state,
+        None | Some(UpdateState::Completed | UpdateState::RollbackCompleted)
+    ) {
+        return Err("another update of the service is under way or paused".to_owned());
+    }
+    if running_since(draft, service).is_none() {
+        return Err("not all of the service's tasks are running".to_owned());
+    }
+    let volumes = data::names(&data::to_save(draft, service)?);
+    match lock_holder(draft, &volumes) {
+        Some((volume, other)) => Err(format!("volume {volume} is in use by \"{}\"", other.title)),
+        None => Ok(()),
+    }
+}
+
+/// The time since which all of a service's tasks run; none if a task does not, or there is no task.
+pub(super) fn running_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
+    let mut latest = None;
+    for task in draft.tasks_of(&service.id).filter(|task| task.is_wanted()) {
+        let node = draft.node(task.node_id.as_ref()?)?;
+        if task.status.state != TaskState::Running || node.status.state != NodeState::Ready {
+            return None;
+        }
+        latest = latest.max(Some(task.status.timestamp));
+    }
+    latest
+}
+
+/// One pull at a time from each registry: that spares its limit, and a registry that hangs delays only its own images.
+fn check_registry_free(draft: &Draft<'_>, service: &Service) -> Result<(), String> {
+    let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
+    let other = open.find(|one| match &one.spec {
+        OperationSpec::UpdateApp(spec) if super::update::is_fetching(one) => draft
+            .service(&spec.service)
+            .is_some_and(|other| other.spec.registry() == service.spec.registry()),
+        _ => false,
+    });
+    other.map_or(Ok(()), |other| Err(format!("\"{}\" comes first", other.title)))
+}

@@ -1,0 +1,227 @@
+//! Updates of apps: services that follow their image's tag, by the label `bramble.update`.
+//!
+//! The leader polls the registries, and keeps the answers in memory ([`ImageCheck`]). `plan` stores only news, in the service
+//! ([`AppUpdates`]), and carries an update out as an operation ([`UpdateApp`]).
+
+use crate::{NodeId, OperationId, Reference, ServiceId, ServiceSpec, Timestamp, Version};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+use std::collections::BTreeSet;
+
+/// The route of the Engine API that lists the apps, as [`AppStatus`].
+pub const APPS_ROUTE: &str = "/bramble/apps";
+/// The label of a service that switches its updates on. The labels with their settings begin like it.
+pub const UPDATE_LABEL: &str = "bramble.update";
+
+/// The reaction to a newer image.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AppUpdateMode {
+    /// None: the registry is not polled.
+    #[default]
+    Off,
+    /// The owner is told.
+    Notify,
+    /// The service is updated.
+    Auto,
+}
+
+/// A registry's last answer about the tag of a service. Never stored.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ImageCheck {
+    /// The service's image at that time. The answer says nothing about an image that was deployed later.
+    pub image: String,
+    /// The time of the answer.
+    pub at: Timestamp,
+    /// The tag's digest; absent after a failure.
+    pub digest: Option<String>,
+    /// The reason for a failure.
+    pub error: Option<String>,
+    /// The number of consecutive failures.
+    pub failures: u32,
+}
+
+/// The stored state of a service's updates.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppUpdates {
+    /// The image that the tag names now, if the service has another.
+    pub newer: Option<NewerImage>,
+    /// The last attempt, if it failed before it changed the service.
+    pub postponed: Option<AppPostponement>,
+    /// The last update that was rolled back, until a user dismisses it or restores the data.
+    pub failure: Option<AppFailure>,
+    /// The last digests that were installed or cancelled. None of them is installed automatically again.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub tried: Vec<String>,
+    /// The end of the last successful update.
+    pub updated_at: Option<Timestamp>,
+}
+
+/// An image that could replace a service's.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct NewerImage {
+    /// Its digest.
+    pub digest: String,
+    /// The service's image that it was compared with.
+    pub replaces: String,
+    /// The time at which it was first seen. An image's own creation time is arbitrary in reproducible builds.
+    pub since: Timestamp,
+}
+
+/// Attempts that failed in the pull or the backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppPostponement {
+    /// The end of the last attempt.
+    pub at: Timestamp,
+    /// Its error.
+    pub error: String,
+    /// The number of attempts.
+    pub attempts: u32,
+}
+
+/// An update that was rolled back.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppFailure {
+    /// The digest that failed.
+    pub digest: String,
+    /// The start of the rollback.
+    pub at: Timestamp,
+    /// Its cause.
+    pub error: String,
+    /// The data from before the update. These snapshots are not pruned.
+    pub snapshots: Vec<AppSnapshot>,
+}
+
+impl AppFailure {
+    /// The names of the volumes that have snapshots, sorted.
+    pub fn volumes(&self) -> Vec<String> {
+        let names: BTreeSet<&String> = self.snapshots.iter().map(|one| &one.volume).collect();
+        names.into_iter().cloned().collect()
+    }
+}
+
+/// The backup of one board's volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppSnapshot {
+    /// The volume's name.
+    pub volume: String,
+    /// The board that saved it.
+    pub node: NodeId,
+    /// The snapshot's id.
+    pub snapshot: String,
+    /// The end of the backup.
+    pub time: Timestamp,
+}
+
+/// The update of a service to another digest of its tag.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct UpdateApp {
+    /// The service.
+    pub service: ServiceId,
+    /// The new digest.
+    pub digest: String,
+}
+
+/// The return to the data from before a failed update.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RestoreApp {
+    /// The service.
+    pub service: ServiceId,
+    /// [`AppFailure::digest`]: the user's consent is for one failure.
+    pub digest: String,
+    /// [`AppFailure::volumes`].
+    pub volumes: Vec<String>,
+}
+
+/// How far an [`UpdateApp`] or a [`RestoreApp`] has come.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppProgress {
+    /// The service's image at the start.
+    pub previous_image: String,
+    /// The version of the service's spec that the operation expects. Any other is a user's update.
+    pub spec_version: Option<Version>,
+    /// The boards that were asked to pull the image.
+    pub pulled: Vec<NodeId>,
+    /// The snapshots that an update has made, or that a restore has yet to restore.
+    pub snapshots: Vec<AppSnapshot>,
+}
+
+/// A service with the label, or with a failed update.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppStatus {
+    /// The service's id.
+    #[serde(rename = "ID")]
+    pub id: ServiceId,
+    /// The service's name.
+    pub name: String,
+    /// Its image.
+    pub image: String,
+    /// The value of its label.
+    pub mode: AppUpdateMode,
+    /// Its state.
+    pub state: AppState,
+    /// The reason for the states `waiting`, `blocked` and `skipped`.
+    pub reason: Option<String>,
+    /// The operation of the state `updating`.
+    pub operation: Option<OperationId>,
+    /// The last check under this leader.
+    pub check: Option<ImageCheck>,
+    /// The stored state.
+    pub updates: AppUpdates,
+}
+
+/// The state of a service's updates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AppState {
+    /// The registry has not answered yet, or is not polled.
+    #[default]
+    Unknown,
+    /// The service has the tag's image.
+    Current,
+    /// There is a newer image, which a user may install.
+    Available,
+    /// There is a newer image, and its update will begin later.
+    Waiting,
+    /// The newer image has been tried.
+    Skipped,
+    /// No update is possible until a user changes something.
+    Blocked,
+    /// An update or a restore is under way.
+    Updating,
+}
+
+impl ServiceSpec {
+    /// The image of its container; empty without a container.
+    pub fn image(&self) -> &str {
+        let container = self.task_template.container_spec.as_ref();
+        let image = container.and_then(|container| container.image.as_deref());
+        image.unwrap_or_default()
+    }
+}
+
+/// The tagged name and the digest of `nginx:1@sha256:…`; none unless the image has both.
+pub fn tag_and_digest(image: &str) -> Option<(&str, &str)> {
+    let (name, digest) = image.split_once('@')?;
+    Reference::lenient(name).tag.map(|_| (name, digest))
+}
+
+/// The first 12 digits of a digest or a snapshot's id.
+pub fn short_digest(digest: &str) -> &str {
+    let digits = digest.strip_prefix("sha256:").unwrap_or(digest);
+    digits.get(..12).unwrap_or(digits)
+}
