@@ -1,6 +1,6 @@
 //! Safe access to files that images, containers and users wrote: paths that stay inside a root or a volume, the merged layers of a container
-//! that does not run, archives that are decompressed and read with a bound, files that are set aside for a while, the table of mounts, and threads for
-//! blocking work.
+//! that does not run, archives that are decompressed and read with a bound, files that are set aside for a while, the table of mounts, free space,
+//! and threads for blocking work.
 //!
 //! This crate must not know containers, volumes or images.
 
@@ -9,6 +9,7 @@ pub mod compressed;
 pub mod mounts;
 pub mod root;
 pub mod rootfs;
+pub mod space;
 pub mod subpath;
 pub mod tar_limit;
 pub mod threads;

@@ -12,7 +12,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("spec", &["model"]),
     // hardware
-    ("appliance", &["atomicfile", "card", "client", "model"]),
+    ("appliance", &["atomicfile", "card", "client", "fsutil", "model"]),
     ("card", &["model"]),
     // network
     ("acme", &["model", "resolver"]),

@@ -15,6 +15,7 @@ use crate::snapshots::DAMAGED;
 use crate::storage::Storage;
 use crate::target::Target;
 use fsutil::root::Root;
+use fsutil::space::Space;
 use rustic_core::repofile::{Metadata, Node, NodeType, SnapshotFile};
 use rustic_core::{IndexedFullStatus, Repository, RusticProgress as _};
 use serde::{Deserialize, Serialize};
@@ -27,10 +28,6 @@ use std::sync::Arc;
 
 /// A run of this many zeros becomes a hole in the file.
 const HOLE: usize = 4096;
-/// The part of a disk that stays free for all other programs: a twentieth.
-const RESERVE: u64 = 20;
-/// The same of a file system that only the volume has: it may have been full when it was saved.
-const NO_RESERVE: u64 = u64::MAX;
 /// The bytes written between two checks of free space.
 const CHECK_INTERVAL: u64 = 16 << 20;
 
@@ -119,10 +116,13 @@ impl Content {
                 "the backup of {path} is damaged: none of its files can be read"
             ))
         })?;
+        // A file system that only the volume has may have been full when it was saved.
+        let shared = Space::of(folder).filter(|_| !alone);
+        let reserve = shared.map_or(0, |space| space.reserve());
         let mut writer = Writer {
             content: self,
             root: Root::at(folder).map_err(|error| writing(folder, &error))?,
-            room: Room::of(folder, if alone { NO_RESERVE } else { RESERVE }),
+            room: Room::of(folder, reserve),
             counter: report.counter(),
             linked: HashMap::new(),
             problems: Problems::default(),
@@ -279,7 +279,7 @@ fn checked(path: &Path) -> Result<&Path, Error> {
 /// The room on a disk. A snapshot doesn't say how much of it its files take: they may have holes.
 struct Room<'a> {
     folder: &'a Path,
-    /// The part that stays free.
+    /// The bytes that stay free.
     reserve: u64,
     /// Bytes until the next look.
     unchecked: u64,
@@ -302,10 +302,11 @@ impl<'a> Room<'a> {
             return Ok(());
         }
         self.unchecked = CHECK_INTERVAL;
-        let disk = rustix::fs::statvfs(self.folder)?;
-        // Some file systems don't tell.
-        if disk.f_blocks > 0 && disk.f_bavail < disk.f_blocks / self.reserve {
-            let text = "there is no room for the whole backup: 5% of the disk must stay free";
+        if Space::of(self.folder).is_some_and(|space| space.free < self.reserve) {
+            let text = format!(
+                "there is no room for the whole backup: {} MB of the disk must stay free",
+                self.reserve.div_ceil(1_000_000)
+            );
             return Err(io::Error::new(io::ErrorKind::StorageFull, text));
         }
         Ok(())
@@ -360,11 +361,9 @@ mod tests {
     #[test]
     fn a_restored_volume_leaves_room_for_others() {
         let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("file"), [1; HOLE]).unwrap();
-        // With a file, no disk is free as a whole.
-        let refused = Room::of(folder.path(), 1).take(1).unwrap_err();
+        let refused = Room::of(folder.path(), u64::MAX).take(1).unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::StorageFull);
-        let mut room = Room::of(folder.path(), NO_RESERVE);
+        let mut room = Room::of(folder.path(), 0);
         room.take(1).unwrap();
         assert_eq!(room.unchecked, CHECK_INTERVAL);
         room.take(HOLE).unwrap();

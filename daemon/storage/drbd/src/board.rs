@@ -3,10 +3,8 @@
 use crate::drbd;
 use crate::program::{PROGRAMS, SHORT_TIMEOUT, find, run};
 use crate::removed;
+use fsutil::space::Space;
 use std::path::Path;
-
-/// A tenth of the data partition is left to images, logs and the store.
-const LEFT: u64 = 10;
 
 /// The reason why this board can't hold copies, and what to do.
 pub(crate) async fn missing() -> Option<String> {
@@ -36,10 +34,8 @@ pub(crate) fn room(copies: &Path) -> u64 {
     if std::fs::create_dir_all(copies).is_err() {
         return 0;
     }
-    let Ok(facts) = nix::sys::statvfs::statvfs(copies) else {
+    let Some(space) = Space::of(copies) else {
         return 0;
     };
-    let left = facts.blocks() / LEFT;
-    let available = facts.blocks_available().saturating_sub(left) * facts.fragment_size();
-    available + removed::size(copies)
+    space.free.saturating_sub(space.headroom()) + removed::size(copies)
 }

@@ -4,6 +4,7 @@
 //! changed.
 
 use super::VolumeError;
+use fsutil::space::Space;
 use model::Volume;
 
 /// The maximum number of copy passes while programs are writing.
@@ -12,8 +13,6 @@ const COPIES_IN_USE: usize = 4;
 const FEW_BYTES: u64 = 16 << 20;
 /// The maximum number of copy passes after the programs have stopped.
 const COPIES_AT_REST: usize = 5;
-/// A part of the data partition that stays free: a twentieth.
-const RESERVE: u64 = 20;
 
 /// True if the files are copied once more before programs stop: `copies` were made so far, the last one of so many bytes.
 pub fn copy_again_in_use(copies: usize, bytes: u64) -> bool {
@@ -39,7 +38,7 @@ pub fn copy_again_at_rest(copies: usize, changed: u64) -> Result<bool, VolumeErr
 /// # Errors
 /// [`VolumeError::Invalid`]
 pub fn check_room(place: &str, needed: u64, free: u64, total: u64) -> Result<(), VolumeError> {
-    let reserve = total / RESERVE;
+    let reserve = Space { total, free }.reserve();
     if free >= needed.saturating_add(reserve) {
         return Ok(());
     }
@@ -93,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_twentieth_of_the_disk_stays_free() {
+    fn a_reserve_stays_free() {
         let gigabyte = 1_000_000_000;
         assert_eq!(
             check_room("pi-2", 5 * gigabyte, 6 * gigabyte, 20 * gigabyte),
@@ -103,6 +102,10 @@ mod tests {
         assert_eq!(
             refused.to_string(),
             "pi-2 has no room for 5000 MB: 5000 MB are free, and 1000 MB must stay free"
+        );
+        assert_eq!(
+            check_room("pi-2", 5 * gigabyte, 6 * gigabyte, 4000 * gigabyte),
+            Ok(())
         );
         assert!(check_room("pi-2", u64::MAX, gigabyte, 20 * gigabyte).is_err());
     }

@@ -6,40 +6,6 @@ use std::path::Path;
 
 /// A sector of the kernel's statistics, in bytes, whatever the disk's own is.
 const SECTOR: u64 = 512;
-/// A tenth of the data partition stays free for what containers write.
-const RESERVE: u64 = 10;
-
-/// A file system's size and free space, in bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Space {
-    /// All of it.
-    pub total: u64,
-    /// Free for services, which may not use what is kept for root.
-    pub free: u64,
-}
-
-impl Space {
-    /// Of the file system that `path` is on; none if that can't be asked.
-    pub fn of(path: &Path) -> Option<Self> {
-        let stat = nix::sys::statvfs::statvfs(path).ok()?;
-        // Their width differs between 32 and 64 bits.
-        #[allow(clippy::useless_conversion)]
-        let (block, blocks, free) = (
-            u64::from(stat.fragment_size()),
-            u64::from(stat.blocks()),
-            u64::from(stat.blocks_available()),
-        );
-        Some(Self {
-            total: block.saturating_mul(blocks),
-            free: block.saturating_mul(free),
-        })
-    }
-
-    /// True if less than a tenth is free: nothing is kept or fetched then that nobody needs now.
-    pub fn is_nearly_full(&self) -> bool {
-        self.free < self.total / RESERVE
-    }
-}
 
 /// A medium that a board boots from and keeps its data on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -27,9 +27,10 @@ mod thermal;
 mod watchdog;
 
 pub use assessment::{Assessment, assess};
-pub use disk::{Medium, Space};
+pub use disk::Medium;
 pub use facts::Facts;
 pub use files::Files;
+pub use fsutil::space::Space;
 pub use led::{Led, LedState};
 pub use readings::Readings;
 pub use watchdog::Watchdog;

@@ -1,6 +1,7 @@
 //! Readings that change while a board runs.
 
-use crate::board::disk::{Disk, Space};
+use crate::board::Space;
+use crate::board::disk::Disk;
 use crate::board::facts::memory;
 use crate::board::files::Files;
 use crate::board::power::{self, either};
