@@ -25,6 +25,7 @@ Examples:
   bramble password                         show the password of the web page, http://CLUSTER.local:2378
   bramble address set 192.168.1.50         give the cluster an address that survives the loss of a board
   bramble volume move db board-2           move a volume, and the containers that use it, to another board
+  bramble disk ls                          list the disks that are plugged into the boards
   bramble backup init /mnt/usb/backups     create a repository for backups
   bramble update --bundle bramble.raucb    update the system of all boards
 

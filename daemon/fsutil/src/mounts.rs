@@ -15,6 +15,8 @@ struct Mount<'a> {
     /// The part of its file system that is mounted.
     root: &'a str,
     place: &'a str,
+    /// The options of its file system, which all its mounts share.
+    options: &'a str,
 }
 
 impl Mounts {
@@ -57,6 +59,7 @@ impl Mounts {
                 device: words.nth(1)?,
                 root: words.next()?,
                 place: words.next()?,
+                options: words.next_back().unwrap_or_default(),
             })
         })
     }
@@ -66,6 +69,14 @@ impl Mounts {
         let place = escaped(place);
         let there = self.all().filter(|mount| mount.place == place);
         there.map(|mount| mount.device).collect()
+    }
+
+    /// True if a file system is mounted exactly there, and takes writes. Since Linux 6.15, ext4 stays `rw` after an error, and adds an option.
+    pub fn is_writable(&self, place: &Path) -> bool {
+        let place = escaped(place);
+        let is_stopped = |option: &str| matches!(option, "ro" | "emergency_ro" | "shutdown");
+        self.all()
+            .any(|mount| mount.place == place && !mount.options.split(',').any(is_stopped))
     }
 
     /// True if a device (`major:minor`) is mounted anywhere.

@@ -59,6 +59,11 @@ pub struct LocalCopy {
     pub created_at: Option<Timestamp>,
     /// The [`VolumeInventory::disk`] on which it was last seen.
     pub disk: Option<String>,
+    /// The data disk that has its files; absent if they are on the board's card.
+    pub data_disk: Option<String>,
+    /// True while that data disk is missing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_offline: bool,
     /// The time at which an operation put files there, until the board reports them: an older inventory may still be under way.
     pub arrived_at: Option<Timestamp>,
 }
@@ -76,7 +81,7 @@ pub enum Contents {
     Device,
     /// Files on a server or in memory, which bind no task to the board.
     Remote,
-    /// The copy had files, and the board has another card now.
+    /// The copy had files, and the board has another card now, or has forgotten their data disk.
     Missing,
 }
 
@@ -131,6 +136,11 @@ pub struct VolumeBackup {
 }
 
 impl LocalCopy {
+    /// True if its board lacks its files, for now or for good.
+    pub fn is_unavailable(&self) -> bool {
+        self.is_offline || self.contents == Contents::Missing
+    }
+
     /// True if a program would miss this copy.
     pub fn has_data(&self) -> bool {
         !self.is_superseded
@@ -218,7 +228,8 @@ impl LocalVolume {
     /// The same for files from a backup, which may be on another card than the board's copy was.
     pub fn restore(&mut self, from: Option<&NodeId>, (to, board): (&NodeId, &str), now: Timestamp) {
         self.hand_over(from, (to, board), now);
-        self.copy_entry(to, board).disk = None;
+        let copy = self.copy_entry(to, board);
+        (copy.disk, copy.data_disk, copy.is_offline) = (None, None, false);
     }
 
     /// Makes the files on a board the volume, by a user's choice among twins.
@@ -236,6 +247,9 @@ pub struct VolumeInventory {
     pub disk: String,
     /// True if the board has no other volumes: it could read them all, and they fit into [`MAX_INVENTORY`].
     pub is_complete: bool,
+    /// The data disks that are mounted.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub data_disks: BTreeSet<String>,
     /// The volumes by name.
     pub volumes: BTreeMap<String, InventoryEntry>,
 }
@@ -250,4 +264,15 @@ pub struct InventoryEntry {
     pub created_at: Option<Timestamp>,
     /// True if it was created without a name. The store tracks such a volume only if a task names it.
     pub is_anonymous: bool,
+    /// The data disk that has its files. If that is not among [`VolumeInventory::data_disks`], the volume is offline.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub data_disk: Option<String>,
+}
+
+impl VolumeInventory {
+    /// True if the volume is on a data disk that is missing.
+    pub fn is_offline(&self, name: &str) -> bool {
+        let disk = self.volumes.get(name).and_then(|entry| entry.data_disk.as_ref());
+        disk.is_some_and(|disk| !self.data_disks.contains(disk))
+    }
 }

@@ -126,6 +126,16 @@ pub struct Move {
     pub to: NodeId,
     /// True if that board has the same files in all folders that their users mount.
     pub same_folders: bool,
+    /// The data disk that gets them, or [`crate::CARD`]; absent for the place of new volumes. With it, both boards may be the same.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk: Option<String>,
+}
+
+impl Move {
+    /// True if the volumes only go to another disk of their board.
+    pub fn is_within_board(&self) -> bool {
+        self.from == self.to && self.disk.is_some()
+    }
 }
 
 /// A move of replicated volumes.

@@ -55,6 +55,12 @@ pub struct VolumeStatus {
     /// True if its board does not answer.
     #[serde(skip_serializing_if = "is_false")]
     pub away: bool,
+    /// The data disk that has a local volume's files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk: Option<String>,
+    /// True while that disk is missing.
+    #[serde(skip_serializing_if = "is_false")]
+    pub disk_missing: bool,
     /// Boards that have another volume of this name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub also_on: Vec<String>,

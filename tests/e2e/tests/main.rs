@@ -19,6 +19,7 @@ mod container_settings;
 mod containers;
 mod containers_of_all_boards;
 mod data;
+mod data_disks;
 mod database;
 mod default_network;
 mod devices;

@@ -20,6 +20,7 @@ mod command;
 mod config;
 mod create;
 pub mod cross;
+pub mod data_disk;
 mod docker;
 mod down;
 mod engine;

@@ -43,6 +43,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("sources", &["card", "model", "resolver"]),
     // storage
     ("backup", &["fsutil", "resolver"]),
+    ("disks", &["atomicfile", "exec", "fsutil", "model"]),
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
     ("volumes", &["atomicfile", "exec", "fsutil", "model", "resolver"]),
     // engine
@@ -115,6 +116,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "backup",
             "containers",
             "controlapi",
+            "disks",
             "drbd",
             "exec",
             "fsutil",

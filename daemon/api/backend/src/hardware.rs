@@ -1,7 +1,8 @@
-//! Requests about the board itself: its light, its restart.
+//! Requests about the board itself: its light, its disks, its restart.
 
 use super::Backend;
 use async_trait::async_trait;
+use model::{DataDisk, DiskAction};
 use server::Error;
 use server::backend::hardware::Hardware;
 use std::time::Duration;
@@ -14,6 +15,14 @@ const BLINK_TIME: Duration = Duration::from_secs(30);
 impl Hardware for Backend {
     fn blink(&self) {
         self.blinking.send_replace(Some(Instant::now() + BLINK_TIME));
+    }
+
+    async fn disks(&self) -> Vec<DataDisk> {
+        self.describe_disks(self.disks.list().await).await
+    }
+
+    async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error> {
+        self.act_on_disk(disk, action).await
     }
 
     async fn restart(&self) -> Result<(), Error> {

@@ -6,6 +6,7 @@
 mod backups;
 mod cluster_store;
 mod conditions;
+mod data_disks;
 mod discovery;
 mod facts;
 mod hardware;
@@ -59,6 +60,8 @@ pub struct Backend {
     pub node: Arc<Node>,
     /// The board's containers and images.
     pub runtime: Runtime,
+    /// The board's data disks.
+    disks: disks::Disks,
     /// The agent's engine, which describes the board.
     engine: exec::Engine,
     /// The last events of the cluster.
@@ -85,7 +88,15 @@ impl Backend {
         runtime: Runtime,
         engine: exec::Engine,
     ) -> Arc<Self> {
+        let disks = disks::Disks::open(disks::Config {
+            board_root: config.node.board_root.clone(),
+            state_dir: config.node.state_dir.clone(),
+            run_dir: config.node.run_dir.clone(),
+            prepare: ::volumes::prepare_disk,
+        })
+        .await;
         let backend = Arc::new_cyclic(|this| Self {
+            disks,
             this: this.clone(),
             node,
             runtime,

@@ -1,6 +1,7 @@
 //! Work that a board does by itself, without a request.
 
 mod cluster_events;
+mod data_disks;
 mod held_volumes;
 mod image_checks;
 mod image_cleanup;
@@ -31,6 +32,7 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
         "volumes that wait for managers",
         held_volumes::release(this()).boxed(),
     );
+    spawn("data disks", data_disks::follow(this()).boxed());
     spawn("operations", crate::operations::runner::follow(this()).boxed());
     spawn(
         "volumes of removed tasks",

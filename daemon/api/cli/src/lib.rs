@@ -8,6 +8,7 @@ mod bundle;
 mod change;
 mod console;
 mod context;
+mod disk;
 mod https;
 mod operation;
 mod question;
@@ -90,6 +91,16 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
+    /// List the boards' disks, and use USB or NVMe disks for volumes and backups.
+    #[command(after_help = disk::EXAMPLES)]
+    Disk {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<disk::Command>,
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
     /// List, follow and cancel volume moves, backups, restores and updates of apps.
     #[command(after_help = operation::EXAMPLES)]
     Operation {
@@ -125,6 +136,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         }
         Command::Https { command, api } => runtime.block_on(Box::pin(https::run(command, &find(api)?))),
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
+        Command::Disk { command, api } => runtime.block_on(Box::pin(disk::run(command, &find(api)?))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Console(console) => {

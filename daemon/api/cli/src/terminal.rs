@@ -28,6 +28,25 @@ pub(crate) fn ago(time: model::Timestamp, now: model::Timestamp) -> String {
     }
 }
 
+/// The lines of a table whose columns are as wide as their cells.
+pub(crate) fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>) -> Vec<String> {
+    rows.insert(0, head.map(str::to_owned));
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
+    let widths: [usize; N] = std::array::from_fn(|column| width(column).unwrap_or_default());
+    let line = |row: &[String; N]| {
+        let cells = row
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| format!("{cell:width$}"));
+        cells
+            .collect::<Vec<_>>()
+            .join("   ")
+            .trim_end()
+            .replace(char::is_control, " ")
+    };
+    rows.iter().map(line).collect()
+}
+
 /// Writes over the last line of a terminal.
 pub(crate) fn show_progress(text: &str) {
     if std::io::stderr().is_terminal() {

@@ -53,13 +53,13 @@ fn use_folder(folder: &mut LocalVolume, node: &Node) {
 pub fn start_empty(view: &View, reports: &Reports, name: &str, now: Timestamp) -> Result<Transaction, Error> {
     let is_lost = |copy: &LocalCopy| {
         let is_away = view.node(&copy.node).is_none() || reports.is_down(&copy.node);
-        copy.has_data() && (is_away || copy.contents == Contents::Missing)
+        copy.has_data() && (is_away || copy.is_unavailable())
     };
     change(view, reports, name, now, |volume| {
         if !volume.copies.iter().any(is_lost) {
             let title = volume.title();
             return Err(Error::Conflict(format!(
-                "{title} is on no board that is down or removed, so no task waits for it. To discard its files, remove them on their board"
+                "{title} is on no board that is down or removed, nor on a missing disk, so no task waits for it. To discard its files, remove them on their board"
             )));
         }
         if volume.is_folder() {

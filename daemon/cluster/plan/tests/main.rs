@@ -8,6 +8,7 @@ mod app_updates;
 mod architectures;
 mod backups;
 mod cost;
+mod data_disks;
 mod ending_leader;
 mod fairness;
 mod networks;

@@ -53,7 +53,7 @@ fn move_db(from: NodeId, to: NodeId) -> OperationSpec {
         volumes: vec!["db".to_owned()],
         from,
         to,
-        same_folders: false,
+        ..Move::default()
     })
 }
 

@@ -274,7 +274,7 @@ fn request(simulated: &mut SimulatedCluster, words: &[&str]) -> Result<(), Strin
             volumes: names(volumes),
             from: node(from),
             to: node(to),
-            same_folders: false,
+            ..Move::default()
         }),
         ["start", "move-replicated", volumes, to] => OperationSpec::MoveReplicated(MoveReplicated {
             volumes: names(volumes),

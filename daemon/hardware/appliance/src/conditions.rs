@@ -32,6 +32,8 @@ pub enum Source {
     Startup,
     /// The list of copies of replicated volumes.
     Copies,
+    /// The data disks.
+    Disks,
     /// Taking the join key off the card.
     JoinKey,
     /// Boards that can't join.

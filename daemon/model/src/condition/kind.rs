@@ -78,6 +78,14 @@ kinds! {
     Hot = "hot", Warning;
     /// The card shows wear.
     CardWorn = "card-worn", Warning;
+    /// A data disk of the board is not plugged in, or was ejected.
+    DiskMissing = "disk-missing", Critical;
+    /// A data disk has failed, or shows signs of it.
+    DiskFailing = "disk-failing", Warning;
+    /// A data disk is nearly full.
+    DiskFull = "disk-full", Warning;
+    /// A data disk has a volume whose name another volume of the board has.
+    DiskConflict = "disk-conflict", Warning;
     /// The board's settings have a mistake.
     Settings = "settings", Warning;
     /// The last system update failed, or the card does not say which system starts.

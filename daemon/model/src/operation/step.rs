@@ -73,6 +73,8 @@ pub struct Transfer {
     pub bytes: u64,
     /// The replicated volume that gets the files; absent if they become local volumes of another board.
     pub into: Option<String>,
+    /// As in [`crate::Move::disk`].
+    pub disk: Option<String>,
 }
 
 /// The leader's request that a board performs a step.

@@ -76,6 +76,14 @@ impl Folder {
     /// # Errors
     /// If the disk can't be written, or the folder has something else.
     pub fn create(&self) -> Result<()> {
+        if let Some(link) = self
+            .path
+            .ancestors()
+            .find(|path| path.is_symlink() && !path.exists())
+        {
+            let text = format!("{} leads nowhere: is its disk missing?", link.display());
+            return Err(Error::new(ErrorKind::NotFound, text));
+        }
         let there = fs::read_dir(&self.path).into_iter().flatten().flatten();
         let names = there.map(|entry| entry.file_name().to_string_lossy().into_owned());
         check_unused(&self.path, names)?;

@@ -1,8 +1,9 @@
 //! This board's prerequisites for holding copies: kernel, programs and space.
 
 use crate::drbd;
-use crate::program::{PROGRAMS, SHORT_TIMEOUT, find, run};
+use crate::program::{PROGRAMS, SHORT_TIMEOUT, run};
 use crate::removed;
+use fsutil::program::find;
 use fsutil::space::Space;
 use std::path::Path;
 
@@ -31,7 +32,8 @@ pub(crate) async fn missing() -> Option<String> {
 
 /// The bytes that more copies may take. Makes their folder: not at the start, which must not fail on a full card.
 pub(crate) fn room(copies: &Path) -> u64 {
-    if std::fs::create_dir_all(copies).is_err() {
+    // Not the folders above it: a data disk may just have been unmounted.
+    if std::fs::create_dir(copies).is_err() && !copies.is_dir() {
         return 0;
     }
     let Some(space) = Space::of(copies) else {

@@ -1,4 +1,4 @@
-//! A copy's files on the board's data partition.
+//! A copy's files, on the board's data partition or on a data disk.
 //!
 //! ```text
 //!  STATE/replicated/ID/data       what the volume's device has, of the volume's whole size from the beginning

@@ -2,6 +2,7 @@
 
 mod assigned;
 mod close;
+mod data_disk;
 mod look;
 mod mount;
 
@@ -9,6 +10,7 @@ use crate::copy::{CopyFiles, EMPTY};
 use crate::drbd::{self, Drbd};
 use crate::file_system::unless_frozen;
 use crate::known::Known;
+use crate::place::Place;
 use crate::shared::{DesiredCopy, Shared};
 use crate::step::{Answer, Seen, Step, next};
 use crate::{file_system, report};
@@ -45,6 +47,8 @@ pub(crate) struct Driver {
     known: Known,
     drbd: Drbd,
     copy: CopyFiles,
+    /// The place of `copy`.
+    files: Place,
     answer: Answer,
     /// The epoch that the answer is for, and the managers that gave it.
     epoch: u64,
@@ -81,6 +85,7 @@ impl Driver {
         Self {
             drbd: Drbd::new(known.number),
             copy: CopyFiles::new(&shared.copies, id.as_str()),
+            files: Place::card(&shared.state),
             shared,
             wanted,
             id,
@@ -108,6 +113,9 @@ impl Driver {
     /// Drives the copy until the board no longer has to keep it, and its files are gone.
     pub async fn run(mut self) {
         loop {
+            if self.locate().await.is_err() {
+                return;
+            }
             let wanted = self.wanted.borrow_and_update().clone();
             let pause = match wanted {
                 DesiredCopy::Keep {
@@ -184,7 +192,11 @@ impl Driver {
             }
         };
         let in_step = seen.device.is_some_and(|device| device.is_in_step());
-        if seen.files && want.files_state(last, in_step, seen.ready) == CopyFilesState::Assigned {
+        if seen.missing_disk.is_some() {
+            if let Err(error) = self.release_disk(&seen).await {
+                tracing::debug!(volume = want.name, %error, "releasing a missing disk failed, retrying");
+            }
+        } else if seen.files && want.files_state(last, in_step, seen.ready) == CopyFilesState::Assigned {
             self.save_assigned(want).await;
         }
         let step = next(want, &seen);
@@ -250,6 +262,7 @@ impl Driver {
         match step {
             Step::Rest | Step::Wait(_) | Step::Fail(_) => Ok(()),
             Step::Make => {
+                self.choose_place(want.size).await?;
                 self.assigned = Some(Some(EMPTY));
                 self.copy.make(want.size, want.incarnation, &self.drbd).await
             }
@@ -306,7 +319,7 @@ impl Driver {
                 );
                 self.drbd.resume().await
             }
-            Step::GiveUp => self.give_up().await,
+            Step::GiveUp => self.give_up("another board has taken over this volume").await,
             Step::Promote { alone } => {
                 if want.accepted {
                     let copy = self.copy.clone();

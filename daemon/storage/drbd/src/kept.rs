@@ -2,7 +2,6 @@
 //! another cluster. The files stay as `kept-ID` until a user removes them, or a manager assigns the copy again. If the copy has other
 //! files by now, they stay as `kept-ID-1` and so on.
 
-use crate::known::KnownCopies;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -25,11 +24,11 @@ pub(crate) fn keep(folder: &Path, volume: &str, for_copy: bool) -> io::Result<St
     Ok(in_words(&kept))
 }
 
-/// Preserves the files of all copies missing from this list. It replaces a lost list, so those files would otherwise never be noticed.
-pub(crate) fn keep_others(copies: &Path, listed: &KnownCopies) {
+/// Preserves the files of all copies that are not listed, which would otherwise never be noticed.
+pub(crate) fn keep_others(copies: &Path, is_listed: impl Fn(&str) -> bool) {
     for entry in std::fs::read_dir(copies).into_iter().flatten().flatten() {
         let id = entry.file_name().to_string_lossy().into_owned();
-        if !model::is_id(&id) || listed.keys().any(|known| known.as_str() == id) {
+        if !model::is_id(&id) || is_listed(&id) {
             continue;
         }
         match keep(&entry.path(), &id, true) {

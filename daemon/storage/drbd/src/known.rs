@@ -44,6 +44,14 @@ pub(crate) fn read(folder: &Path) -> Result<KnownCopies, String> {
     ))
 }
 
+/// Reads the list on a best-effort basis, and changes nothing.
+pub(crate) fn peek(folder: &Path) -> KnownCopies {
+    atomicfile::read_json(&folder.join(FILE))
+        .ok()
+        .flatten()
+        .unwrap_or_default()
+}
+
 pub(crate) fn write(folder: &Path, known: &KnownCopies) -> io::Result<()> {
     std::fs::create_dir_all(folder)?;
     atomicfile::write_json(&folder.join(FILE), known)

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  leader ── agent ── Replicated ── Driver (one for each copy) ── step (pure)
-//!                                     ├─ copy: files on the card, as devices by loop_device and bypass
+//!                                     ├─ copy: files on the card or a data disk (place), as devices by loop_device and bypass
 //!                                     ├─ drbd: the device, its connection to the other board
 //!                                     └─ file_system: mounted where a local volume's folder would be
 //! ```
@@ -25,6 +25,7 @@ mod kept;
 mod known;
 mod loop_device;
 mod mount_point;
+mod place;
 mod program;
 mod removed;
 mod report;
@@ -62,11 +63,11 @@ impl Replicated {
     pub async fn open(state: &Path) -> std::io::Result<Self> {
         let state = state.to_owned();
         let opened = run_blocking(move || {
-            let copies = state.join("replicated");
+            let copies = state.join(place::FOLDER);
             match known::read(&copies) {
                 Ok(known) => (Shared::new(&state, known), None),
                 Err(mut problem) => {
-                    let has_devices = copy::any_attached(&copies);
+                    let has_devices = place::all(&state).any(|copies| copy::any_attached(&copies));
                     if has_devices {
                         problem += ". Restart the board: until then its kernel keeps the devices of the forgotten volumes";
                     }
@@ -137,7 +138,14 @@ impl Replication for Replicated {
 
 /// Tells the user where the files of volumes unknown to the managers are, below a state folder, and what to do with them. Blocks.
 pub fn kept_copies(state: &Path) -> Vec<String> {
-    kept::list(&state.join("replicated"))
+    place::all(state).flat_map(|copies| kept::list(&copies)).collect()
+}
+
+/// The replicated volumes whose copies are on data disks: the name of each disk, and of its volume. Blocks.
+pub fn copies_on_disks(state: &Path) -> Vec<(String, String)> {
+    let known = known::peek(&state.join(place::FOLDER)).into_iter();
+    let on_disks = known.filter_map(|(id, known)| Some((place::disk(state, id.as_str())?.name, known.name)));
+    on_disks.collect()
 }
 
 /// Periodically checks the board's prerequisites and free space.
@@ -158,10 +166,13 @@ async fn watch_board(shared: Weak<Shared>) {
         }
         looks = looks.wrapping_add(1);
         if matches!(&*shared.missing.borrow(), Some(None)) {
-            let copies = shared.copies.clone();
+            let state = shared.state.clone();
             let looked = run_blocking(move || {
-                let discarded = removed::discard(&copies, removed::RETENTION);
-                (discarded, board::room(&copies))
+                place::keep_strays(&state);
+                let discarded =
+                    place::all(&state).try_for_each(|copies| removed::discard(&copies, removed::RETENTION));
+                let rooms = place::all(&state).map(|copies| board::room(&copies));
+                (discarded, rooms.max().unwrap_or(0))
             });
             let (discarded, room) = looked.await.unwrap_or((Ok(()), 0));
             match discarded {

@@ -46,6 +46,8 @@ fn make_folder(at: &Path) -> IoResult<()> {
                 "renamed a local volume that had the name of a replicated volume"
             );
         }
+        // The link to a local volume on a data disk, which keeps the files.
+        Err(_) if at.is_symlink() => std::fs::remove_file(at)?,
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
         _ => {}
     }

@@ -32,7 +32,9 @@ enum ListState {
 }
 
 pub(crate) struct Shared {
-    /// The folder of copies.
+    /// The state folder.
+    pub state: PathBuf,
+    /// Its folder of copies, which also has their list.
     pub copies: PathBuf,
     /// The folder of volumes, where file systems are mounted.
     pub volumes: PathBuf,
@@ -103,7 +105,8 @@ impl Shared {
             (id.clone(), State::new(known, mount))
         });
         let shared = Self {
-            copies: state.join("replicated"),
+            state: state.to_owned(),
+            copies: state.join(crate::place::FOLDER),
             missing: watch::Sender::default(),
             leader: Mutex::default(),
             reports: watch::Sender::default(),
@@ -202,7 +205,8 @@ impl Shared {
             // An unconfirmed list may be incomplete, and would be taken as complete at the next start.
             ListState::Lost if confirmed => {
                 let (copies, listed) = (self.copies.clone(), known.clone());
-                let _ = run_blocking(move || kept::keep_others(&copies, &listed)).await;
+                let is_listed = move |id: &str| listed.keys().any(|known| known.as_str() == id);
+                let _ = run_blocking(move || kept::keep_others(&copies, is_listed)).await;
             }
             _ => return,
         }

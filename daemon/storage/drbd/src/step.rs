@@ -20,6 +20,8 @@ pub(crate) struct Seen {
     pub files: bool,
     /// True if those of an earlier copy are there instead.
     pub old_files: bool,
+    /// The data disk that has its files, while that is missing.
+    pub missing_disk: Option<String>,
     /// True if these files may be newer than the other board's, unknown to managers that were restored to an earlier state.
     pub is_overruled: bool,
     /// True if the leader that sent the desired state may have been deposed.
@@ -153,6 +155,11 @@ pub(crate) fn next_of_removed(seen: &Seen) -> Option<Step> {
 }
 
 fn without_device(want: &VolumeAssignment, seen: &Seen) -> Step {
+    if let Some(disk) = &seen.missing_disk {
+        return Step::Fail(format!(
+            "its files are on {disk}, which is missing: see bramble disk ls"
+        ));
+    }
     let step = match (seen.files, seen.old_files) {
         (true, _) => Step::Attach,
         // These are the only files left, and a user has accepted them; managers restored to an earlier state know them under another

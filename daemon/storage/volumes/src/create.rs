@@ -2,7 +2,7 @@
 
 use super::metadata::{self, Metadata};
 use super::remove::{UNFINISHED, discard};
-use super::{VolumeError, Volumes, anonymous_id, device, sync};
+use super::{VolumeError, Volumes, anonymous_id, device};
 use model::{ANONYMOUS, Labels, Timestamp, Volume};
 
 /// A volume to be made.
@@ -16,12 +16,24 @@ pub struct NewVolume {
     pub options: Option<Labels>,
 }
 
+impl NewVolume {
+    /// True unless the volume belongs to one container, which stays on the card, or has its files elsewhere.
+    pub(crate) fn belongs_on_disk(&self) -> bool {
+        let is_anonymous =
+            self.name.is_empty() || self.labels.iter().any(|labels| labels.contains_key(ANONYMOUS));
+        !is_anonymous && self.options.iter().all(Labels::is_empty)
+    }
+}
+
 impl Volumes {
     /// Creates a volume, or returns the existing one of that name.
     ///
     /// # Errors
     /// [`VolumeError::Invalid`] in Docker's words, or [`VolumeError::Failed`].
     pub fn create(&self, new: NewVolume) -> Result<Volume, VolumeError> {
+        if new.belongs_on_disk() {
+            self.wait_for_new_home(&new.name);
+        }
         let _lock = self.shared.lock.lock();
         self.create_locked(new)
     }
@@ -33,6 +45,7 @@ impl Volumes {
             let labels = new.labels.get_or_insert_default();
             labels.insert(ANONYMOUS.to_owned(), String::new());
         }
+        let disk = (!new.belongs_on_disk()).then_some(model::CARD);
         let name = new.name;
         let create = |text: String| VolumeError::Invalid(format!("create {name}: {text}"));
         model::check_volume_name(&name).map_err(create)?;
@@ -46,6 +59,10 @@ impl Volumes {
             ));
         }
         self.check_not_held(&name)?;
+        let failed = |error: std::io::Error| VolumeError::Failed(format!("create {name}: {error}"));
+        if disk.is_none() && self.find(&name).is_none() {
+            self.link_if_on_disk(&name).map_err(failed)?;
+        }
         if let Some(there) = self.find(&name) {
             return Ok(there);
         }
@@ -55,15 +72,17 @@ impl Volumes {
             options: new.options.filter(|options| !options.is_empty()),
             filling: false,
         };
-        let unfinished = self.folder(&format!("{UNFINISHED}{name}"));
+        let unfinished = self.home_on(disk)?.join(format!("{UNFINISHED}{name}"));
         let made = || -> std::io::Result<()> {
+            std::fs::create_dir_all(&self.shared.volumes)?;
             discard(&unfinished)?;
-            std::fs::create_dir_all(unfinished.join("_data"))?;
+            // Not the folders above: a disk may just have been unmounted.
+            std::fs::create_dir(&unfinished)?;
+            std::fs::create_dir(unfinished.join("_data"))?;
             atomicfile::write_json(&unfinished.join(metadata::FILE), &metadata)?;
-            std::fs::rename(&unfinished, self.folder(&name))?;
-            sync(&self.shared.volumes)
+            self.put_in_place(&unfinished, &name)
         };
-        made().map_err(|error| VolumeError::Failed(format!("create {name}: {error}")))?;
+        made().map_err(failed)?;
         tracing::info!(volume = %name, "volume created");
         self.publish("create", &name);
         self.shared.changed.notify_one();

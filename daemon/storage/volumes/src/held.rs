@@ -18,11 +18,21 @@ pub(crate) struct HeldNames {
     pub undecided: BTreeSet<String>,
     /// The local volumes of this board, while it has lost the list of its replicated ones: any other name may be one of those.
     pub local: Option<BTreeSet<String>>,
+    /// Volumes whose data disks are missing, with those disks.
+    pub offline: BTreeMap<String, String>,
 }
 
 impl HeldNames {
     /// Explains to the user why containers are waiting for a volume; `None` if they are not.
     pub fn reason(&self, name: &str) -> Option<String> {
+        let offline =
+            |disk| format!("waiting for volume {name}: its disk {disk} is missing (see bramble disk ls)");
+        self.undecided_reason(name)
+            .or_else(|| self.offline.get(name).map(offline))
+    }
+
+    /// The same for holds that wait for a decision of the managers.
+    fn undecided_reason(&self, name: &str) -> Option<String> {
         // Folders of the board are mounted by their paths.
         let may_be_replicated = |local: &BTreeSet<String>| {
             !local.contains(name) && !is_anonymous(name) && model::check_volume_name(name).is_ok()
@@ -69,6 +79,12 @@ impl Volumes {
             None => Ok(()),
             Some(reason) => Err(VolumeError::Failed(reason)),
         }
+    }
+
+    /// Refuses to restore a volume whose name is held. A restore is the way to go on without a missing disk.
+    pub(crate) fn check_restorable(&self, name: &str) -> Result<(), VolumeError> {
+        let reason = self.shared.held.borrow().undecided_reason(name);
+        reason.map_or(Ok(()), |reason| Err(VolumeError::Failed(reason)))
     }
 
     /// Waits until no name of a container's volumes is held. A task that gave up could get an empty volume on another board.

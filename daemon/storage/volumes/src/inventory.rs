@@ -1,6 +1,7 @@
 //! The inventory of this board's volumes, by which the leader places tasks.
 
 use super::{Side, Volumes, anonymous_id, is_empty};
+use fsutil::data_disks;
 use model::{Contents, InventoryEntry, MAX_INVENTORY, VolumeInventory};
 use std::path::Path;
 
@@ -34,6 +35,9 @@ impl Volumes {
         let mut inventory = VolumeInventory {
             disk: self.shared.disk.clone(),
             is_complete: entries.is_ok(),
+            data_disks: data_disks::open(&self.shared.state)
+                .map(|disk| disk.name)
+                .collect(),
             ..VolumeInventory::default()
         };
         let names = entries
@@ -41,14 +45,18 @@ impl Volumes {
             .flatten()
             .filter_map(|entry| entry.file_name().into_string().ok());
         for name in names.filter(|name| model::check_volume_name(name).is_ok() && !self.is_replicated(name)) {
+            if self.is_stale(&name) {
+                continue;
+            }
             let entry = self.find(&name).map(|volume| InventoryEntry {
                 contents: match &volume.options {
                     Some(options) => Contents::of_options(options),
                     None if is_empty(&self.data(&name)) => Contents::Empty,
                     None => Contents::Files,
                 },
-                created_at: Some(volume.created_at),
+                created_at: Some(volume.created_at).filter(|_| !self.is_offline(&name)),
                 is_anonymous: volume.is_anonymous(),
+                data_disk: self.disk_of(&name),
             });
             inventory.volumes.insert(name, entry.unwrap_or_default());
         }

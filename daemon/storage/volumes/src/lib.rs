@@ -7,6 +7,8 @@
 //!  STATE/transfers/OPERATION         the journal of a move that is not settled
 //!  STATE/containers/ID/volumes.json  the volumes that a container uses
 //! ```
+//! For a volume on a data disk, `STATE/volumes/NAME` is a link.
+//!
 //! The file system of a replicated volume is mounted at `STATE/volumes/NAME` and has the same in it, but the volume is the cluster's.
 //!
 //! Those of a volume that went to another board stay for a day in `STATE/moved-volumes/NAME`.
@@ -20,6 +22,7 @@
 //!          ├─ uses (which containers use which volumes), leftovers (anonymous volumes of removed tasks)
 //!          ├─ restore, transfers, moved (volumes that come, and that go), move_decisions
 //!          ├─ inventory (what the leader knows of them)
+//!          ├─ places (the card, and data disks)
 //!          ├─ held (names that containers wait for)
 //!          └─ mount (for a container: device, fill)
 //! ```
@@ -34,6 +37,7 @@ mod metadata;
 mod mount;
 pub mod move_decisions;
 mod moved;
+mod places;
 mod remove;
 mod replicated;
 mod restore;
@@ -42,6 +46,7 @@ mod transfers;
 mod uses;
 
 pub use create::NewVolume;
+pub use places::prepare_disk;
 pub use transfers::{Journal, Side};
 pub use uses::{TASK_FILE, Use, anonymous_id};
 
@@ -109,6 +114,7 @@ pub struct Volumes {
 }
 
 struct Shared {
+    state: PathBuf,
     volumes: PathBuf,
     containers: PathBuf,
     /// The id of the state folder.
@@ -118,6 +124,8 @@ struct Shared {
     lock: Mutex<()>,
     /// Names that no container begins to use.
     held: watch::Sender<HeldNames>,
+    /// The data disks that were open when the links were last updated.
+    linked: Mutex<BTreeSet<String>>,
     /// Held while a volume is mounted or filled, by name.
     mount_locks: Mutex<BTreeMap<String, Arc<AsyncMutex<()>>>>,
     /// Ids of containers that have acquired volumes since their last end.
@@ -145,7 +153,7 @@ impl Volumes {
         events: Arc<EventLog>,
         replicated: watch::Receiver<VolumeMounts>,
     ) -> Self {
-        let (volumes, containers) = (state.join("volumes"), state.join("containers"));
+        let (volumes, containers) = (state.join(places::FOLDER), state.join("containers"));
         // Some containers mount the folder of volumes itself.
         for folder in [&volumes, &containers] {
             if let Err(error) = std::fs::create_dir_all(folder) {
@@ -157,8 +165,9 @@ impl Volumes {
         let undecided = moved::recover(&volumes, &replicated.borrow(), &journals);
         let is_partial = replicated.borrow().is_partial;
         let local = is_partial.then(|| held::surely_local(&volumes));
-        Self {
+        let this = Self {
             shared: Arc::new(Shared {
+                state: state.to_owned(),
                 volumes,
                 containers,
                 disk: inventory::disk_id(state),
@@ -168,7 +177,9 @@ impl Volumes {
                     journals,
                     undecided,
                     local,
+                    offline: BTreeMap::new(),
                 }),
+                linked: Mutex::default(),
                 mount_locks: Mutex::default(),
                 acquired: Mutex::default(),
                 remote_threads: ThreadPool::new("volume mounts", MOUNTS),
@@ -177,7 +188,9 @@ impl Volumes {
                 left: Notify::new(),
             }),
             replicated,
-        }
+        };
+        this.hold_offline();
+        this
     }
 
     /// Waits until a volume is made or removed, or was since the last call.
@@ -186,7 +199,7 @@ impl Volumes {
     }
 
     fn folder(&self, name: &str) -> PathBuf {
-        self.shared.volumes.join(name)
+        self.home(name).join(name)
     }
 
     /// The folder of a volume's files.
@@ -205,6 +218,8 @@ impl Volumes {
             volume.status = Some(VolumeStatus {
                 empty: here && is_empty(&self.data(&volume.name)),
                 in_use: used.as_ref().is_none_or(|used| used.contains(&volume.name)),
+                disk: self.disk_of(&volume.name),
+                disk_missing: self.is_offline(&volume.name),
                 ..VolumeStatus::default()
             });
         }
@@ -236,7 +251,7 @@ impl Volumes {
         if self.is_replicated(name) {
             return None;
         }
-        if !std::fs::symlink_metadata(self.folder(name)).ok()?.is_dir() {
+        if !self.is_offline(name) && !std::fs::symlink_metadata(self.folder(name)).ok()?.is_dir() {
             return None;
         }
         let metadata = self.known_metadata(name);
@@ -244,7 +259,7 @@ impl Volumes {
             created_at: metadata.created_at,
             driver: "local".to_owned(),
             labels: metadata.labels,
-            mountpoint: self.data(name).display().to_string(),
+            mountpoint: self.entry(name).join("_data").display().to_string(),
             name: name.to_owned(),
             options: metadata.options,
             scope: "local".to_owned(),

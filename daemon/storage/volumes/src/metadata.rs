@@ -44,7 +44,7 @@ impl Volumes {
 
     /// The metadata of a volume created by an older release, or by hand.
     fn default_metadata(&self, name: &str) -> Metadata {
-        let modified = std::fs::metadata(self.folder(name)).and_then(|facts| facts.modified());
+        let modified = std::fs::symlink_metadata(self.entry(name)).and_then(|facts| facts.modified());
         Metadata {
             created_at: modified
                 .ok()

@@ -49,6 +49,10 @@ impl Volumes {
         let this = self.clone();
         let (folder, uses) = (self.shared.containers.join(container), wanted.clone());
         let made = run_blocking(move || {
+            let local = uses
+                .iter()
+                .filter(|used| !used.is_replicated && used.new_volume().belongs_on_disk());
+            local.for_each(|used| this.wait_for_new_home(&used.name));
             let _lock = this.shared.lock.lock();
             let failed = |error: std::io::Error| VolumeError::Failed(format!("volumes: {error}"));
             std::fs::create_dir_all(&folder).map_err(failed)?;

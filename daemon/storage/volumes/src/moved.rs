@@ -12,7 +12,7 @@
 //! After a power cut only managers can tell which, so a volume that was being converted waits for them.
 
 use super::remove::{UNFINISHED, discard, failed};
-use super::{Journal, VolumeError, Volumes, anonymous_id, sync};
+use super::{Journal, VolumeError, Volumes, anonymous_id, places, sync};
 use exec::VolumeMounts;
 use fsutil::aside;
 use fsutil::mounts::is_in_container;
@@ -87,7 +87,7 @@ impl Volumes {
     /// # Errors
     /// If they can't be removed.
     pub fn discard_moved(&self, age: Duration) -> Result<()> {
-        for folder in folders(&moved(&self.shared.volumes)) {
+        for folder in self.homes().flat_map(|home| folders(&moved(&home))) {
             // Without the marker, the files may not exist elsewhere.
             if aside::is_older(&folder.join(NOTE), age).unwrap_or(false) {
                 tracing::info!(folder = %folder.display(), "discarding the old files of a moved volume");
@@ -101,7 +101,8 @@ impl Volumes {
     /// which would be put back.
     fn discard_old(&self, folder: &Path) -> Result<()> {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
-        let gone = self.folder(&format!("{UNFINISHED}{}", anonymous_id(&name, "moved")));
+        let home = folder.parent().unwrap_or(folder).with_file_name(places::FOLDER);
+        let gone = home.join(format!("{UNFINISHED}{}", anonymous_id(&name, "moved")));
         discard(&gone)?;
         match std::fs::rename(folder, &gone) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
@@ -118,7 +119,7 @@ impl Leaving {
 
     /// The folder of a volume that was put aside.
     pub(crate) fn place(&self, name: &str) -> PathBuf {
-        moved(&self.volumes.shared.volumes).join(name)
+        moved(&self.volumes.home(name)).join(name)
     }
 
     /// Takes the volumes' names away, and keeps their files.
@@ -133,7 +134,7 @@ impl Leaving {
                 return Err(Error::other(format!("{} {text}", place.display())));
             }
             self.volumes.discard_old(&place)?;
-            std::fs::create_dir_all(moved(&self.volumes.shared.volumes))?;
+            std::fs::create_dir_all(moved(&self.volumes.home(name)))?;
             mark(&self.volumes.folder(name), to)?;
             std::fs::rename(self.volumes.folder(name), &place)?;
             self.volumes.publish("destroy", name);
@@ -141,7 +142,7 @@ impl Leaving {
             if is_in_container(&place)? {
                 return Err(Error::other(format!("a container was just started with volume {name}: try again")));
             }
-            sync(&self.volumes.shared.volumes)
+            sync(&self.volumes.home(name))
         });
         self.volumes.shared.changed.notify_one();
         if let Err(error) = aside {
@@ -157,7 +158,25 @@ impl Leaving {
     /// [`VolumeError::Failed`]
     pub fn confirm(&self) -> std::result::Result<(), VolumeError> {
         let mut aside = self.names.iter().filter(|name| self.place(name).exists());
-        aside.try_for_each(|name| failed(name, confirm(&self.place(name))))
+        aside.try_for_each(|name| {
+            failed(
+                name,
+                confirm(&self.place(name)).and_then(|()| self.volumes.unlink_if_stale(name)),
+            )
+        })
+    }
+
+    /// Gives a volume that was put aside the files in `folder`, on another disk of this board.
+    pub fn replace(&self, name: &str, folder: &Path) -> Result<()> {
+        let old = self.place(name);
+        if !old.exists() || self.volumes.find(name).is_some() {
+            return Err(Error::other(
+                "its old files are not set aside, or their disk is missing",
+            ));
+        }
+        self.volumes.put_in_place(folder, name)?;
+        self.volumes.publish("create", name);
+        confirm(&old)
     }
 
     /// Gives back the names that were taken, unless a replicated volume has them by now.
@@ -191,7 +210,7 @@ fn moved(volumes: &Path) -> PathBuf {
     volumes.with_file_name(FOLDER)
 }
 
-fn folders(moved: &Path) -> impl Iterator<Item = PathBuf> {
+fn folders(moved: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = std::fs::read_dir(moved).into_iter().flatten().flatten();
     entries.map(|entry| entry.path())
 }
@@ -280,6 +299,22 @@ pub(crate) fn recover(
         }
     }
     undecided
+}
+
+/// Puts back the volumes of a data disk whose moves ended while the disk was missing. `home` is its folder of volumes.
+pub(crate) fn recover_on_disk(volumes: &Volumes, home: &Path) {
+    for folder in folders(&moved(home)).filter(|folder| !folder.join(NOTE).exists()) {
+        let name = folder.file_name().unwrap_or_default().to_string_lossy();
+        let _lock = volumes.shared.lock.lock();
+        let is_held = volumes.shared.held.borrow().side(&name).is_some();
+        // The operation may have confirmed the move meanwhile.
+        if is_held || folder.join(NOTE).exists() || volumes.replicated.borrow().is_partial {
+            continue;
+        }
+        if let Err(error) = put_back(&folder, &home.join(&*name), volumes.is_replicated(&name)) {
+            tracing::debug!(%error, folder = %folder.display(), "rolling back a volume move failed, retrying");
+        }
+    }
 }
 
 #[cfg(test)]

@@ -70,11 +70,11 @@ impl Volumes {
         let free = device::unmount(&self.data(name)).and_then(|()| device::check_free(&self.folder(name)));
         failed(name, free)?;
         let aside = anonymous_id(name, &format!("{:?}", std::time::SystemTime::now()));
-        let aside = self.folder(&format!("{UNFINISHED}{aside}"));
+        let aside = self.home(name).join(format!("{UNFINISHED}{aside}"));
         match std::fs::rename(self.folder(name), &aside) {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
             renamed => {
-                failed(name, renamed)?;
+                failed(name, renamed.and_then(|()| self.unlink_if_stale(name)))?;
                 tracing::info!(volume = name, "volume removed");
                 self.publish("destroy", name);
                 self.shared.changed.notify_one();

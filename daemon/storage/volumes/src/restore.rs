@@ -14,12 +14,17 @@ use std::path::{Path, PathBuf};
 
 /// Largest `volume.json` that is read of restored files, in bytes.
 const MAX_METADATA: u64 = 4 << 20;
+const JUST_STARTED: &str =
+    "a container that uses the volume has just been started: stop the container, and try again";
 
 impl Volumes {
     /// Lists users' volumes whose files are on this board now, with their folders: local ones, and replicated ones that this board writes.
     pub fn with_files(&self) -> Vec<(String, PathBuf)> {
         // Files on servers are the servers' to back up, and are not mounted while unused.
-        let local = self.list().into_iter().filter(|volume| volume.options.is_none());
+        let local = self
+            .list()
+            .into_iter()
+            .filter(|volume| volume.options.is_none() && !self.is_offline(&volume.name));
         let mut names: Vec<String> = local.map(|volume| volume.name).collect();
         let mounts = self.replicated.borrow();
         let mounted = mounts
@@ -40,6 +45,25 @@ impl Volumes {
     /// # Errors
     /// [`VolumeError::Invalid`] if there is a volume of this name and it is not to be replaced, or [`VolumeError::Failed`].
     pub fn begin_restore(&self, name: &str, replace: bool) -> Result<PathBuf, VolumeError> {
+        // Files can only be exchanged within one file system.
+        let is_here = self.find(name).is_some() && !self.is_offline(name);
+        let home = if is_here {
+            self.home(name)
+        } else {
+            self.home_on(None)?
+        };
+        self.begin_in(&home, name, replace)
+    }
+
+    /// The same for a volume that is moved here. `disk`: as in [`model::Move::disk`].
+    ///
+    /// # Errors
+    /// [`VolumeError`], also if the board has no such disk.
+    pub fn begin_arrival(&self, name: &str, disk: Option<&str>) -> Result<PathBuf, VolumeError> {
+        self.begin_in(&self.home_on(disk)?, name, true)
+    }
+
+    fn begin_in(&self, home: &Path, name: &str, replace: bool) -> Result<PathBuf, VolumeError> {
         let mount = self.replicated.borrow().get(name).cloned();
         if !replace && (mount.is_some() || self.find(name).is_some()) {
             return Err(VolumeError::Invalid(format!(
@@ -51,7 +75,7 @@ impl Volumes {
             Some(VolumeMount::Waiting(reason)) => return Err(VolumeError::Failed(reason)),
             None => {
                 let id = anonymous_id("restored", &format!("{:?}", std::time::SystemTime::now()));
-                self.folder(&format!("{UNFINISHED}{id}"))
+                home.join(format!("{UNFINISHED}{id}"))
             }
         };
         // The daemon may have ended before, and left a part in a replicated volume.
@@ -96,7 +120,7 @@ impl Volumes {
             self.shared.held.borrow().side(name),
             Some(super::Side::Arriving { .. })
         ) {
-            self.check_not_held(name)?;
+            self.check_restorable(name)?;
         }
         self.check_replaceable(name, replace)?;
         self.swap_in(folder, name)
@@ -146,16 +170,31 @@ impl Volumes {
         let place = self.folder(name);
         let swapped = match self.find(name) {
             // An atomic exchange, so that the volume never goes missing.
-            Some(_) => replace_unused(folder, &place, &folder.join("_data")),
-            None => std::fs::rename(folder, &place),
+            Some(_) if self.disk_of(name) == self.disk_at(folder) => {
+                replace_unused(folder, &place, &folder.join("_data")).and_then(|()| sync(&self.home(name)))
+            }
+            Some(_) if !self.is_offline(name) => self
+                .discard_unused(name)
+                .and_then(|()| self.put_in_place(folder, name)),
+            _ => self.put_in_place(folder, name),
         };
-        swapped
-            .and_then(|()| sync(&self.shared.volumes))
-            .map_err(|error| broken(name, &error))?;
+        swapped.map_err(|error| broken(name, &error))?;
         tracing::info!(volume = name, "volume moved into place");
         self.publish("create", name);
+        self.shared
+            .held
+            .send_modify(|held| drop(held.offline.remove(name)));
         self.shared.changed.notify_one();
         Ok(())
+    }
+
+    /// Removes the volume whose name goes to files on another disk. The caller holds the lock.
+    fn discard_unused(&self, name: &str) -> IoResult<()> {
+        if is_in_container(&self.data(name))? {
+            return Err(IoError::new(ErrorKind::ResourceBusy, JUST_STARTED));
+        }
+        let gone = self.put_aside(name).map_err(IoError::other)?;
+        gone.map_or(Ok(()), |gone| discard(&gone))
     }
 }
 
@@ -193,12 +232,11 @@ fn replace_unused(restored: &Path, place: &Path, old: &Path) -> IoResult<()> {
     }
     exchange(restored, place)?;
     is_used?;
-    let text = "a container that uses the volume has just been started: stop the container, and try again";
-    Err(IoError::new(ErrorKind::ResourceBusy, text))
+    Err(IoError::new(ErrorKind::ResourceBusy, JUST_STARTED))
 }
 
 /// Gives two folders each other's name.
-fn exchange(one: &Path, other: &Path) -> IoResult<()> {
+pub(crate) fn exchange(one: &Path, other: &Path) -> IoResult<()> {
     Ok(renameat2(
         AT_FDCWD,
         one,

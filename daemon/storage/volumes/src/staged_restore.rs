@@ -4,6 +4,7 @@
 
 use super::remove::discard;
 use super::{Journal, Side, VolumeError, Volumes, sync};
+use fsutil::data_disks;
 use fsutil::mounts::is_in_container;
 use model::OperationId;
 use std::os::unix::fs::MetadataExt as _;
@@ -11,6 +12,10 @@ use std::path::{Path, PathBuf};
 
 fn inode(folder: &Path) -> Option<u64> {
     Some(folder.join("_data").metadata().ok()?.ino())
+}
+
+fn staged_name(id: &OperationId) -> String {
+    format!(".restored-{id}")
 }
 
 fn journal(name: &str, staged: Option<u64>) -> Journal {
@@ -21,8 +26,13 @@ fn journal(name: &str, staged: Option<u64>) -> Journal {
 }
 
 impl Volumes {
+    /// The folder with an operation's staged files, on whichever disk.
     fn staged_folder(&self, id: &OperationId) -> PathBuf {
-        self.folder(&format!(".restored-{id}"))
+        let found = self
+            .homes()
+            .map(|home| home.join(staged_name(id)))
+            .find(|folder| folder.exists());
+        found.unwrap_or_else(|| self.entry(&staged_name(id)))
     }
 
     /// Keeps containers from beginning to use the volume until [`Self::settle`]. A retry begins from nothing.
@@ -32,7 +42,7 @@ impl Volumes {
     pub fn hold_for_restore(&self, id: &OperationId, name: &str) -> Result<(), VolumeError> {
         let lock = self.shared.lock.lock();
         if !self.journals().contains_key(id) {
-            self.check_not_held(name)?;
+            self.check_restorable(name)?;
         }
         self.write_journal(id, &journal(name, None))?;
         self.hold(id, journal(name, None));
@@ -66,8 +76,8 @@ impl Volumes {
                 )));
             }
             let staged = journal(name, inode(folder));
-            let moved = std::fs::rename(folder, self.staged_folder(id));
-            let moved = moved.and_then(|()| sync(&self.shared.volumes));
+            let moved = std::fs::rename(folder, folder.with_file_name(staged_name(id)));
+            let moved = moved.and_then(|()| folder.parent().map_or(Ok(()), sync));
             moved.map_err(|error| VolumeError::Failed(format!("restore {name}: {error}")))?;
             self.write_journal(id, &staged)?;
             self.hold(id, staged);
@@ -85,6 +95,15 @@ impl Volumes {
         committed: bool,
     ) -> Result<(), VolumeError> {
         let folder = self.staged_folder(id);
+        let missing = data_disks::all(&self.shared.state).find(|disk| !disk.is_open);
+        if let Some(disk) = missing.filter(|_| {
+            committed && staged.is_some() && !folder.exists() && inode(&self.folder(name)) != staged
+        }) {
+            return Err(VolumeError::Failed(format!(
+                "the restored files of {name} may be on {}, which is missing",
+                disk.name
+            )));
+        }
         if committed && staged.is_some() && inode(&folder) == staged {
             let _lock = self.shared.lock.lock();
             self.swap_in(&folder, name)?;

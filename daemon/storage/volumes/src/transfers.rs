@@ -198,6 +198,21 @@ impl Volumes {
         Ok(())
     }
 
+    /// Gives volumes that are set aside their copies from [`Self::begin_arrival`], on another disk of this board. That is final however the
+    /// operation ends: both have the same files.
+    ///
+    /// # Errors
+    /// [`VolumeError`]; the volumes that are still set aside can be put back.
+    pub fn switch_disks(&self, folders: &[(String, PathBuf)]) -> Result<(), VolumeError> {
+        for (name, folder) in folders {
+            self.prepare_restored(folder, name)?;
+            let _lock = self.shared.lock.lock();
+            let replaced = Leaving::of(self, Vec::new()).replace(name, folder);
+            replaced.map_err(|error| VolumeError::Failed(format!("move {name}: {error}")))?;
+        }
+        Ok(())
+    }
+
     /// Ends a transfer. The files that don't count stay for a day. Nothing happens without a journal.
     ///
     /// # Errors

@@ -108,7 +108,10 @@ impl Backend {
         committed: bool,
     ) -> Result<StepOutput, Error> {
         let volumes = self.runtime.volumes();
-        let again = match volumes.journals().remove(id) {
+        let journal = volumes.journals().remove(id);
+        let names = journal.iter().flat_map(|journal| journal.volumes.clone());
+        let names: Vec<String> = names.collect();
+        let again = match journal {
             // Before this board knows the replicated volume, a container would get an empty local one.
             Some(Journal {
                 volumes: names,
@@ -122,9 +125,15 @@ impl Backend {
             _ => !committed,
         };
         let id = id.clone();
-        let settled = self.on_disk(move |volumes| volumes.settle(&id, committed)).await;
-        settled.map_err(|error| Error::Unavailable(error.to_string()))?;
-        join_all(held.drain(..).map(|held| held.release(again))).await;
+        let settled = self.on_disk(move |volumes| {
+            volumes.settle(&id, committed)?;
+            // They went to another disk of this board.
+            Ok(!names.is_empty() && names.iter().all(|name| volumes.has_files_of(name)))
+        });
+        let have_stayed = settled
+            .await
+            .map_err(|error| Error::Unavailable(error.to_string()))?;
+        join_all(held.drain(..).map(|held| held.release(again || have_stayed))).await;
         Ok(StepOutput::default())
     }
 

@@ -84,7 +84,9 @@ impl Backend {
             .map(|one| (one.name.clone(), one.folder.clone()))
             .collect();
         let (into, board) = (transfer.into.clone(), self.node.config.hostname.clone());
+        let is_within_board = self.is_within_board(transfer);
         self.on_disk(move |volumes| match &into {
+            None if is_within_board => volumes.switch_disks(&folders),
             Some(into) => folders
                 .iter()
                 .try_for_each(|(_, folder)| volumes.finish_restore(folder, into, true)),
@@ -117,10 +119,16 @@ impl Backend {
             mounted.map_err(|error| Error::Unavailable(error.to_string()))?;
         }
         let (wanted, board) = (transfer.clone(), self.node.config.hostname.clone());
+        let is_within_board = self.is_within_board(transfer);
         *staged = self
-            .on_disk(move |volumes| make_folders(&volumes, &wanted, &board))
+            .on_disk(move |volumes| make_folders(&volumes, &wanted, &board, is_within_board))
             .await?;
         Ok(())
+    }
+
+    /// True if the volumes go to another disk of this board.
+    fn is_within_board(&self, transfer: &Transfer) -> bool {
+        transfer.into.is_none() && transfer.from.as_str() == self.node.id()
     }
 
     /// Copies what has changed in all volumes.
@@ -211,19 +219,30 @@ impl<R: Read> Read for Watched<R> {
 }
 
 /// Makes folders for volumes that come, if there is room.
-fn make_folders(volumes: &Volumes, transfer: &Transfer, board: &str) -> Result<Vec<Staged>, VolumeError> {
-    let mut staged = Vec::new();
-    let made = transfer.volumes.iter().try_for_each(|name| {
-        if transfer.into.is_none() {
-            check_name(&volumes.list(), name, board)?;
-        }
-        staged.push(Staged {
-            name: name.clone(),
-            folder: volumes.begin_restore(transfer.into.as_ref().unwrap_or(name), true)?,
-            known: Known::default(),
+fn make_folders(
+    volumes: &Volumes,
+    transfer: &Transfer,
+    board: &str,
+    is_within_board: bool,
+) -> Result<Vec<Staged>, VolumeError> {
+    let (mut staged, disk) = (Vec::new(), transfer.disk.as_deref());
+    // The daemon may have ended after it switched to the new files.
+    let has_arrived = |name: &str| is_within_board && disk.is_some_and(|disk| volumes.is_on(name, disk));
+    let made = transfer
+        .volumes
+        .iter()
+        .filter(|name| !has_arrived(name))
+        .try_for_each(|name| {
+            if transfer.into.is_none() && !is_within_board {
+                check_name(&volumes.list(), name, board)?;
+            }
+            staged.push(Staged {
+                name: name.clone(),
+                folder: volumes.begin_arrival(transfer.into.as_ref().unwrap_or(name), disk)?,
+                known: Known::default(),
+            });
+            Ok(())
         });
-        Ok(())
-    });
     let folder = staged.first().map(|one| one.folder.as_path());
     let made =
         made.and_then(|()| folder.map_or(Ok(()), |folder| make_room(volumes, transfer, folder, board)));
@@ -247,7 +266,7 @@ fn make_room(volumes: &Volumes, transfer: &Transfer, folder: &Path, board: &str)
             check_room(place, transfer.bytes, free, total)
         })
     };
-    // They are on the board's card, and make no room in a replicated volume.
+    // They are on the board's own disks, and make no room in a replicated volume.
     if transfer.into.is_none() && check().is_err() {
         let discarded = volumes.discard_moved(Duration::ZERO);
         discarded.map_err(|error| VolumeError::Failed(format!("freeing space: {error}")))?;

@@ -7,7 +7,7 @@ use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use client::{ApiClient, Upload};
-use model::{Contents, LocalCopy, LocalVolume, Node, NodeState, OperationSpec, REPLICATED, Restore, Volume};
+use model::{LocalCopy, LocalVolume, Node, NodeState, OperationSpec, REPLICATED, Restore, Volume};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -152,7 +152,7 @@ async fn perform(api_client: &ApiClient, settings: &Settings, spec: Restore) -> 
 
 fn is_lost(copy: &LocalCopy, nodes: &[Node]) -> bool {
     let node = nodes.iter().find(|node| node.id == copy.node);
-    copy.contents == Contents::Missing || node.is_none_or(|node| node.status.state == NodeState::Down)
+    copy.is_unavailable() || node.is_none_or(|node| node.status.state == NodeState::Down)
 }
 
 /// The backup to restore, and the copy of the local volume that it was made from.

@@ -17,13 +17,14 @@ Examples:
   bramble volume move db board-2                  move db, and the containers that use it, to board-2
   bramble volume move app db board-2              move two volumes that one container uses
   bramble volume move db board-2 --from board-1   move board-1's db, if several boards have a volume db
+  bramble volume move db board-1 --disk NAME      move db to that data disk of board-1 (bramble disk ls)
   bramble volume replicate db                     keep the data of db on two boards from now on
   bramble volume replicate db --size 8g           the same, with a larger size
 
 Services, standalone containers and Compose projects move with their volume. They keep running while its
 files are copied, and stop only while their latest changes are copied. Any failure, or Ctrl-C, rolls the move
 back. The managers run the move, so it continues if this command is killed (see bramble operation ls). The
-old files stay on their board for a day, in /var/lib/bramble/moved-volumes.
+old files stay on their card or disk for a day, in the folder moved-volumes.
 
 To move a replicated volume, the managers put a copy on the target board, and then move the services that use
 it. If the volume has two copies, the other copy stays on the board that ran the services before. After
@@ -35,7 +36,7 @@ pub enum Command {
     /// Use an outdated copy of a replicated volume, after the up-to-date copy is lost.
     #[command(after_help = accept_outdated::EXAMPLES, display_order = 9)]
     AcceptOutdated(accept_outdated::AcceptOutdated),
-    /// Move volumes, and the containers that use them, to another board.
+    /// Move volumes, and the containers that use them, to another board or disk.
     #[command(after_help = EXAMPLES)]
     Move(Move),
     /// Convert a local volume to a replicated volume, with its data on two boards.
@@ -63,6 +64,9 @@ pub struct Move {
     /// Confirm that the destination has the same files in all folders that the containers mount.
     #[arg(long)]
     same_folders: bool,
+    /// Data disk of the destination, or "card" [default: where its new volumes go].
+    #[arg(long, value_name = "DISK")]
+    disk: Option<String>,
 }
 
 /// `bramble volume replicate`

@@ -11,14 +11,25 @@ pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let to = board(&nodes, &asked.board)?;
     if asked.from.is_none() && are_replicated(api_client, &asked.volumes).await? {
+        if asked.disk.is_some() {
+            bail!(
+                "--disk is for local volumes: a new copy of a replicated volume goes to its board's data disk by itself"
+            );
+        }
         return move_replicated(api_client, asked, to).await;
     }
     let named = asked.from.as_ref().map(|from| board(&nodes, from)).transpose()?;
     let named = named.map(|from| from.description.hostname.as_str());
-    let (volumes, old) = find(api_client, &asked.volumes, named).await?;
+    let (mut volumes, old) = find(api_client, &asked.volumes, named).await?;
     let from = board(&nodes, &old)?;
-    let (all, new) = (volumes.join(", "), &to.description.hostname);
+    let (all, mut new) = (volumes.join(", "), to.description.hostname.clone());
+    if let Some(disk) = &asked.disk {
+        new = format!("{disk} of {new}");
+    }
     if from.id == to.id {
+        volumes = not_on_disk(api_client, volumes, &old, asked.disk.as_deref()).await?;
+    }
+    if volumes.is_empty() {
         println!("{all}: on {new} already");
         return Ok(());
     }
@@ -27,11 +38,32 @@ pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<
         from: from.id.clone(),
         to: to.id.clone(),
         same_folders: asked.same_folders,
+        disk: asked.disk.clone(),
     });
     let done = carry_out(api_client, &spec).await?;
     println!("{all}: on {new}, {}", size(done.status.bytes));
     print_old_files(&old);
     Ok(())
+}
+
+/// Those of a board's volumes that are not on this disk yet; none if no disk is named.
+async fn not_on_disk(
+    api_client: &ApiClient,
+    volumes: Vec<String>,
+    board: &str,
+    disk: Option<&str>,
+) -> anyhow::Result<Vec<String>> {
+    let mut others = Vec::new();
+    for name in volumes {
+        let status = show(api_client, &format!("{board}/{name}"))
+            .await?
+            .status
+            .unwrap_or_default();
+        if disk.is_some_and(|disk| disk != status.disk.as_deref().unwrap_or(model::CARD)) {
+            others.push(name);
+        }
+    }
+    Ok(others)
 }
 
 async fn move_replicated(api_client: &ApiClient, asked: &Move, to: &Node) -> anyhow::Result<()> {
@@ -89,5 +121,7 @@ pub(super) async fn replicate(api_client: &ApiClient, asked: &Replicate) -> anyh
 }
 
 fn print_old_files(board: &str) {
-    println!("The old files stay on {board} for a day, in /var/lib/bramble/moved-volumes.");
+    println!(
+        "The old files stay on {board} for a day, in /var/lib/bramble/moved-volumes or on their data disk."
+    );
 }

@@ -38,6 +38,9 @@ pub(crate) fn home<'a>(
     let is_current = |one: &&ClusterVolume| one.standing != Standing::Superseded || !one.away;
     let named = names.iter().filter_map(chosen).filter(is_current);
     let (replicated, found): (Vec<_>, Vec<_>) = named.partition(|one| one.replicated.is_some());
+    if let Some(error) = found.iter().find_map(|one| without_disk(one)) {
+        return Err(error);
+    }
     let opens = |node: &Node| replicated.iter().all(|one| one.opens_on(node));
     let there = |one: &&&ClusterVolume| one.node.as_ref().is_some_and(opens);
     let bound = found.iter().find(|one| !is_movable(one));
@@ -93,6 +96,16 @@ fn away(one: &ClusterVolume) -> Error {
         name = one.volume.name,
         board = one.board(),
     ))
+}
+
+/// The error for a volume whose data disk is missing.
+fn without_disk(one: &ClusterVolume) -> Option<Error> {
+    let status = one.volume.status.as_ref().filter(|status| status.disk_missing)?;
+    Some(Error::Unavailable(format!(
+        "volume {} is on {}, which is missing: plug the disk into any board, or see bramble disk ls",
+        one.volume.name,
+        status.disk.as_ref()?
+    )))
 }
 
 /// A warning if other boards have a volume of that name, too.

@@ -131,6 +131,12 @@ impl ClusterVolume {
                 board: node.description.hostname.clone(),
                 away: self.away,
                 also_on: self.also_on,
+                disk: self.volume.status.as_ref().and_then(|status| status.disk.clone()),
+                disk_missing: self
+                    .volume
+                    .status
+                    .as_ref()
+                    .is_some_and(|status| status.disk_missing),
                 ..VolumeStatus::default()
             }),
         };

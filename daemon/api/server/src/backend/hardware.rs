@@ -2,12 +2,17 @@
 
 use crate::Error;
 use async_trait::async_trait;
+use model::{DataDisk, DiskAction};
 
 /// This board as a piece of hardware.
 #[async_trait]
 pub trait Hardware: Send + Sync {
     /// Blinks the LED for 30 seconds, to identify the board.
     fn blink(&self);
+    /// The disks that are plugged in, and the data disks that the board misses.
+    async fn disks(&self) -> Vec<DataDisk>;
+    /// Carries out a request about the disk with this name or device.
+    async fn change_disk(&self, disk: &str, action: DiskAction) -> Result<(), Error>;
     /// Reboots the board.
     async fn restart(&self) -> Result<(), Error>;
 }

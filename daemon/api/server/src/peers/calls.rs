@@ -342,3 +342,8 @@ pub fn perform_step(step: &StepRequest) -> Call<Stream<String>> {
 pub fn backup_work(request: &Value) -> Call<Stream<String>> {
     Call::new(Method::POST, BACKUP_WORK).body(request).lines(MAX_LINE)
 }
+
+/// A board's disks.
+pub fn disks() -> Call<Vec<model::DataDisk>> {
+    Call::new(Method::GET, model::BOARD_DISKS_ROUTE).json()
+}

@@ -4,6 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod compressed;
 pub(crate) mod container;
 mod container_sizes;
+mod disks;
 mod events;
 mod floating;
 pub(crate) mod images;

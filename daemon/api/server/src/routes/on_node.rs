@@ -4,7 +4,7 @@
 use crate::Error;
 use crate::http::{HttpError, parse_uri};
 use crate::peers::proxy;
-use crate::routes::{backups, operations, updates};
+use crate::routes::{backups, disks, operations, updates};
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Request, State};
@@ -17,6 +17,7 @@ use tower::ServiceExt as _;
 pub(crate) fn routes() -> Router<ApiState> {
     of_this_board()
         .route("/bramble/nodes/{id}/blink", post(answer))
+        .route("/bramble/nodes/{id}/disks/{disk}", post(answer))
         .route("/bramble/nodes/{id}/restart", post(answer))
         .route("/bramble/nodes/{id}/update", post(answer))
         .route("/bramble/nodes/{id}/backup", post(answer))
@@ -28,6 +29,7 @@ fn of_this_board() -> Router<ApiState> {
     Router::new()
         .route("/bramble/board/blink", post(blink))
         .route("/bramble/board/restart", post(restart))
+        .merge(disks::routes())
         .merge(updates::routes())
         .merge(backups::routes())
         .merge(operations::routes())

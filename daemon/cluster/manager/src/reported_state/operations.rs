@@ -74,6 +74,14 @@ fn bounded(mut inventory: VolumeInventory) -> VolumeInventory {
     inventory
         .volumes
         .retain(|name, _| model::check_volume_name(name).is_ok());
+    let disks = inventory
+        .data_disks
+        .into_iter()
+        .filter(|name| model::is_disk_name(name));
+    inventory.data_disks = disks.take(MAX_INVENTORY).collect();
+    for entry in inventory.volumes.values_mut() {
+        entry.data_disk.take_if(|name| !model::is_disk_name(name));
+    }
     while inventory.volumes.len() > MAX_INVENTORY {
         inventory.volumes.pop_last();
         inventory.is_complete = false;

@@ -8,6 +8,7 @@
 //! | `raft/` | a manager's store | the crate `store` |
 //! | `agent/` | the node's tasks | the crate `agent` |
 //! | `replicated/` | copies of replicated volumes, and their names | the crate `drbd` |
+//! | `disks/` | the data disks that the board knows | the crate `disks` |
 //! | `disk-id.json`, `transfers/` | the id by which managers tell this card from a new one; journals of moves of volumes | the crate `volumes` |
 //! | `containerd.json` | whether the board uses the machine's containerd or its own | the crate `containerd` |
 //! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `backend` |

@@ -16,6 +16,10 @@ pub(crate) struct Anchor {
     /// The node's host name.
     pub(crate) board: String,
     pub(crate) contents: Contents,
+    /// True if the board lacks the files.
+    pub(crate) is_unavailable: bool,
+    /// The data disk that has the files, if the board lacks that disk.
+    pub(crate) missing_disk: Option<String>,
 }
 
 /// Where a task may run by its data.
@@ -23,7 +27,7 @@ pub(crate) struct Anchor {
 pub(crate) struct Binding {
     /// The copies that it needs. It waits if they are on different boards.
     pub(crate) required: Vec<Anchor>,
-    /// Superseded copies, which it would take for its volumes on those boards.
+    /// Copies that are superseded or offline, which it would take for its volumes on those boards.
     pub(crate) forbidden: Vec<Anchor>,
     /// The board on which it should run if it can.
     pub(crate) preferred: Option<NodeId>,
@@ -36,6 +40,8 @@ impl Anchor {
             node: copy.node.clone(),
             board: copy.board.clone(),
             contents: copy.contents,
+            is_unavailable: copy.is_unavailable(),
+            missing_disk: copy.data_disk.clone().filter(|_| copy.is_unavailable()),
         }
     }
 }
@@ -84,14 +90,21 @@ impl Binding {
                 let shared = of_other_service(draft, name, volume);
                 let is_own = |shared: &&LocalCopy| own.is_none_or(|own| own.node == shared.node);
                 // A rebalance is asked for, and would end where it began.
-                (shared.filter(is_own), own.filter(|_| !task.origin.moves))
+                let offline = own.filter(|own| own.is_offline);
+                (
+                    offline.or(shared.filter(is_own)),
+                    own.filter(|_| !task.origin.moves),
+                )
             }
         };
         self.required
             .extend(required.map(|copy| Anchor::new(volume, copy)));
-        let superseded = volume.copies.iter().filter(|copy| copy.is_superseded);
+        let unusable = volume
+            .copies
+            .iter()
+            .filter(|copy| copy.is_superseded || copy.is_offline);
         self.forbidden
-            .extend(superseded.map(|copy| Anchor::new(volume, copy)));
+            .extend(unusable.map(|copy| Anchor::new(volume, copy)));
         self.preferred = self.preferred.take().or(preferred.map(|copy| copy.node.clone()));
     }
 
@@ -104,7 +117,7 @@ impl Binding {
     pub(crate) fn allows(&self, node: &NodeId) -> bool {
         self.required
             .iter()
-            .all(|anchor| anchor.node == *node && anchor.contents != Contents::Missing)
+            .all(|anchor| anchor.node == *node && !anchor.is_unavailable)
             && self.forbidden.iter().all(|anchor| anchor.node != *node)
     }
 }

@@ -1,6 +1,6 @@
 //! The copies of a local volume, by what their boards report.
 
-use super::users;
+use super::{data_disks, users};
 use crate::draft::Draft;
 use jiff::SignedDuration;
 use model::{
@@ -62,6 +62,7 @@ pub(super) fn observe(
         let is_writable = uses.map(|(_, mount)| mount.is_writable).max();
         observe_copy(draft, volume, node, is_writable);
     }
+    data_disks::follow(draft, volume);
     forget_removed_nodes(draft, volume);
     volume.chosen = volume.chosen_copy().map(|copy| copy.node.clone());
 }
@@ -69,11 +70,17 @@ pub(super) fn observe(
 /// `is_writable`: none if no task on the node mounts the volume.
 fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_writable: Option<bool>) {
     let sighting = sighting(draft, node, &volume.name);
-    let disk = inventory(draft, node).map(|inventory| inventory.disk.clone());
+    let inventory = inventory(draft, node);
+    let is_offline = inventory.is_some_and(|inventory| inventory.is_offline(&volume.name));
+    let disk = inventory.map(|inventory| inventory.disk.clone());
     let disk = disk.filter(|disk| !disk.is_empty());
     let (is_new, board) = (volume.copy_on(&node.id).is_none(), draft.node_name(&node.id));
     let copy = volume.copy_entry(&node.id, &board);
     copy.board = board;
+    let data_disk = match sighting {
+        Sighting::Present(entry) => entry.data_disk.clone(),
+        _ => None,
+    };
     let seen = match sighting {
         Sighting::Listed if is_new || node.protocol() < Protocol::V2 => Some(Contents::Files),
         Sighting::Unknown | Sighting::Listed => return,
@@ -86,6 +93,7 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
     if let Some(contents) = seen.filter(|contents| *contents != Contents::Empty) {
         (copy.contents, copy.arrived_at) = (contents, None);
         copy.disk = disk.or(copy.disk.take());
+        (copy.data_disk, copy.is_offline) = (data_disk, is_offline);
         return;
     }
     if copy
@@ -95,12 +103,21 @@ fn observe_copy(draft: &Draft<'_>, volume: &mut LocalVolume, node: &Node, is_wri
         return;
     }
     copy.arrived_at = None;
-    let is_other_disk = copy.disk.is_some() && disk.is_some() && copy.disk != disk;
-    if copy.has_data() && (is_other_disk || copy.contents == Contents::Missing) {
+    let was_offline = std::mem::take(&mut copy.is_offline);
+    let is_lost = match &copy.data_disk {
+        Some(_) if copy.data_disk == data_disk => false,
+        // Nobody can remove a volume while its disk is missing.
+        Some(name) if was_offline || !inventory.is_some_and(|all| all.data_disks.contains(name)) => true,
+        _ => copy.contents == Contents::Missing || copy.disk.is_some() && disk.is_some() && copy.disk != disk,
+    };
+    if copy.has_data() && is_lost {
         copy.contents = Contents::Missing;
-    } else if seen.is_none() && is_writable.is_none() {
+        return;
+    }
+    copy.data_disk = data_disk;
+    if seen.is_none() && is_writable.is_none() {
         volume.copies.retain(|copy| copy.node != node.id);
-    } else if is_writable != Some(true) {
+    } else if is_writable != Some(true) || copy.has_data() && copy.contents == Contents::Missing {
         (copy.contents, copy.is_superseded, copy.disk) = (Contents::Empty, false, None);
     }
 }

@@ -9,6 +9,7 @@
 
 mod binding;
 mod copies;
+mod data_disks;
 mod fire;
 mod users;
 mod waiting;
@@ -131,7 +132,8 @@ fn record(draft: &Draft<'_>, volume: &mut LocalVolume, task: &Task, mount: &Data
         true => has_folder(draft, task),
         false => !task.status.state.is_final(),
     };
-    if !is_known && (!is_used || draft.node(node).is_none()) {
+    if !is_known && (!is_used || draft.node(node).is_none() || data_disks::may_have_left(draft, volume, node))
+    {
         return;
     }
     let copy = volume.copy_entry(node, &draft.node_name(node));

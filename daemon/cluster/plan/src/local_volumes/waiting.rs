@@ -59,7 +59,7 @@ pub(crate) fn wait(draft: &Draft<'_>, task: &Task, binding: &Binding) -> Option<
     let first = binding.required.first()?;
     let is_lost = |anchor: &&Anchor| {
         let node = draft.node(&anchor.node);
-        anchor.contents == Contents::Missing || node.is_none_or(|node| node.status.state == NodeState::Down)
+        anchor.is_unavailable || node.is_none_or(|node| node.status.state == NodeState::Down)
     };
     let apart = binding.required.iter().find(|other| other.node != first.node);
     let (anchor, (message, advice)) = match (binding.required.iter().find(is_lost), apart) {
@@ -85,12 +85,16 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     if node.is_some_and(|node| node.spec.labels.contains_key(UPDATING)) {
         return (format!("{title} is on {board}, which is being updated"), None);
     }
-    let (message, first) = match (node, anchor.contents) {
-        (None, _) => (
+    let (message, first) = match (node, anchor.contents, &anchor.missing_disk) {
+        (_, _, Some(disk)) => (
+            format!("{title} is on {disk}, which {board} no longer has"),
+            "Plug the disk into any board (bramble disk ls). If it is lost: ".to_owned(),
+        ),
+        (None, ..) => (
             format!("{title} was on {board}, which was removed from the cluster"),
             String::new(),
         ),
-        (_, Contents::Missing) => (
+        (_, Contents::Missing, _) => (
             format!("{title} was on {board}, which now has another card"),
             String::new(),
         ),

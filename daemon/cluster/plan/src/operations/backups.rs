@@ -408,6 +408,10 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
             ),
             false,
         ),
+        Some(node) if copies.clone().any(|copy| copy.node == node && copy.is_offline) => (
+            format!("{name} was not saved: its disk is missing (bramble disk ls)"),
+            true,
+        ),
         Some(node) if draft.node(&node).is_none() || has(Contents::Missing) => (
             format!("{name} was not saved: its files are lost. Its last backup is kept"),
             false,

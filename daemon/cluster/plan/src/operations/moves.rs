@@ -5,7 +5,7 @@
 //!  (old board) (new)     (new)     (old)      (new)
 //! ```
 //! The commit makes the new copies authoritative. The scheduler moves the services' tasks after them, and standalone containers are
-//! recreated on the new board.
+//! recreated on the new board. A move to another disk of the same board changes no placement: the board switches to the new files while syncing.
 
 use super::{Next, Outcome, capable, followers, present};
 use crate::draft;
@@ -18,7 +18,11 @@ use model::{
 
 pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {
     let (from, to) = (draft.node_name(&spec.from), draft.node_name(&spec.to));
-    format!("move {} from {from} to {to}", spec.volumes.join(", "))
+    let volumes = spec.volumes.join(", ");
+    match &spec.disk {
+        Some(disk) if spec.is_within_board() => format!("move {volumes} to {disk} of {to}"),
+        _ => format!("move {volumes} from {from} to {to}"),
+    }
 }
 
 /// Checks a move that a user asks for: constraints that name the old board will name the new one.
@@ -30,6 +34,17 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Move) -> Result<(), String> {
 pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<(), String> {
     let (from, to) = (capable(draft, &spec.from)?, capable(draft, &spec.to)?);
     let board = draft.node_name(&to.id);
+    if let Some(disk) = spec.disk.as_ref().filter(|disk| *disk != model::CARD) {
+        let inventory = draft.reports.inventories.get(&to.id);
+        if !inventory.is_some_and(|inventory| inventory.data_disks.contains(disk)) {
+            return Err(format!(
+                "{board} has no disk {disk:?} in use: see bramble disk ls"
+            ));
+        }
+    }
+    if spec.is_within_board() {
+        return Ok(());
+    }
     if from.id == to.id {
         return Err(format!("the volumes are already on {board}"));
     }
@@ -171,11 +186,13 @@ pub(super) fn next(
         from: from.id.clone(),
         bytes: status.bytes,
         into: None,
+        disk: spec.disk.clone(),
     };
     let (phase, step) = match status.phase {
         Phase::Measuring => {
             status.bytes = output.bytes;
-            let images = followers::images(&followers::on_board(draft, &spec.volumes, &from.id));
+            let mut images = followers::images(&followers::on_board(draft, &spec.volumes, &from.id));
+            images.retain(|_| !spec.is_within_board());
             (Phase::Pulling, Step::on(&to.id, Action::Pull(images)))
         }
         Phase::Pulling => (Phase::Copying, Step::on(&to.id, Action::Copy(transfer))),
@@ -189,6 +206,10 @@ pub(super) fn next(
         Phase::Stopping => {
             status.stopped = output.stopped;
             (Phase::Syncing, Step::on(&to.id, Action::Sync(transfer)))
+        }
+        _ if spec.is_within_board() => {
+            let settle = Step::on(&to.id, Action::Settle { committed: true });
+            return Ok(Next::Finish(vec![settle]));
         }
         _ => return Ok(Next::Finish(commit(draft, operation, spec, (&from, &to)))),
     };
@@ -254,6 +275,7 @@ pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is
             && followers::mounts_any(task, &spec.volumes)
     };
     *step == Step::on(&spec.from, Action::Settle { committed: true })
+        && !spec.is_within_board()
         && draft.tasks_on(&spec.from).any(|task| has_to_end(task))
 }
 
@@ -276,7 +298,7 @@ fn recreate(draft: &mut Draft<'_>, id: &ServiceId, from: &Node, to: &Node) -> Op
 }
 
 pub(super) fn undo(draft: &mut Draft<'_>, phase: Phase, spec: &Move) -> Vec<Step> {
-    if phase == Phase::Syncing {
+    if phase == Phase::Syncing && !spec.is_within_board() {
         // The new board may have put its copies in place, and may report them before it has removed them again.
         let (board, now) = (draft.node_name(&spec.to), draft.now);
         let is_in_use = |draft: &Draft<'_>, name: &String| {
@@ -295,6 +317,7 @@ pub(super) fn undo(draft: &mut Draft<'_>, phase: Phase, spec: &Move) -> Vec<Step
         }
     }
     let boards = match phase {
+        Phase::Stopping | Phase::Syncing if spec.is_within_board() => vec![&spec.to],
         Phase::Stopping | Phase::Syncing => vec![&spec.from, &spec.to],
         Phase::Pulling | Phase::Copying => vec![&spec.to],
         _ => Vec::new(),

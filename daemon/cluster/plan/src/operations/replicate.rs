@@ -104,6 +104,7 @@ pub(super) fn next(
         from: spec.node.clone(),
         bytes: operation.status.bytes,
         into: Some(name.clone()),
+        disk: None,
     };
     let here = |action| Some(Step::on(&spec.node, action));
     Ok(match (operation.status.phase, outcome.transpose()?) {

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 pub(crate) enum Rejection {
     /// The task's data is on another board.
     DataElsewhere,
-    /// It has a superseded copy of a local volume, given by its index among the forbidden copies.
+    /// It has a superseded or offline copy of a local volume, given by its index among the forbidden copies.
     Superseded(usize),
     /// Down, paused or drained.
     NotReady,
@@ -162,11 +162,15 @@ pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requireme
         }
         Rejection::Superseded(at) => {
             let anchor = binding.forbidden.get(at);
-            let words = anchor.map(|Anchor { volume, board, .. }| {
-                format!(
-                    "{board} has superseded files of volume {0}: docker volume rm {board}/{0} removes them",
-                    volume.name
-                )
+            let words = anchor.map(|anchor| {
+                let Anchor { volume, board, .. } = anchor;
+                match &anchor.missing_disk {
+                    Some(disk) => format!("{board} misses {disk}, which has its volume {}: see bramble disk ls", volume.name),
+                    None => format!(
+                        "{board} has superseded files of volume {0}: docker volume rm {board}/{0} removes them",
+                        volume.name
+                    ),
+                }
             });
             words.unwrap_or_default()
         }

@@ -8,6 +8,9 @@ use state::Transaction;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// A data disk with the volume `db`.
+pub const DATA_DISK: &str = "disk-00000001";
+
 type Place = (NodeId, String);
 
 #[derive(Default)]
@@ -22,6 +25,8 @@ pub struct Disks {
     pub stalled: Option<Phase>,
     /// The number of cards that each board has had before this one.
     pub cards: BTreeMap<NodeId, u32>,
+    /// The boards that know [`DATA_DISK`]; true of the one that has it plugged in.
+    pub data_disk: BTreeMap<NodeId, bool>,
     /// For the volumes named here, the rows that were written: no task may run with fewer.
     pub acknowledged: BTreeMap<String, u64>,
     /// The last step that each board has performed of each operation.
@@ -36,10 +41,13 @@ fn local_mounts(simulated: &SimulatedCluster, task: &Task) -> Vec<spec::DataMoun
         .collect()
 }
 
-/// True if a task has to wait for a volume that an operation holds.
+/// True if a task has to wait for a volume that an operation holds, or whose disk is missing.
 pub fn is_held(simulated: &SimulatedCluster, task: &Task) -> bool {
     let node = task.node_id.clone().unwrap_or_default();
-    spec::data_mounts(task).any(|mount| simulated.disks.held.contains_key(&(node.clone(), mount.name)))
+    let lacks_disk = simulated.disks.data_disk.get(&node) == Some(&false);
+    spec::data_mounts(task).any(|mount| {
+        lacks_disk && mount.name == "db" || simulated.disks.held.contains_key(&(node.clone(), mount.name))
+    })
 }
 
 /// Lets tasks write, boards perform steps, and all report. True while an operation is under way.
@@ -217,11 +225,19 @@ fn report(simulated: &mut SimulatedCluster) {
             };
             (name.clone(), entry)
         });
-        let inventory = VolumeInventory {
+        let mut inventory = VolumeInventory {
             disk: format!("{} {:?}", node.id, simulated.disks.cards.get(&node.id)),
             is_complete: true,
             volumes: volumes.collect(),
+            data_disks: BTreeSet::new(),
         };
+        if let Some(&is_plugged) = simulated.disks.data_disk.get(&node.id) {
+            let entry = inventory.volumes.entry("db".to_owned()).or_default();
+            entry.data_disk = Some(DATA_DISK.to_owned());
+            inventory
+                .data_disks
+                .extend(is_plugged.then(|| DATA_DISK.to_owned()));
+        }
         simulated
             .reports
             .inventories

@@ -18,10 +18,10 @@ const STEP_INTERVAL: Duration = Duration::from_millis(200);
 impl Driver {
     /// Discards the writes that did not reach both copies. The order matters: see [`holders`]. Also, a diskless device with a
     /// connection would write to the other copy.
-    pub(super) async fn give_up(&mut self) -> Result<(), Error> {
+    pub(super) async fn give_up(&mut self, reason: &str) -> Result<(), Error> {
         tracing::warn!(
             volume = self.known.name,
-            "another board has taken over this volume: killing its local containers, whose last writes were not acknowledged"
+            "{reason}: killing its local containers, whose last writes were not acknowledged"
         );
         self.ready = false;
         // Otherwise containers with a restart policy would restart on what is left of the volume.
@@ -110,6 +110,11 @@ impl Driver {
         }
         self.drbd.down().await;
         self.assigned = None;
+        if self.files.missing_disk.is_some() {
+            // The files are preserved when the disk returns.
+            self.copy.detach().await?;
+            return self.forget_place().await;
+        }
         let copy = self.copy.clone();
         let (last, is_empty) = run_blocking(move || (copy.last_assigned(), copy.is_empty())).await?;
         let last = last.map(|(generation, _)| generation);
@@ -117,6 +122,7 @@ impl Driver {
             return self.copy.keep(&self.known.name, true).await;
         }
         self.copy.set_aside().await?;
+        self.forget_place().await?;
         tracing::info!(volume = self.known.name, "copy removed");
         Ok(())
     }

@@ -62,6 +62,11 @@ impl Driver {
         if seen.is_overruled {
             (seen.files, seen.old_files) = (false, seen.files || seen.old_files);
         }
+        seen.missing_disk.clone_from(&self.files.missing_disk);
+        if seen.missing_disk.is_some() {
+            (seen.files, seen.old_files, seen.is_overruled) = (true, false, false);
+            seen.file_size = want.map_or(0, |want| want.size);
+        }
         self.behind = seen.behind;
         let frozen = device.is_some_and(|device| device.frozen);
         // An answer counts for one disconnection.

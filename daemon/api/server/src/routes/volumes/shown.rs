@@ -37,6 +37,12 @@ fn lines(name: &str, status: &VolumeStatus) -> Vec<String> {
         };
         lines.push(format!("Board: {}{away}", status.board));
     }
+    let missing = if status.disk_missing {
+        ", which is missing"
+    } else {
+        ""
+    };
+    lines.extend(status.disk.iter().map(|disk| format!("Disk: {disk}{missing}")));
     lines.extend(status.also_on.iter().map(|board| format!("Also on: {board}")));
     lines.extend(status.copies.iter().map(copy));
     lines.extend(status.size.map(|size| format!("Size: {size}")));

@@ -44,6 +44,12 @@ impl crate::backend::updates::Updates for MockBackend {
 #[async_trait]
 impl crate::backend::hardware::Hardware for MockBackend {
     fn blink(&self) {}
+    async fn disks(&self) -> Vec<model::DataDisk> {
+        Vec::new()
+    }
+    async fn change_disk(&self, disk: &str, _: model::DiskAction) -> Result<(), Error> {
+        Err(Error::not_found(format!("disk {disk}")))
+    }
     async fn restart(&self) -> Result<(), Error> {
         Err(Error::Internal("restarting the board: no program".into()))
     }

@@ -1,0 +1,211 @@
+//! Connects the board's data disks to its volumes, containers and conditions. The loops are separate, because a disk that hangs may block the one
+//! that reads it. None of them polls on a board without data disks.
+
+use crate::Backend;
+use appliance::conditions::Source;
+use exec::local::ContainerList as _;
+use fsutil::threads::run_blocking;
+use futures::future::join_all;
+use model::{Condition, ConditionKind, DataDisk, DiskAction, DiskState, LocalContainer, LocalState, Node};
+use node::LocalNodeState;
+use runtime::Held;
+use server::peers::calls;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Between two searches for a missing disk on the other boards, and the timeout of each.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Volumes of disks whose names are taken on this board, after the names of their disks.
+type Conflicts = watch::Sender<Vec<(String, String)>>;
+
+pub async fn follow(backend: Arc<Backend>) {
+    let conflicts = Conflicts::default();
+    futures::join!(
+        follow_cluster(&backend),
+        link_volumes(&backend, &conflicts),
+        report(&backend, &conflicts),
+        Box::pin(hold_containers(&backend, &conflicts)),
+        Box::pin(forget_moved(&backend)),
+    );
+}
+
+async fn follow_cluster(backend: &Backend) {
+    let (mut state, mut identity) = (backend.node.state.clone(), backend.node.identity.clone());
+    loop {
+        let is_member = *state.borrow_and_update() == LocalNodeState::Active;
+        let id = identity.borrow_and_update().cluster_id().to_owned();
+        backend.disks.set_cluster(if is_member { &id } else { "" });
+        tokio::select! {
+            Ok(()) = state.changed() => {}
+            Ok(()) = identity.changed() => {}
+            else => return,
+        }
+    }
+}
+
+async fn link_volumes(backend: &Backend, conflicts: &Conflicts) {
+    let mut changes = backend.disks.changes();
+    loop {
+        let (volumes, disks) = (backend.runtime.volumes().clone(), backend.disks.clone());
+        let linked = run_blocking(move || {
+            (
+                volumes.link_disks(),
+                disks.has_any() || !volumes.on_disks().is_empty(),
+            )
+        });
+        let (found, has_disks) = linked.await.unwrap_or_default();
+        conflicts.send_replace(found);
+        tokio::select! {
+            () = changes.next() => {}
+            () = sleep(CHECK_INTERVAL), if has_disks => {}
+        }
+    }
+}
+
+async fn report(backend: &Backend, conflicts: &Conflicts) {
+    let (mut changes, mut conflicts) = (backend.disks.changes(), conflicts.subscribe());
+    loop {
+        let disks = backend.describe_disks(backend.disks.last_seen().await).await;
+        let board = &backend.node.config.hostname;
+        let conflict = |(disk, volume): &(String, String)| {
+            let message = format!(
+                "data disk {disk} has a volume {volume}, but this board has another volume of that name"
+            );
+            Condition::new(ConditionKind::DiskConflict, message).advise(format!(
+                "to use the disk's files, remove the other volume: docker volume rm {board}/{volume}"
+            ))
+        };
+        let mut conditions = disks::conditions(&disks);
+        conditions.extend(conflicts.borrow_and_update().iter().take(10).map(conflict));
+        backend.node.conditions.set(Source::Disks, conditions);
+        tokio::select! {
+            () = changes.next() => {}
+            _ = conflicts.changed() => {}
+        }
+    }
+}
+
+/// What containers can't use.
+#[derive(Default)]
+struct Lost {
+    volumes: BTreeSet<String>,
+    folders: Vec<PathBuf>,
+}
+
+impl Lost {
+    /// What is on the disks that are closed, and on those that were `interrupted`. Blocks.
+    fn find(volumes: &volumes::Volumes, state: &Path, interrupted: &BTreeSet<String>) -> Self {
+        let mut lost = Self {
+            volumes: volumes.hold_offline(),
+            folders: Vec::new(),
+        };
+        let on_disks = volumes.on_disks().into_iter();
+        lost.volumes.extend(
+            on_disks
+                .filter(|(_, disk)| interrupted.contains(disk))
+                .map(|(name, _)| name),
+        );
+        let disks =
+            fsutil::data_disks::all(state).filter(|disk| !disk.is_open || interrupted.contains(&disk.name));
+        lost.folders
+            .extend(disks.map(|disk| state.join(fsutil::data_disks::FOLDER).join(disk.name)));
+        lost
+    }
+
+    fn is_used_by(&self, container: &LocalContainer) -> bool {
+        container.mounts.iter().any(|mount| {
+            self.volumes.contains(&mount.name)
+                || self
+                    .folders
+                    .iter()
+                    .any(|folder| Path::new(&mount.source).starts_with(folder))
+        })
+    }
+}
+
+async fn lost(backend: &Backend, interrupted: BTreeSet<String>) -> Lost {
+    let (volumes, state) = (
+        backend.runtime.volumes().clone(),
+        backend.node.config.state_dir.clone(),
+    );
+    run_blocking(move || Lost::find(&volumes, &state, &interrupted))
+        .await
+        .unwrap_or_default()
+}
+
+/// Stops the containers of a disk that is closed, and starts them again when it is back. That needs no leader.
+async fn hold_containers(backend: &Backend, conflicts: &Conflicts) {
+    let (mut changes, mut linked) = (backend.disks.changes(), conflicts.subscribe());
+    let (mut held, mut interrupted) = (Vec::new(), BTreeSet::new());
+    loop {
+        interrupted.append(&mut backend.disks.take_interrupted());
+        if !interrupted.is_empty()
+            && hold(backend, &lost(backend, interrupted.clone()).await, &mut held).await
+        {
+            interrupted.clear();
+        }
+        if !held.is_empty() {
+            let lost = lost(backend, BTreeSet::new()).await;
+            let free = held.extract_if(.., |(container, _)| !lost.is_used_by(container));
+            join_all(free.map(|(_, held)| held.release(true)).collect::<Vec<_>>()).await;
+        }
+        tokio::select! {
+            () = changes.next() => {}
+            _ = linked.changed() => {}
+        }
+    }
+}
+
+/// Stops the containers that use what is lost; false if that has to be tried again.
+async fn hold(backend: &Backend, lost: &Lost, held: &mut Vec<(LocalContainer, Held)>) -> bool {
+    let local = backend.runtime.local();
+    let Ok(mut users) = local.containers().await else {
+        return false;
+    };
+    users.retain(|one| matches!(one.state, LocalState::Running | LocalState::Paused) && lost.is_used_by(one));
+    let stops = join_all(users.iter().map(|container| local.hold(container))).await;
+    let mut is_complete = true;
+    for (container, stopped) in users.into_iter().zip(stops) {
+        match stopped {
+            Ok(stopped) => held.push((container, stopped)),
+            Err(error) => {
+                tracing::info!(container = container.id, %error, "stopping a container of a missing disk failed, retrying");
+                is_complete = false;
+            }
+        }
+    }
+    is_complete
+}
+
+/// Forgets a missing disk once another board uses it.
+async fn forget_moved(backend: &Backend) {
+    let mut changes = backend.disks.changes();
+    loop {
+        let mut missing = backend.disks.last_seen().await;
+        missing.retain(|disk| disk.device.is_none());
+        if missing.is_empty() {
+            changes.next().await;
+            continue;
+        }
+        sleep(SEARCH_INTERVAL).await;
+        let answers = backend
+            .peers()
+            .call_all(Node::is_trusted, calls::disks(), SEARCH_INTERVAL)
+            .await;
+        let elsewhere = answers.into_iter().filter_map(|(_, disks)| disks.ok()).flatten();
+        let has_moved = |disk: &DataDisk| {
+            disk.state == DiskState::InUse && missing.iter().any(|own| own.name == disk.name)
+        };
+        for disk in elsewhere.filter(has_moved).collect::<Vec<_>>() {
+            if let Err(error) = backend.disks.act(disk.id(), DiskAction::Forget).await {
+                tracing::debug!(%error, "forgetting a disk that is on another board failed, retrying");
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Data disks, for `bramble disk` and the web page. Docker has no such routes. Each board answers for its own disks.
+
+use crate::http::{HttpError, body};
+use crate::peers::calls;
+use crate::state::ApiState;
+use axum::extract::{Path, Request, State};
+use axum::http::StatusCode;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use model::{BOARD_DISKS_ROUTE, DISKS_ROUTE, DataDisk, DiskList};
+use std::time::Duration;
+
+/// Longer than a board waits for its disks.
+const TIMEOUT: Duration = Duration::from_secs(6);
+
+pub(crate) fn routes() -> Router<ApiState> {
+    Router::new()
+        .route(DISKS_ROUTE, get(of_all_boards))
+        .route(BOARD_DISKS_ROUTE, get(of_this_board))
+        .route("/bramble/board/disks/{disk}", post(change))
+}
+
+async fn of_this_board(State(state): State<ApiState>) -> Json<Vec<DataDisk>> {
+    Json(state.backend.disks().await)
+}
+
+async fn of_all_boards(State(state): State<ApiState>) -> Json<DiskList> {
+    let others = Box::pin(state.peers().call_all(|_| true, calls::disks(), TIMEOUT));
+    let (mut disks, answers) = futures::join!(state.backend.disks(), others);
+    let mut silent = state.backend.members().await.unwrap_or_default();
+    silent.retain(|node| !state.backend.is_me(node));
+    for (node, answer) in answers {
+        let Ok(found) = answer else { continue };
+        silent.retain(|other| other.id != node.id);
+        // A board can't speak for another one.
+        disks.extend(found.into_iter().map(|disk| DataDisk {
+            board: node.description.hostname.clone(),
+            node_id: node.id.to_string(),
+            ..disk
+        }));
+    }
+    disks.sort_by(|one, other| one.board.cmp(&other.board));
+    let unanswered = silent.into_iter().map(|node| node.description.hostname).collect();
+    Json(DiskList { disks, unanswered })
+}
+
+async fn change(
+    State(state): State<ApiState>,
+    Path(disk): Path<String>,
+    request: Request,
+) -> Result<StatusCode, HttpError> {
+    let action = body::json(&body::of(request).await?)?;
+    state.backend.change_disk(&disk, action).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,113 @@
+//! A service whose volume is on a data disk. The simulated boards fail a test as soon as the service runs without a row that it has written.
+
+use crate::simulated::disks::DATA_DISK;
+use crate::simulated::{SimulatedCluster, node_id, spec};
+use jiff::SignedDuration;
+use model::{NodeId, NodeState, TRUSTED_WORKERS, TaskState, TrustedWorkers};
+use state::Transaction;
+
+/// Three boards. Returns the number of the one that runs `db` and has its disk.
+fn cluster(trusted: TrustedWorkers) -> (SimulatedCluster, usize) {
+    let mut simulated = SimulatedCluster::new(3, 1);
+    let mut cluster = (**simulated.view.cluster().unwrap()).clone();
+    let labels = cluster.spec.labels.get_or_insert_default();
+    labels.insert(TRUSTED_WORKERS.to_owned(), trusted.to_string());
+    simulated.commit(Transaction::new().update(cluster));
+    simulated.disks.acknowledged.insert("db".to_owned(), 0);
+    spec::create(&mut simulated, "db", &["image=ok", "replicas=1", "mount=db"]);
+    let home = runs_on(&mut simulated).unwrap();
+    simulated.disks.data_disk.insert(home.clone(), true);
+    assert_eq!(runs_on(&mut simulated).as_ref(), Some(&home));
+    (
+        simulated,
+        (1..=3).find(|number| node_id(*number) == home).unwrap(),
+    )
+}
+
+/// The board on which the service runs after a while.
+fn runs_on(simulated: &mut SimulatedCluster) -> Option<NodeId> {
+    simulated.pass(SignedDuration::from_secs(60));
+    let mut tasks = simulated.tasks(&simulated.service("db")?.id).into_iter();
+    tasks
+        .find(|task| task.is_wanted() && simulated.seen(task).state == TaskState::Running)?
+        .node_id
+}
+
+fn pull(simulated: &mut SimulatedCluster, board: usize) -> u64 {
+    simulated.disks.data_disk.insert(node_id(board), false);
+    simulated
+        .disks
+        .rows
+        .remove(&(node_id(board), "db".to_owned()))
+        .unwrap()
+}
+
+fn plug(simulated: &mut SimulatedCluster, board: usize, rows: u64) {
+    simulated.disks.data_disk.insert(node_id(board), true);
+    simulated
+        .disks
+        .rows
+        .insert((node_id(board), "db".to_owned()), rows);
+}
+
+fn copies(simulated: &SimulatedCluster) -> Vec<NodeId> {
+    let copies = &simulated.view.local_volume("db").unwrap().copies;
+    copies.iter().map(|copy| copy.node.clone()).collect()
+}
+
+#[test]
+fn a_service_waits_for_its_disk_and_follows_it_to_any_board() {
+    for is_forgotten in [false, true] {
+        let (mut simulated, home) = cluster(TrustedWorkers::All);
+        let mut from = home;
+        for to in [home, home % 3 + 1, home] {
+            let rows = pull(&mut simulated, from);
+            if is_forgotten {
+                simulated.disks.data_disk.clear();
+            }
+            simulated.new_leader();
+            assert_eq!(runs_on(&mut simulated), None);
+            let waits = bramble_plan::data_waits(
+                &simulated.view,
+                &simulated.reports,
+                simulated.now,
+                &mut simulated.rng,
+            );
+            assert!(waits[0].message.contains(DATA_DISK), "{waits:?}");
+            plug(&mut simulated, to, rows);
+            assert_eq!(runs_on(&mut simulated), Some(node_id(to)));
+            assert_eq!(copies(&simulated), [node_id(to)]);
+            from = to;
+        }
+    }
+}
+
+#[test]
+fn the_disk_of_a_dead_board_brings_its_service_along() {
+    let (mut simulated, home) = cluster(TrustedWorkers::All);
+    let other = home % 3 + 1;
+    simulated.board_is(home, NodeState::Down);
+    let rows = pull(&mut simulated, home);
+    plug(&mut simulated, other, rows);
+    for state in [NodeState::Down, NodeState::Ready] {
+        simulated.board_is(home, state);
+        assert_eq!(runs_on(&mut simulated), Some(node_id(other)));
+        assert_eq!(copies(&simulated), [node_id(other)]);
+    }
+}
+
+#[test]
+fn a_worker_that_is_not_trusted_attracts_no_service_by_naming_its_disk() {
+    let (mut simulated, home) = cluster(TrustedWorkers::None);
+    let is_worker = |number: &usize| {
+        !simulated
+            .view
+            .node(&node_id(*number))
+            .unwrap()
+            .is_trusted_by(simulated.view.cluster().map(|cluster| &**cluster))
+    };
+    let other = (1..=3).filter(|number| *number != home).find(is_worker).unwrap();
+    let rows = pull(&mut simulated, home);
+    plug(&mut simulated, other, rows);
+    assert_eq!(runs_on(&mut simulated), None);
+}
