@@ -5,6 +5,7 @@
 //! ```
 //! The containers' folders have notes of holds: what is held when the daemon ends is started again by the next one.
 
+use crate::exit_status::ExitStatus;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::path::Path;
@@ -21,6 +22,11 @@ pub(crate) fn note(folder: &Path) -> std::io::Result<()> {
 /// True if a container is noted as held.
 pub(crate) fn is_noted(folder: &Path) -> bool {
     folder.join(NOTE).exists()
+}
+
+/// True of the folder of a container whose process has ended, and is not held.
+pub fn has_ended(folder: &Path) -> bool {
+    ExitStatus::exists(folder) && !is_noted(folder)
 }
 
 /// Removes the note: the next end of the container's process is its own.

@@ -42,6 +42,7 @@ mod versions;
 
 pub use config::{ChangingLabels, Config};
 pub use executor::{OpenError, Runtime};
+pub use holds::has_ended;
 pub use local::{Held, Local, credentials};
 pub use paused::PausedNote;
 pub use versions::Versions;

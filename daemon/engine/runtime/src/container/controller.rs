@@ -13,6 +13,38 @@ use std::time::Duration;
 /// The timeout for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
+impl Container {
+    async fn end_gracefully(&self) -> Result<(), Error> {
+        let state = match self.process().await? {
+            None => return self.clean_up().await,
+            // It was killed or exited by itself, not stopped.
+            Some((State::Stopped, _)) => return self.finish().await,
+            Some((state, _)) => state,
+        };
+        let signal = self.signal().await;
+        self.publish("kill", &[("signal", signal.to_string())]);
+        self.kill(signal, false).await?;
+        // A paused process only gets the signal once it is resumed.
+        if state == State::Paused
+            && let Err(status) = self.resume().await
+        {
+            tracing::debug!(
+                error = status.message(),
+                "a paused container that is to end can't go on"
+            );
+        }
+        match tokio::time::timeout(self.grace(), self.wait_exit()).await {
+            Ok(ended) => {
+                ended?;
+                self.finish().await?;
+            }
+            Err(_) => self.terminate().await?,
+        }
+        self.publish("stop", &[]);
+        Ok(())
+    }
+}
+
 #[async_trait]
 impl Controller for Container {
     async fn update(&self, _: &Task) -> Result<(), Error> {
@@ -95,32 +127,14 @@ impl Controller for Container {
     }
 
     async fn shutdown(&self) -> Result<(), Error> {
-        let state = match self.process().await? {
-            None => return self.clean_up().await,
-            // It was killed or exited by itself, not stopped.
-            Some((State::Stopped, _)) => return self.finish().await,
-            Some((state, _)) => state,
-        };
-        let signal = self.signal().await;
-        self.publish("kill", &[("signal", signal.to_string())]);
-        self.kill(signal, false).await?;
-        // A paused process only gets the signal once it is resumed.
-        if state == State::Paused
-            && let Err(status) = self.resume().await
-        {
-            tracing::debug!(
-                error = status.message(),
-                "a paused container that is to end can't go on"
-            );
-        }
-        match tokio::time::timeout(self.grace(), self.wait_exit()).await {
-            Ok(ended) => {
-                ended?;
-                self.finish().await?;
+        self.end_gracefully().await?;
+        // An ended task takes no part in a hold, and the holder would wait for it.
+        if !self.task.is_standalone() {
+            self.engine.holds.forget(&self.id);
+            if self.was_held().await? {
+                self.forget_hold().await;
             }
-            Err(_) => self.terminate().await?,
         }
-        self.publish("stop", &[]);
         Ok(())
     }
 

@@ -129,6 +129,20 @@ async fn open(containerd: &Containerd, folder: &Path, name: &str) -> (Runtime, T
     (runtime, task)
 }
 
+#[tokio::test]
+#[ignore = "needs root and containerd"]
+async fn a_task_that_is_shut_down_ends_its_hold() {
+    let (containerd, folder) = (Containerd::start().await.unwrap(), tempfile::tempdir().unwrap());
+    let (runtime, task) = Box::pin(open(&containerd, folder.path(), "ended")).await;
+    let container = Container::new(runtime.engine.clone(), task);
+    let noted = runtime.engine.folder(container.id());
+    std::fs::create_dir_all(&noted).unwrap();
+    holds::note(&noted).unwrap();
+    let hold = runtime.engine.holds.begin(container.id());
+    container.shutdown().await.unwrap();
+    assert!(hold.has_changed().is_err() && !holds::is_noted(&noted));
+}
+
 /// If its task ended, managers would start another one anywhere, with an empty volume.
 #[tokio::test]
 #[ignore = "needs root and containerd"]
