@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 use crate::{Board, CommandOutput, Lab, Stopwatch, pause};
@@ -138,8 +138,9 @@ pub fn settled(lab: &Lab, board: &Board, service: &str, count: usize) -> Result<
 /// If that does not happen in time.
 pub fn until(lab: &Lab, board: &Board, line: &str, fits: impl Fn(&str) -> bool) -> Result<String> {
     lab.wait_for(line, TIMEOUT, || {
-        let ran = board.docker(&words(line));
-        Ok(ran.ok().ok().filter(|said| fits(said)))
+        let said = docker(board, line)?;
+        ensure!(fits(&said), "{said}");
+        Ok(Some(said))
     })
 }
 

@@ -26,7 +26,8 @@ fn cluster(trusted: TrustedWorkers) -> (SimulatedCluster, usize) {
 
 /// The board on which the service runs after a while.
 fn runs_on(simulated: &mut SimulatedCluster) -> Option<NodeId> {
-    simulated.pass(SignedDuration::from_secs(60));
+    // The simulation skips to the end of a span in which no task is due, whatever boards have reported.
+    (0..6).for_each(|_| simulated.pass(SignedDuration::from_secs(10)));
     let mut tasks = simulated.tasks(&simulated.service("db")?.id).into_iter();
     tasks
         .find(|task| task.is_wanted() && simulated.seen(task).state == TaskState::Running)?
@@ -63,6 +64,8 @@ fn a_service_waits_for_its_disk_and_follows_it_to_any_board() {
         for to in [home, home % 3 + 1, home] {
             let rows = pull(&mut simulated, from);
             if is_forgotten {
+                // A board keeps a volume's name until its task has ended.
+                assert_eq!(runs_on(&mut simulated), None);
                 simulated.disks.data_disk.clear();
             }
             simulated.new_leader();
@@ -86,6 +89,9 @@ fn a_service_waits_for_its_disk_and_follows_it_to_any_board() {
 fn the_disk_of_a_dead_board_brings_its_service_along() {
     let (mut simulated, home) = cluster(TrustedWorkers::All);
     let other = home % 3 + 1;
+    simulated.edit_node(home, |node| {
+        node.description.volumes = Some(vec!["db".to_owned()])
+    });
     simulated.board_is(home, NodeState::Down);
     let rows = pull(&mut simulated, home);
     plug(&mut simulated, other, rows);

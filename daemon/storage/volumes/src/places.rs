@@ -5,8 +5,10 @@
 
 use super::remove::{discard, remove_unfinished};
 use super::restore::exchange;
+use super::uses::TASK_FILE;
 use super::{VolumeError, Volumes, folder_names, is_empty, moved, sync};
 use fsutil::data_disks::{self, KnownDisk};
+use model::Task;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Error, ErrorKind, Result};
 use std::path::{Path, PathBuf};
@@ -188,7 +190,8 @@ impl Volumes {
     }
 
     /// Brings the links up to date with the data disks. Returns the volumes whose names are taken on this board, after the names of their disks.
-    pub fn link_disks(&self) -> Vec<(String, String)> {
+    /// `has_ended` is true of the folder of a container whose process has ended.
+    pub fn link_disks(&self, has_ended: fn(&Path) -> bool) -> Vec<(String, String)> {
         let disks: Vec<KnownDisk> = data_disks::open(&self.shared.state).collect();
         let mut conflicts = Vec::new();
         for disk in &disks {
@@ -205,7 +208,7 @@ impl Volumes {
             }
         }
         for (name, disk) in self.on_disks() {
-            if let Err(error) = self.unlink_if_unneeded(&name, &disk) {
+            if let Err(error) = self.unlink_if_unneeded(&name, &disk, has_ended) {
                 tracing::debug!(volume = name, %error, "removing a volume's link failed, retrying");
             }
         }
@@ -250,16 +253,21 @@ impl Volumes {
         Ok(())
     }
 
-    /// Removes the link of a volume that its disk no longer has, or whose disk the board has forgotten. While a container uses the volume of a
-    /// forgotten disk, the link stays: the container would start with an empty volume.
-    fn unlink_if_unneeded(&self, name: &str, disk: &str) -> Result<()> {
+    /// Removes the link of a volume that its disk no longer has, or whose disk the board has forgotten. The link to a forgotten disk stays while
+    /// a container that may start again uses it: the container would get an empty volume. A service's container never starts after its end.
+    fn unlink_if_unneeded(&self, name: &str, disk: &str, has_ended: fn(&Path) -> bool) -> Result<()> {
+        let is_over = |container: &String| {
+            let folder = self.shared.containers.join(container);
+            let task = atomicfile::read_json::<Task>(&folder.join(TASK_FILE));
+            has_ended(&folder) && task.is_ok_and(|task| task.is_some_and(|task| !task.is_standalone()))
+        };
         let is_unneeded = || {
             let is_forgotten = data_disks::find(&self.shared.state, disk).is_none();
             let is_free =
                 self.shared.held.borrow().side(name).is_none() && self.disk_of(name).as_deref() == Some(disk);
             is_free
                 && (self.is_stale(name)
-                    || is_forgotten && self.users(name).is_ok_and(|users| users.is_empty()))
+                    || is_forgotten && self.users(name).is_ok_and(|users| users.iter().all(is_over)))
         };
         if !is_unneeded() {
             return Ok(());

@@ -42,7 +42,7 @@ impl Board {
     /// The volumes of a daemon that starts.
     fn start(&self) -> Volumes {
         let volumes = Volumes::open(&self.0.path().join("state"), Default::default());
-        volumes.link_disks();
+        volumes.link_disks(|_| true);
         volumes
     }
 }
@@ -108,7 +108,7 @@ fn named_volumes_go_to_the_disk_and_keep_their_names_while_it_is_missing() {
     assert!(inventory.is_offline("db") && inventory.volumes["db"].contents == Contents::Files);
     assert_eq!(volumes.with_files().len(), 1);
     board.plug();
-    volumes.link_disks();
+    volumes.link_disks(|_| true);
     assert_eq!(rows(&volumes, "db"), "1");
     volumes.remove("db", false).unwrap();
     assert!(!volumes.entry("db").is_symlink() && !board.mount_point().join("volumes/db").exists());
@@ -126,13 +126,16 @@ fn a_disk_brings_its_volumes_and_replaces_none_that_has_files() {
     std::fs::rename(one.mount_point(), other.mount_point()).unwrap();
     other.plug();
     let volumes = other.start();
-    assert_eq!(volumes.link_disks(), [(DISK.to_owned(), "taken".to_owned())]);
+    assert_eq!(
+        volumes.link_disks(|_| true),
+        [(DISK.to_owned(), "taken".to_owned())]
+    );
     assert_eq!(
         ["db", "empty", "taken"].map(|name| rows(&volumes, name)),
         ["disk", "disk", "card"]
     );
     volumes.remove("taken", false).unwrap();
-    assert_eq!(volumes.link_disks(), []);
+    assert_eq!(volumes.link_disks(|_| true), []);
     assert_eq!(rows(&volumes, "taken"), "disk");
 }
 
@@ -172,7 +175,7 @@ fn a_volume_moves_between_card_and_disk_whatever_the_leader_hears_of_it() {
             .unwrap();
         board.start().settle(&id, committed).unwrap();
         let volumes = board.start();
-        assert!(volumes.is_on("db", disk) && volumes.link_disks().is_empty());
+        assert!(volumes.is_on("db", disk) && volumes.link_disks(|_| true).is_empty());
         assert_eq!(rows(&volumes, "db"), new);
     }
     board.start().discard_moved(std::time::Duration::ZERO).unwrap();
@@ -205,6 +208,6 @@ fn a_restore_replaces_a_volume_whose_disk_is_missing() {
         .unwrap();
     volumes.settle(&id, true).unwrap();
     board.plug();
-    assert_eq!(board.start().link_disks().len(), 1);
+    assert_eq!(board.start().link_disks(|_| true).len(), 1);
     assert_eq!(rows(&volumes, "db"), "saved");
 }

@@ -55,7 +55,7 @@ async fn link_volumes(backend: &Backend, conflicts: &Conflicts) {
         let (volumes, disks) = (backend.runtime.volumes().clone(), backend.disks.clone());
         let linked = run_blocking(move || {
             (
-                volumes.link_disks(),
+                volumes.link_disks(runtime::has_ended),
                 disks.has_any() || !volumes.on_disks().is_empty(),
             )
         });

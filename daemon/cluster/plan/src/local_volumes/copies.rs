@@ -57,6 +57,11 @@ pub(super) fn observe(
     let known = volume.copies.iter().map(|copy| copy.node.clone());
     let nodes: BTreeSet<NodeId> = known.chain(reporters.iter().cloned()).collect();
     for node in nodes.iter().filter_map(|id| draft.node(id)) {
+        // The description of a board that is away still lists the volumes of a disk that has left it.
+        let is_new = volume.copy_on(&node.id).is_none();
+        if is_new && inventory(draft, node).is_none() && data_disks::may_have_left(draft, volume, &node.id) {
+            continue;
+        }
         let here = |task: &Task| task.node_id.as_ref() == Some(&node.id) && !task.status.state.is_final();
         let uses = uses.iter().filter(|(task, _)| here(task));
         let is_writable = uses.map(|(_, mount)| mount.is_writable).max();

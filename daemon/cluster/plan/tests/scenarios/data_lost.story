@@ -3,7 +3,7 @@ boards 4
 create postgres replicas=1 image=ok mount=db
 pass 10s
 empty db
-  refused: volume db is on no board that is down or removed, so no task waits for it. To discard its files, remove them on their board
+  refused: volume db is on no board that is down or removed, nor on a missing disk, so no task waits for it. To discard its files, remove them on their board
 down 1
 pass 48h
 show postgres
