@@ -22,12 +22,14 @@
 //! | `ReplicatedVolume::copies`, `::writer`, `::epoch` … | the leader's plan; that a copy is outdated: also the leader, for the writer |
 //! | `LocalVolume` | the leader's plan, from inventories and tasks; which copy counts: also the user, through `controlapi` |
 //! | `Operation::status` | the leader's plan |
+//! | `Alerting::log` | the leader's alerts; its list of targets: also `controlapi`, with the spec |
 //! | `Certificate`, `HttpsSettings::authority`, `::account` | the leader's `certificates`; requests for a replacement: the user, through `controlapi` |
 //!
 //! This crate must not know clocks, sockets or logs.
 #![deny(missing_docs)]
 
 pub mod access;
+pub mod alert;
 pub mod any_case;
 mod app_update;
 mod backoff;

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, refused, settled};
+use lab::inboxes::Inboxes;
 use lab::{Board, Lab, Postgres, Repository, Stopwatch, run};
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -34,12 +35,26 @@ fn postgresql_updates_itself_and_comes_back_from_a_bad_release() -> Result<()> {
         update_needs_a_backup_and_survives_its_leader(site)
     })?;
     part("a bad release", || bad_release_is_rolled_back(site))?;
+    part("the owner is told", || owner_is_told(site))?;
     part("the data of before", || offered_restore_works_after_a_prune(site))?;
     part("registries that refuse or hang", || {
         std::fs::write(&site.passwords, PASSWORDS.replace("ali:", "other:"))?;
         contains(&bramble(site.board, &["app", "check", "db"]).fails()?, "db")?;
         contains(&site.condition("db", "app-check-failed")?, "pull access denied")?;
         contains(&site.condition("stuck", "app-check-failed")?, "does not answer")
+    })
+}
+
+fn owner_is_told(site: &Site<'_>) -> Result<()> {
+    let inboxes = Inboxes::start(site.lab)?;
+    bramble(site.board, &["alert", "set", "--wait", "1s"]).ok()?;
+    bramble(site.board, &["alert", "add", "ntfy", &inboxes.open_url("apps")]).ok()?;
+    site.lab.wait_for("the alert", TIMEOUT, || {
+        contains(
+            &format!("{:?}", inboxes.topic("open-apps")?),
+            "bramble app restore db",
+        )
+        .map(Some)
     })
 }
 

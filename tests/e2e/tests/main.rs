@@ -3,6 +3,7 @@
 //! All files are one program: for each of their own, tests would begin later.
 
 mod addresses;
+mod alerts;
 mod any_board;
 mod app_updates;
 mod backup;

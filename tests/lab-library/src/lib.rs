@@ -30,6 +30,7 @@ mod flow;
 pub mod history;
 mod http;
 pub mod images;
+pub mod inboxes;
 mod install;
 mod janitor;
 mod lab;

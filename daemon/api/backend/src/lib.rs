@@ -3,6 +3,7 @@
 //! Work that needs several of these has its steps here: backups, operations, and [`upkeep`]. Its decisions are functions of the crates
 //! below. This crate must not know routes or arguments.
 
+mod alerts;
 mod backups;
 mod cluster_store;
 mod conditions;
@@ -68,6 +69,8 @@ pub struct Backend {
     cluster_events: Arc<EventLog>,
     /// The leader's last answer about the cluster, on a worker.
     cluster_info: CachedClusterInfo,
+    /// Tells the leader's alerts that a user has tested the targets, and may have mended one.
+    alerts_tested: tokio::sync::Notify,
     /// Cached conditions.
     condition_cache: conditions::Cache,
     /// The Engine API's socket, by which jobs of backups reach other boards.
@@ -103,6 +106,7 @@ impl Backend {
             engine,
             cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
             cluster_info: CachedClusterInfo::default(),
+            alerts_tested: tokio::sync::Notify::new(),
             condition_cache: conditions::Cache::default(),
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
@@ -193,6 +197,10 @@ impl server::Backend for Backend {
         let found = found.ok_or_else(|| Error::not_found(format!("service {service}")))?;
         self.check_tag(&manager, &found).await;
         Ok(())
+    }
+
+    async fn test_alerts(&self, target: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error> {
+        self.send_test_alerts(target).await
     }
 
     fn accepts_certificate(&self, certificate: &str) -> Option<bool> {

@@ -38,6 +38,11 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
         "volumes of removed tasks",
         leftover_volumes::follow(this()).boxed(),
     );
+    spawn("alerts", crate::alerts::leader::follow(this()).boxed());
+    spawn(
+        "alerts without a leader",
+        crate::alerts::leaderless::follow(this()).boxed(),
+    );
     spawn("checks of tags", image_checks::follow(this()).boxed());
     spawn("image names", crate::image_names::follow(this()).boxed());
     // These two finish a removal that is under way before they stop.

@@ -2,6 +2,7 @@
 //! other client does.
 
 mod address;
+mod alert;
 mod app;
 pub mod backup;
 mod bundle;
@@ -12,6 +13,7 @@ mod disk;
 mod https;
 mod operation;
 mod question;
+mod small_file;
 mod swarm;
 mod terminal;
 pub mod update;
@@ -64,6 +66,16 @@ pub enum Command {
         /// The subcommand.
         #[command(subcommand)]
         command: Option<https::Command>,
+        /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+        #[arg(long, value_name = "SOCKET", global = true)]
+        api: Option<PathBuf>,
+    },
+    /// Send lasting problems to ntfy, a webhook or mail; let a service notice a dead cluster.
+    #[command(after_help = alert::EXAMPLES)]
+    Alert {
+        /// The subcommand.
+        #[command(subcommand)]
+        command: Option<alert::Command>,
         /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
@@ -135,6 +147,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
             runtime.block_on(Box::pin(operation::run(command, &find(api)?)))
         }
         Command::Https { command, api } => runtime.block_on(Box::pin(https::run(command, &find(api)?))),
+        Command::Alert { command, api } => runtime.block_on(Box::pin(alert::run(command, &find(api)?))),
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
         Command::Disk { command, api } => runtime.block_on(Box::pin(disk::run(command, &find(api)?))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),

@@ -164,6 +164,7 @@ const VIEW: &[&str] = &[
     "/info",
     "/events",
     "/bramble/address",
+    "/bramble/alerts",
     "/bramble/apps",
     "/bramble/apps/*",
     "/bramble/board",

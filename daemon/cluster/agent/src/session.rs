@@ -284,6 +284,11 @@ impl Session<'_> {
                 self.session_state
                     .send_modify(|state| state.floating_address = Some(floating));
             }
+            from_leader::Message::AlertFallback(fallback) => {
+                let settings = serde_json::from_slice(&fallback.settings).ok();
+                self.session_state
+                    .send_modify(|state| state.alert_fallback = Some(settings));
+            }
             from_leader::Message::JoinKey(proto::JoinKey { key, replaced }) => {
                 let key = Hidden::new(key);
                 self.session_state

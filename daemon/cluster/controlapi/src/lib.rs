@@ -16,6 +16,7 @@
 //! key_rotation                                               new keys after a card was lost
 //! founding, single_node                                      the first transaction of a cluster; docker swarm init and leave
 //! conditions                                                 what is wrong with boards, services, volumes and backups
+//! alerts                                                     which conditions are sent to the owner, when, and in what words
 //! image_names                                                names that users give to images
 //! node_images                                                images that a node keeps for its services
 //! adoption                                                   containers and networks that a board has and the store has not
@@ -24,6 +25,7 @@
 
 pub mod access;
 pub mod adoption;
+pub mod alerts;
 pub mod apps;
 pub mod authority;
 pub mod certificates;

@@ -139,6 +139,11 @@ impl PublicView {
         certificates::status(&self.0.view, self.0.now)
     }
 
+    /// The alerts and their targets, without URLs and logins.
+    pub fn alerts(&self) -> model::alert::AlertStatus {
+        crate::alerts::status(&self.0.view)
+    }
+
     /// The join tokens.
     pub fn reveal_join_tokens(&self) -> Option<JoinTokens> {
         self.0.view.cluster_keys().map(|keys| keys.tokens.clone())

@@ -3,6 +3,7 @@
 //! The Engine API builds a [`Request`], the leader turns it into a transaction with [`Request::decide`] and commits that. Callers choose the
 //! ids of new objects, so a request needs no reply and a retried creation has no second effect.
 
+use crate::alerts::AlertChange;
 use crate::certificates::HttpsChange;
 use crate::cluster::Rotate;
 use crate::key_rotation::Keys;
@@ -96,6 +97,8 @@ pub enum Request {
     ImageNames(NodeId, NameChange),
     /// Changes the certificates of routes, or their sources.
     Https(HttpsChange),
+    /// Changes the settings or the log of alerts.
+    Alerts(AlertChange),
 }
 
 /// A change to a standalone container.
@@ -180,6 +183,7 @@ impl Request {
             Self::StartEmpty(name) => local_volumes::start_empty(view, reports, &name, now),
             Self::ImageNames(node, change) => image_names::change(view, &node, &change, now),
             Self::Https(change) => change.decide(view, now),
+            Self::Alerts(change) => change.decide(view, now),
         }?;
         if commit_mode != CommitMode::MayStayUnstored {
             releases::check(view, &transaction)?;
@@ -199,6 +203,7 @@ impl Request {
             | Self::Config(_, Edit::Create(_))
             | Self::CreateVolume(..)
             | Self::Https(_)
+            | Self::Alerts(_)
             | Self::ImageNames(..) => CommitMode::Claimed,
             Self::CreateOperation(..)
             | Self::CancelOperation(_)

@@ -4,7 +4,7 @@ use manager::Callers;
 use pki::{Clock, Expected, Identity, Trust};
 use rpc::{Dialer, Pool};
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -21,6 +21,8 @@ pub struct Connections {
     pub(crate) store: Pool,
     /// Connections for users' requests to other boards, kept separate so that their streams never block the store.
     pub requests: Pool,
+    /// Connections that only show that a member answers.
+    probes: Pool,
 }
 
 impl Connections {
@@ -45,8 +47,16 @@ impl Connections {
         Self {
             store: pool(),
             requests: pool(),
+            probes: pool(),
             dialer,
         }
+    }
+
+    /// True if a member accepts a new connection. A pooled one would still look open after the member has lost its power.
+    pub async fn probe(&self, node: &str, addresses: &[SocketAddr]) -> bool {
+        let answers = self.probes.get(node, addresses).await.is_ok();
+        self.probes.cut(node).await;
+        answers
     }
 
     /// Closes all, so that new ones are made with the newest identity.

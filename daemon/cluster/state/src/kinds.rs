@@ -5,6 +5,7 @@ use crate::View;
 use crate::format::Format;
 use crate::stream::TableSeed;
 use imbl::OrdMap;
+use model::alert::Alerting;
 use model::https::{Certificate, HttpsSettings};
 use model::{
     Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node, NodeId,
@@ -284,4 +285,5 @@ kinds! {
     ImageRemoval(ImageRemoval): key: String as str, image_removal, image_removals, "removal of an image name", ImageNames;
     Certificate(Certificate): name: String as str, certificate, certificates, "certificate", Certificates;
     HttpsSettings(HttpsSettings): id: String as str, https_settings, all_https_settings, "set of HTTPS settings", Certificates;
+    Alerting(Alerting): id: String as str, alerting, all_alerting, "set of alert settings", Upkeep;
 }

@@ -164,6 +164,8 @@ kinds! {
     AuthorityExpiring = "authority-expiring", Warning;
     /// A route has a public name, and ACME is off.
     NoCertificate = "no-certificate", Hint;
+    /// Alerts can't be delivered to a target, or the ping fails.
+    AlertFailed = "alert-failed", Warning;
     /// The list lacks the rest of the cluster.
     Incomplete = "incomplete", Warning;
 }

@@ -1,15 +1,12 @@
 //! The arguments of `bramble https acme`.
 
-use anyhow::{Context as _, ensure};
+use crate::small_file::read;
 use clap::{Args, ValueEnum};
 use model::Hidden;
 use model::https::{AcmeSettings, DnsProvider, DnsSettings};
-use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
-/// The largest file of roots or with a secret, in bytes.
-const MAX_FILE: u64 = 64 << 10;
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -100,18 +97,4 @@ impl Acme {
             dns,
         })
     }
-}
-
-fn read(path: &Path) -> anyhow::Result<String> {
-    let context = || format!("reading {}", path.display());
-    let file: Box<dyn Read> = match path == Path::new("-") {
-        true => Box::new(std::io::stdin()),
-        false => Box::new(std::fs::File::open(path).with_context(context)?),
-    };
-    let mut text = String::new();
-    let mut limited = file.take(MAX_FILE + 1);
-    limited.read_to_string(&mut text).with_context(context)?;
-    ensure!(limited.limit() > 0, "{} is larger than 64 KiB", path.display());
-    // Notepad may begin a file with a byte order mark.
-    Ok(text.trim_start_matches('\u{feff}').trim().to_owned())
 }

@@ -57,6 +57,8 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error>;
     /// Asks a service's registry for the digest of its tag now, and notes the answer or the registry's error. Only the leader does.
     async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error>;
+    /// Sends a test to the alerts' target with this name, or to all targets and the ping's server. Only the leader does.
+    async fn test_alerts(&self, target: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error>;
     /// The images and volumes that the cluster's services refer to; an error unless the leader confirms them.
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error>;
 

@@ -134,6 +134,9 @@ impl Backend for MockBackend {
     async fn check_image(&self, _: &model::ServiceId) -> Result<(), Error> {
         Ok(())
     }
+    async fn test_alerts(&self, _: Option<&str>) -> Result<Vec<model::alert::TestResult>, Error> {
+        Ok(Vec::new())
+    }
     async fn service_references(&self) -> Result<spec::ServiceReferences, Error> {
         Ok(spec::ServiceReferences::default())
     }

@@ -1,5 +1,6 @@
 //! The conditions of a cluster, as a function of the store's view and the nodes' reports. Nothing here is stored.
 
+mod alerts;
 mod apps;
 mod backups;
 mod boards;
@@ -50,6 +51,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));
     all.extend(certificates::conditions(cluster));
+    all.extend(alerts::conditions(cluster));
     Condition::sort(&mut all);
     all
 }

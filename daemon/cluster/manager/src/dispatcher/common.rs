@@ -1,7 +1,9 @@
 //! What all nodes are told alike. It takes a look at every node, so sessions share it.
 
 use crate::reported_state::heartbeat_period;
+use controlapi::alerts;
 use controlapi::image_names::{self, Access};
+use model::alert::{AlertFallback, Alerting};
 use model::{FloatingSetting, Node, ReplicatedVolume};
 use rpc::proto::{self, from_leader::Message};
 use state::{Kind as _, View};
@@ -14,6 +16,8 @@ pub(super) struct Common {
     pub managers: Vec<proto::Manager>,
     /// Of trusted nodes.
     pub image_access: Access,
+    /// For its senders only.
+    pub alert_fallback: Option<AlertFallback>,
     volume_names: Vec<String>,
     trust: Option<proto::Trust>,
     standing: proto::Standing,
@@ -26,6 +30,7 @@ impl Common {
             heartbeat_period: heartbeat_period(view),
             managers,
             image_access: image_names::trusted_access(view),
+            alert_fallback: alerts::fallback(view),
             volume_names: view.volumes().map(|volume| volume.spec.name.clone()).collect(),
             trust: trust(view),
             standing: crate::standing(view),
@@ -37,6 +42,7 @@ impl Common {
     pub fn is_unchanged(old: &View, new: &View) -> bool {
         old.cluster() == new.cluster()
             && Node::table(old).ptr_eq(Node::table(new))
+            && Alerting::table(old).ptr_eq(Alerting::table(new))
             && ReplicatedVolume::table(old).ptr_eq(ReplicatedVolume::table(new))
     }
 

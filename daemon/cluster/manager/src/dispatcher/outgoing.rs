@@ -166,6 +166,7 @@ impl SentState {
         // Before the role: by that, nodes know that they have heard of all volumes.
         messages.extend(common.messages_since(before.as_deref()));
         messages.extend(self.update_join_key(view, node));
+        messages.extend(update_alert_fallback(before.as_deref(), common, node));
         messages.extend(self.update_image_names(view, node, common));
         let role = proto::Role {
             // It has a number until it is out of the quorum: to close its store before would lose its vote.
@@ -225,6 +226,25 @@ impl SentState {
         self.volumes = Some(assigned);
         Some(from_leader::Message::Volumes(message))
     }
+}
+
+/// The settings for alerts without a leader, if they have changed for this node. They have secrets, so only their senders get them.
+fn update_alert_fallback(
+    before: Option<&Common>,
+    common: &Common,
+    node: &Node,
+) -> Option<from_leader::Message> {
+    fn of_node<'a>(common: &'a Common, node: &Node) -> Option<&'a model::alert::AlertFallback> {
+        let fallback = common.alert_fallback.as_ref();
+        fallback.filter(|fallback| fallback.senders.iter().any(|board| board.id == node.id.as_str()))
+    }
+    let fallback = of_node(common, node);
+    before
+        .is_none_or(|before| of_node(before, node) != fallback)
+        .then(|| {
+            let settings = fallback.map(rpc::encode).unwrap_or_default();
+            from_leader::Message::AlertFallback(proto::AlertFallback { settings })
+        })
 }
 
 #[cfg(test)]

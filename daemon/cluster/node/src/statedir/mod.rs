@@ -11,6 +11,7 @@
 //! | `disks/` | the data disks that the board knows | the crate `disks` |
 //! | `disk-id.json`, `transfers/` | the id by which managers tell this card from a new one; journals of moves of volumes | the crate `volumes` |
 //! | `containerd.json` | whether the board uses the machine's containerd or its own | the crate `containerd` |
+//! | `alerts.json` | the targets of alerts, for the time without a leader, and what this board has sent to them | the crate `backend` |
 //! | `removed-images.json` | written by 1af505fb; removed once the store has its entries | the crate `backend` |
 //! | `joining/` | a membership that is to take the place of another | [`replacement`] |
 //! | `set-aside/` | memberships that were given up | [`set_aside`] |

@@ -1,5 +1,6 @@
 //! Swarm's part of the API: services, tasks, nodes, networks, secrets, configs, certificates, and the swarm itself.
 
+mod alerts;
 mod apps;
 mod cluster;
 mod confinement;
@@ -40,6 +41,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .route("/tasks", get(tasks::list))
         .route("/tasks/{id}", get(tasks::inspect))
         .route("/tasks/{id}/logs", get(logs::of_task))
+        .merge(alerts::routes())
         .merge(apps::routes())
         .merge(contexts::routes())
         .merge(https::routes())

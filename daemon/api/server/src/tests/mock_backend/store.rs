@@ -73,6 +73,17 @@ fn first_view() -> View {
         secret.spec.labels = (name == backup_secret::NAME).then(|| [repository].into());
         first.create(secret);
     }
+    let mut alerting = alert::Alerting {
+        id: alert::Alerting::ID.to_owned(),
+        ..alert::Alerting::default()
+    };
+    let target = alert::AlertTarget {
+        url: Hidden::new(format!("https://hook.test/{SECRET}")),
+        secret: Some(hidden()),
+        ..alert::AlertTarget::default()
+    };
+    alerting.spec.targets.insert("hook".to_owned(), target);
+    first.create(alerting);
     let mut config = Config {
         id: "y1234".into(),
         ..Config::default()

@@ -1,0 +1,167 @@
+//! A board that reaches no leader sends an alert about that itself.
+//!
+//! The leader gives the targets to a few boards, in an order. Of those that reach each other, only the first sends. Each keeps the targets
+//! and its own log in `alerts.json`, so that it can send after a restart, and sends once.
+
+use super::dispatcher::Dispatcher;
+use crate::Backend;
+use controlapi::alerts::Observation;
+use futures::future::join_all;
+use model::alert::{AlertFallback, AlertLog};
+use model::{Subject, Timestamp};
+use node::{Node, candidates};
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
+use tokio::time::{Duration, sleep};
+
+const FILE: &str = "alerts.json";
+/// The delay after a failed write of the file.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The content of [`FILE`].
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Saved {
+    fallback: AlertFallback,
+    log: AlertLog,
+}
+
+/// Runs on every board.
+pub async fn follow(backend: Arc<Backend>) {
+    let path = backend.node.config.state_dir.join(FILE);
+    let saved = load(path.clone()).await;
+    let (file, contents) = watch::channel(saved.clone());
+    tokio::select! {
+        () = watch_leader(&backend.node, saved, &file) => {}
+        () = save(path, contents) => {}
+    }
+}
+
+async fn watch_leader(node: &Node, mut state: Option<Saved>, file: &watch::Sender<Option<Saved>>) {
+    let (mut sessions, mut memberships) = (node.session_state.clone(), node.membership.clone());
+    let mut dispatcher = Dispatcher::default();
+    loop {
+        let sent = sessions.borrow_and_update().alert_fallback.clone();
+        if let Some(sent) = &sent {
+            let log = state.take().map(|state| state.log).unwrap_or_default();
+            state = sent.clone().map(|fallback| Saved { fallback, log });
+        }
+        let is_member = {
+            let membership = memberships.borrow_and_update();
+            membership.member && !membership.standalone
+        };
+        state = state.filter(|_| is_member);
+        match &mut state {
+            Some(state) => {
+                let seen = observe(node, state).await;
+                dispatcher.step(&mut state.log, &state.fallback.spec, &seen);
+            }
+            None => dispatcher = Dispatcher::default(),
+        }
+        let content = state.clone().filter(|state| state.fallback.may_be_saved);
+        file.send_if_modified(|known| std::mem::replace(known, content.clone()) != content);
+        let next_step = async {
+            match &mut state {
+                Some(state) => dispatcher.wait(&mut state.log).await,
+                None => std::future::pending().await,
+            }
+        };
+        let other_fallback = async {
+            let changed = sessions.wait_for(|session| session.alert_fallback != sent);
+            changed.await.is_ok()
+        };
+        tokio::select! {
+            () = next_step => {}
+            is_open = other_fallback => if !is_open { return },
+            changed = memberships.changed() => if changed.is_err() { return },
+        }
+    }
+}
+
+/// Finds out whether this board has to report that it has no leader. Withdraws an alert that another board sends instead.
+async fn observe(node: &Node, Saved { fallback, log }: &mut Saved) -> Observation {
+    let mut seen = Observation {
+        now: Timestamp::now(),
+        ..Observation::default()
+    };
+    let own_id = node.id();
+    let Some(rank) = fallback.senders.iter().position(|board| board.id == own_id) else {
+        return seen;
+    };
+    let mut is_responsible = false;
+    if !has_leader(node) {
+        let answers = join_all(fallback.senders.iter().map(|board| answers(node, board))).await;
+        is_responsible = !answers[..rank].contains(&true);
+        let is_open = log.alerts.iter().any(|alert| alert.resolved_at.is_none());
+        // The probes take seconds, and an election may have ended meanwhile.
+        if (is_responsible || is_open) && !has_leader(node) {
+            let silent = fallback
+                .senders
+                .iter()
+                .zip(answers)
+                .filter(|(_, answers)| !answers);
+            let silent: Vec<String> = silent.map(|(board, _)| board.name.clone()).collect();
+            let board = fallback.senders[rank].clone();
+            seen.conditions = vec![Observation::no_leader(board, &silent, &node.conditions.list())];
+        }
+    }
+    // After an outage of the switch, every board has an alert that no target got. Only the new leader keeps its own.
+    if has_leader(node) {
+        is_responsible = node.leader() == Some(own_id);
+    }
+    if !is_responsible {
+        let targets = log.targets.len();
+        log.alerts
+            .retain(|alert| alert.resolved_at.is_some() || alert.unsent.len() < targets);
+    }
+    seen
+}
+
+fn has_leader(node: &Node) -> bool {
+    let has_quorum = node.store().is_none_or(|store| store.status().borrow().quorum);
+    has_quorum && node.leader().is_some()
+}
+
+async fn answers(node: &Node, board: &Subject) -> bool {
+    if board.id == node.id() {
+        return true;
+    }
+    let addresses = candidates::of_node(node, &board.id);
+    Box::pin(node.connections.probe(&board.id, &addresses)).await
+}
+
+/// A damaged file counts as missing: the next leader sends its content again.
+async fn load(path: PathBuf) -> Option<Saved> {
+    let loaded = spawn_blocking(move || atomicfile::read_json(&path)).await.ok()?;
+    // A parser's message may quote a secret.
+    loaded
+        .inspect_err(|error| tracing::warn!(kind = %error.kind(), "reading {FILE} failed"))
+        .ok()?
+}
+
+/// Writes the file apart from the sending, which must go on while the card fails or hangs.
+async fn save(path: PathBuf, mut contents: watch::Receiver<Option<Saved>>) {
+    let mut has_failed = false;
+    while contents.changed().await.is_ok() {
+        let (path, content) = (path.clone(), contents.borrow_and_update().clone());
+        let written = spawn_blocking(move || {
+            atomicfile::remove_unfinished(&path)?;
+            match content {
+                Some(content) => atomicfile::write_json(&path, &content),
+                None => atomicfile::remove(&path),
+            }
+        });
+        let Ok(Err(error)) = written.await else {
+            has_failed = false;
+            continue;
+        };
+        if !std::mem::replace(&mut has_failed, true) {
+            tracing::warn!(%error, "writing {FILE} failed, retrying");
+        }
+        sleep(RETRY_INTERVAL).await;
+        contents.mark_changed();
+    }
+}

@@ -1,0 +1,44 @@
+//! Sends alerts and the ping. `controlapi::alerts` decides, and the crate `notifier` talks to the servers.
+
+mod dispatcher;
+pub(crate) mod leader;
+pub(crate) mod leaderless;
+
+use crate::Backend;
+use controlapi::alerts;
+use futures::FutureExt as _;
+use futures::future::join_all;
+use model::alert::{PING, TestResult};
+use server::Error;
+
+impl Backend {
+    /// Sends a test to the target with this name, or to all targets and the ping's server at once.
+    pub(crate) async fn send_test_alerts(&self, only: Option<&str>) -> Result<Vec<TestResult>, Error> {
+        let spec = alerts::spec(&self.manager()?.merged().await?.view);
+        let message = alerts::test_message(&spec);
+        let mut tests = Vec::new();
+        for (name, target) in &spec.targets {
+            tests.push((name.as_str(), notifier::send(target, &message).boxed()));
+        }
+        if let Some(ping) = &spec.ping {
+            tests.push((PING, notifier::ping(ping).boxed()));
+        }
+        tests.retain(|(name, _)| only.is_none_or(|only| only == *name));
+        if tests.is_empty() {
+            return Err(match only {
+                Some(name) => Error::not_found(format!("alert target {name}")),
+                None => {
+                    Error::Conflict("alerts have no target: add one with \"bramble alert add\"".to_owned())
+                }
+            });
+        }
+        let (names, attempts): (Vec<_>, Vec<_>) = tests.into_iter().unzip();
+        let outcomes = join_all(attempts).await;
+        self.alerts_tested.notify_one();
+        let results = names.into_iter().zip(outcomes).map(|(name, outcome)| TestResult {
+            name: name.to_owned(),
+            error: outcome.err(),
+        });
+        Ok(results.collect())
+    }
+}

@@ -1,0 +1,304 @@
+//! `bramble alert`: where the cluster sends its alerts.
+
+use crate::small_file::read;
+use crate::terminal::show_progress;
+use anyhow::ensure;
+use clap::{Args, Subcommand, ValueEnum};
+use client::{ApiClient, explain_older_release};
+use http::Method;
+use jiff::SignedDuration;
+use model::alert::{
+    ALERTS_ROUTE, AlertOptions, AlertPing, AlertStatus, AlertTarget, DeliveryFailure, PING, TargetKind,
+    TestResult, check_name, one_line,
+};
+use model::{Hidden, first_names};
+use serde_json::{Value, to_value};
+use std::path::{Path, PathBuf};
+
+pub(crate) const EXAMPLES: &str = "\
+Examples:
+  bramble alert                                        list the targets and the open alerts
+  bramble alert add ntfy https://ntfy.sh/LONG-TOPIC    send alerts to a phone
+  bramble alert ping https://hc-ping.com/UUID          let a service outside notice a dead cluster
+  bramble alert test                                   send a test to every target
+  bramble alert set --wait 10m                         ignore problems that end within ten minutes
+  bramble alert rm ntfy                                remove a target";
+
+const ADD_EXAMPLES: &str = "\
+Examples:
+  bramble alert add ntfy https://ntfy.sh/LONG-TOPIC
+  bramble alert add ntfy https://ntfy.example.org/home --secret-file token.txt
+  bramble alert add webhook http://192.168.1.5:8123/api/webhook/ID --name assistant
+  bramble alert add mail smtp://mail.example.org --to ann@example.org --user ann --secret-file -
+
+smtp:// requires STARTTLS (port 587), smtps:// begins with TLS (465), and smtp+plain:// has neither TLS nor
+a login (25). The command replaces a target of the same name, and sends a test.";
+
+/// The subcommands of `bramble alert`.
+#[derive(Subcommand)]
+pub enum Command {
+    /// List the targets, the ping and the open alerts.
+    #[command(visible_alias = "list", after_help = EXAMPLES)]
+    Ls,
+    /// Add or replace a target, and send it a test.
+    #[command(after_help = ADD_EXAMPLES)]
+    Add(Box<Add>),
+    /// Remove a target, with its secrets and its unsent alerts.
+    #[command(visible_alias = "remove", after_help = EXAMPLES)]
+    Rm {
+        /// The target.
+        #[arg(value_parser = name)]
+        name: String,
+    },
+    /// Send a test, and show what each server answered.
+    #[command(after_help = EXAMPLES)]
+    Test {
+        /// A target, or ping [default: all].
+        #[arg(value_parser = name)]
+        name: Option<String>,
+    },
+    /// Request a URL regularly, so that its service notices when the cluster is dead.
+    #[command(after_help = "\
+Examples:
+  bramble alert ping https://hc-ping.com/UUID --every 10m
+  bramble alert ping off")]
+    Ping {
+        /// The URL, or off.
+        url: String,
+        /// Time between two requests.
+        #[arg(long, value_name = "TIME", default_value = "5m", value_parser = seconds)]
+        every: u32,
+        /// PEM file with the authority of a private server's certificate.
+        #[arg(long, value_name = "FILE")]
+        root: Option<PathBuf>,
+    },
+    /// Change the waiting time, or the cluster's name in messages.
+    #[command(after_help = EXAMPLES, arg_required_else_help = true)]
+    Set {
+        /// Delay of alerts and all-clears; 5m at first.
+        #[arg(long, value_name = "TIME", value_parser = seconds)]
+        wait: Option<u32>,
+        /// The cluster's name in messages; empty for its own name.
+        #[arg(long, value_name = "TEXT")]
+        cluster_name: Option<String>,
+    },
+}
+
+/// `bramble alert add`
+#[derive(Args)]
+pub struct Add {
+    /// The kind of target.
+    kind: Kind,
+    /// The URL of the topic, the webhook or the mail server.
+    url: String,
+    /// Name of the target [default: its kind].
+    #[arg(long, value_parser = name)]
+    name: Option<String>,
+    /// User name of the login.
+    #[arg(long, requires = "secret_file")]
+    user: Option<String>,
+    /// File with the password or a token; - for standard input.
+    #[arg(long, value_name = "FILE")]
+    secret_file: Option<PathBuf>,
+    /// Recipient of mail; may be repeated.
+    #[arg(long, value_name = "ADDRESS")]
+    to: Vec<String>,
+    /// Sender of mail [default: the first recipient].
+    #[arg(long, value_name = "ADDRESS")]
+    from: Option<String>,
+    /// PEM file with the authority of a private server's certificate.
+    #[arg(long, value_name = "FILE")]
+    root: Option<PathBuf>,
+    /// Send no test.
+    #[arg(long)]
+    no_test: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Kind {
+    Ntfy,
+    Webhook,
+    Mail,
+}
+
+fn name(text: &str) -> Result<String, String> {
+    check_name(text).map(|()| text.to_owned())
+}
+
+fn seconds(text: &str) -> Result<u32, String> {
+    let time = text.parse::<SignedDuration>().ok();
+    let seconds = time.and_then(|time| time.as_secs().try_into().ok());
+    seconds.ok_or_else(|| "expected a time such as 90s, 5m or 1h".to_owned())
+}
+
+fn in_words(seconds: u32) -> String {
+    format!("{:#}", SignedDuration::from_secs(seconds.into()))
+}
+
+fn explain(error: anyhow::Error) -> anyhow::Error {
+    explain_older_release(error, "this board or the leader", "send alerts")
+}
+
+pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
+    match command.unwrap_or(Command::Ls) {
+        Command::Ls => print!(
+            "{}",
+            report(&api_client.get(ALERTS_ROUTE).await.map_err(explain)?)
+        ),
+        Command::Add(asked) => add(api_client, *asked).await?,
+        Command::Rm { name } => {
+            change(api_client, &format!("targets/{name}"), None).await?;
+            println!("{name} is removed");
+        }
+        Command::Test { name } => test(api_client, name.as_deref()).await?,
+        Command::Ping { url, .. } if url == "off" => {
+            change(api_client, "ping", None).await?;
+            println!(
+                "The ping is off. Pause its check too, or that service will report the cluster as dead."
+            );
+        }
+        Command::Ping { url, every, root } => {
+            let ping = AlertPing {
+                url: Hidden::new(url),
+                interval_seconds: every,
+                root: read_if_given(root.as_deref())?,
+            };
+            change(api_client, "ping", Some(to_value(ping)?)).await?;
+            println!("The leader pings every {}.", in_words(every));
+            test(api_client, Some(PING)).await?;
+        }
+        Command::Set { wait, cluster_name } => {
+            let options = AlertOptions {
+                name: cluster_name,
+                wait_seconds: wait,
+            };
+            change(api_client, "settings", Some(to_value(options)?)).await?;
+        }
+    }
+    Ok(())
+}
+
+fn read_if_given(path: Option<&Path>) -> anyhow::Result<Option<String>> {
+    path.map(read).transpose()
+}
+
+/// Puts a setting, or deletes it if there is no body.
+async fn change(api_client: &ApiClient, path: &str, body: Option<Value>) -> anyhow::Result<()> {
+    let method = if body.is_some() {
+        Method::PUT
+    } else {
+        Method::DELETE
+    };
+    let answer = api_client
+        .ask(method, &format!("{ALERTS_ROUTE}/{path}"), body)
+        .await;
+    answer.map(drop).map_err(explain)
+}
+
+async fn add(api_client: &ApiClient, asked: Add) -> anyhow::Result<()> {
+    let target = AlertTarget {
+        kind: match asked.kind {
+            Kind::Ntfy => TargetKind::Ntfy,
+            Kind::Webhook => TargetKind::Webhook,
+            Kind::Mail => TargetKind::Mail,
+        },
+        url: Hidden::new(asked.url),
+        user: asked.user,
+        secret: read_if_given(asked.secret_file.as_deref())?.map(Hidden::new),
+        from: asked.from,
+        to: asked.to,
+        root: read_if_given(asked.root.as_deref())?,
+    };
+    let name = asked.name.unwrap_or_else(|| target.kind.as_str().to_owned());
+    let before: AlertStatus = api_client.get(ALERTS_ROUTE).await.map_err(explain)?;
+    change(api_client, &format!("targets/{name}"), Some(to_value(target)?)).await?;
+    match before.targets.iter().any(|old| old.name == name) {
+        true => println!("The target {name} is replaced. To have several, give each its own --name."),
+        false => println!("The target {name} is added."),
+    }
+    match asked.no_test {
+        true => Ok(()),
+        false => test(api_client, Some(&name)).await,
+    }
+}
+
+async fn test(api_client: &ApiClient, name: Option<&str>) -> anyhow::Result<()> {
+    let path = match name {
+        Some(name) => format!("{ALERTS_ROUTE}/targets/{name}/test"),
+        None => format!("{ALERTS_ROUTE}/test"),
+    };
+    show_progress("Sending a test, for up to 20 seconds");
+    let results: Vec<TestResult> = api_client
+        .json(Method::POST, &path, None)
+        .await
+        .map_err(explain)?;
+    show_progress("");
+    let mut failed = Vec::new();
+    for TestResult { name, error } in results {
+        match error {
+            None => println!("{name}: the server took the test"),
+            Some(error) => {
+                println!("{name}: failed: {error}");
+                failed.push(name);
+            }
+        }
+    }
+    ensure!(
+        failed.is_empty(),
+        "the test of {} failed. The settings stay until you replace or remove them",
+        first_names(&failed)
+    );
+    Ok(())
+}
+
+fn report(status: &AlertStatus) -> String {
+    let state = |failure: &Option<DeliveryFailure>, unsent: usize| match (failure, unsent) {
+        (None, 0) => "no failure".to_owned(),
+        (None, _) => format!("{unsent} unsent"),
+        (Some(failure), 0) => format!("failing: {}", failure.error),
+        (Some(failure), _) => format!("{unsent} unsent, failing: {}", failure.error),
+    };
+    let mut rows = vec![["NAME", "KIND", "SERVER", "STATE"].map(str::to_owned)];
+    for target in &status.targets {
+        let server = match target.to.is_empty() {
+            true => target.server.clone(),
+            false => format!("{} to {}", target.server, target.to.join(", ")),
+        };
+        let (kind, state) = (
+            target.kind.as_str().to_owned(),
+            state(&target.failure, target.unsent),
+        );
+        rows.push([target.name.clone(), kind, server, state]);
+    }
+    if let Some(ping) = &status.ping {
+        let kind = format!("every {}", in_words(ping.interval_seconds));
+        rows.push([
+            PING.to_owned(),
+            kind,
+            ping.server.clone(),
+            state(&ping.failure, 0),
+        ]);
+    }
+    if rows.len() == 1 {
+        return "Alerts are off. See bramble alert --help.\n".to_owned();
+    }
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or_default();
+    let [names, kinds, servers] = [0, 1, 2].map(width);
+    let mut text = String::new();
+    for [name, kind, server, state] in &rows {
+        text += &format!("{name:names$}   {kind:kinds$}   {server:servers$}   {state}\n");
+    }
+    if status.targets.is_empty() {
+        return text + "\nAlerts have no target. See bramble alert add --help.\n";
+    }
+    let (cluster, wait) = (one_line(&status.name, usize::MAX), in_words(status.wait_seconds));
+    text += &format!("\nProblems of {cluster} are sent after {wait}.\n");
+    for alert in &status.alerts {
+        let label = match alert.resolved_at {
+            Some(_) => "resolved",
+            None => "open",
+        };
+        text += &format!("{label}: {}\n", alert.condition.line(""));
+    }
+    text
+}
