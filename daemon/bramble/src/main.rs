@@ -76,6 +76,7 @@ Keys of the card and of settings files, all optional:
                                    bramble swarm update --volume-driver
   floating-address = \"dhcp\"        address that one healthy board holds, if this board creates the cluster:
                                    \"192.168.1.50\" or \"dhcp\". Change it later with bramble address
+  witness = false                  only vote, and run nothing: makes the failover between two boards automatic
   state-dir = \"/var/lib/bramble\"   folder for persistent state
   run-dir = \"/run/bramble\"         folder for runtime files
   containerd = \"/run/containerd/containerd.sock\"

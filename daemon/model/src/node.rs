@@ -174,6 +174,9 @@ pub struct NodeDescription {
     /// The reason why it can't hold copies of replicated volumes, and what to do; none if it can.
     #[serde(rename = "BrambleNoReplication")]
     pub no_replication: Option<String>,
+    /// True if its settings make it a witness: a vote that runs nothing. Its availability is `drain` then.
+    #[serde(rename = "BrambleWitness", skip_serializing_if = "std::ops::Not::not")]
+    pub witness: bool,
 }
 
 impl NodeDescription {
@@ -338,6 +341,11 @@ pub struct Membership {
     pub start: Option<String>,
     /// Its number in Raft, once it is or was a manager. Never reused.
     pub raft_id: Option<u64>,
+    /// The number in Raft under which this worker keeps a copy of the only manager's store, without a vote.
+    pub standby_id: Option<u64>,
+    /// True once that copy is complete: the worker can take over.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub standby: bool,
     /// The address at which it was last known to listen for other managers.
     pub address: Option<SocketAddr>,
     /// True if a person chose its role: the cluster then leaves it alone.
@@ -346,6 +354,13 @@ pub struct Membership {
     pub by_join_key: Option<bool>,
     /// [`Node::is_trusted_by`] its cluster: filled in for the API, never stored. Read it by [`Node::is_trusted`].
     pub trusted: Option<bool>,
+}
+
+impl Membership {
+    /// Records that the node is no standby, or has to begin its copy again.
+    pub fn end_standby(&mut self) {
+        (self.standby_id, self.standby) = (None, false);
+    }
 }
 
 #[cfg(test)]

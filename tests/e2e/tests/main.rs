@@ -73,6 +73,7 @@ mod shared;
 mod shims;
 mod stacks;
 mod standalone;
+mod two_boards;
 mod update;
 mod volume_move;
 mod volumes;

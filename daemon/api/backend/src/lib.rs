@@ -168,6 +168,19 @@ impl server::Backend for Backend {
         self.node.floating.check(address).await
     }
 
+    async fn takeover_status(&self) -> model::TakeoverStatus {
+        self.node.takeover_status().await
+    }
+
+    async fn take_over(&self) -> Result<(), Error> {
+        let command = |done| node::command::Command::ForceNewCluster {
+            advertise: None,
+            as_standby: true,
+            done,
+        };
+        self.command(command).await.map(drop)
+    }
+
     fn discovery(&self) -> Vec<DiscoverySource> {
         self.node
             .discovery()

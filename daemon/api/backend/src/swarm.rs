@@ -35,7 +35,11 @@ impl Swarm for Backend {
         // Outside of a cluster the flag has no effect, as in Docker.
         if request.force_new_cluster && *self.node.state.borrow() == LocalNodeState::Active {
             return self
-                .command(|done| Command::ForceNewCluster { advertise, done })
+                .command(|done| Command::ForceNewCluster {
+                    advertise,
+                    as_standby: false,
+                    done,
+                })
                 .await;
         }
         let mut spec = self.node.config.cluster_spec(request.spec);

@@ -1,6 +1,7 @@
 //! What `docker info` on a worker shows of the cluster. The leader tells only the workers that the cluster trusts.
 
 use super::Backend;
+use controlapi::ClusterView;
 use server::Error;
 use server::backend::Facts;
 use server::peers::Target;
@@ -35,6 +36,18 @@ impl Backend {
             facts.control = true;
             facts.counts = (cluster_info.nodes, cluster_info.managers);
             facts.cluster.clone_from(&cluster_info.cluster);
+        }
+        // The page needs the cluster's passwords for a sign-in, also to take over from a lost manager.
+        if self.node.session_error().is_some()
+            && let Some(view) = self.node.complete_copy()
+        {
+            let copy = ClusterView {
+                view,
+                ..ClusterView::default()
+            };
+            facts.control = true;
+            facts.counts = (copy.view.nodes().count(), 1);
+            facts.cluster = copy.public().cluster();
         }
     }
 

@@ -15,6 +15,7 @@ mod operation;
 mod question;
 mod small_file;
 mod swarm;
+mod takeover;
 mod terminal;
 pub mod update;
 mod volume;
@@ -123,6 +124,9 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
+    /// Make this standby the manager, when the only manager is lost.
+    #[command(after_help = takeover::EXAMPLES)]
+    Takeover(takeover::Takeover),
     /// Update the system of all boards in the cluster, one board at a time.
     #[command(after_help = update::EXAMPLES)]
     Update(update::Update),
@@ -150,6 +154,7 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::Alert { command, api } => runtime.block_on(Box::pin(alert::run(command, &find(api)?))),
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
         Command::Disk { command, api } => runtime.block_on(Box::pin(disk::run(command, &find(api)?))),
+        Command::Takeover(asked) => runtime.block_on(Box::pin(takeover::run(asked))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Console(console) => {

@@ -177,6 +177,7 @@ const VIEW: &[&str] = &[
     "/bramble/operations",
     "/bramble/operations/*",
     "/bramble/local-volumes",
+    "/bramble/takeover",
     "/metrics",
     "/system/df",
     "/swarm",

@@ -83,6 +83,7 @@ fn containers(
         registries: registries(config),
         generic_resources: config.generic_resources.clone(),
         chosen_ports: config.chosen_ports(),
+        witness: config.node.witness,
         labels: config.labels.clone(),
         changing_labels: runtime::ChangingLabels(Some(Arc::new(labels))),
     }

@@ -116,6 +116,7 @@ fn serve_boards(
     let images = ImagesServer::new(backend::ImagesService(backend.clone()));
     let services = manager::services(
         CurrentManager(node.manager.clone()),
+        node.standby.clone(),
         node.callers.clone(),
         Arc::new(JoinRequests(node.clone())),
         Arc::new(backend::ForwardedRequests { router, backend }),

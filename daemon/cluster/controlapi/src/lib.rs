@@ -15,6 +15,7 @@
 //! certificates                                               certificates of routes
 //! key_rotation                                               new keys after a card was lost
 //! founding, single_node                                      the first transaction of a cluster; docker swarm init and leave
+//! standby, takeover                                          the worker that copies the only manager's store; what it can go on with
 //! conditions                                                 what is wrong with boards, services, volumes and backups
 //! alerts                                                     which conditions are sent to the owner, when, and in what words
 //! image_names                                                names that users give to images
@@ -56,7 +57,9 @@ mod settings;
 pub mod single_node;
 pub mod size_limits;
 pub mod standalone;
+pub mod standby;
 pub mod subnets;
+pub mod takeover;
 pub mod validate;
 pub mod volumes;
 

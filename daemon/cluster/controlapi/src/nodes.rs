@@ -2,7 +2,7 @@
 
 use super::{authority, volumes};
 use model::errdefs::Error;
-use model::{Cluster, Node, NodeId, NodeRole, NodeSpec, NodeState, Timestamp, Version};
+use model::{Availability, Cluster, Node, NodeId, NodeRole, NodeSpec, NodeState, Timestamp, Version};
 use plan::Reports;
 use state::{Transaction, View};
 use std::time::Duration;
@@ -10,7 +10,8 @@ use std::time::Duration;
 /// Replaces a node's spec, if `version` is current. A role chosen by a user is exempt from the automatic choice of managers from then on.
 ///
 /// # Errors
-/// [`Error`] if the node is gone or the version is stale, or for demoting the last manager or promoting a node that can't read the store.
+/// [`Error`] if the node is gone or the version is stale, or for demoting the last manager, promoting a node that can't read the store,
+/// or giving a witness tasks.
 pub fn update(
     view: &View,
     id: &NodeId,
@@ -29,6 +30,12 @@ pub fn update(
     }
     if spec.role == NodeRole::Manager && old.spec.role != NodeRole::Manager {
         crate::releases::can_read(view, old)?;
+    }
+    if old.description.witness && spec.availability != Availability::Drain {
+        return Err(Error::precondition(format!(
+            "{} is a witness, which runs nothing: to give it tasks, remove witness = true from its bramble.toml and restart it",
+            old.description.hostname
+        )));
     }
     let mut node = (**old).clone();
     node.membership.by_hand |= spec.role != node.spec.role;

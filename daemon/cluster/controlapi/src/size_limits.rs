@@ -102,9 +102,11 @@ impl Sizes {
     }
 }
 
-/// The size that all objects may have, by the smallest manager.
+/// The size that all objects may have, by the smallest manager or standby.
 fn most(view: &View) -> usize {
-    let managers = view.nodes().filter(|node| node.membership.raft_id.is_some());
+    let managers = view
+        .nodes()
+        .filter(|node| node.membership.raft_id.or(node.membership.standby_id).is_some());
     let memory = managers.filter_map(|node| usize::try_from(node.description.resources.memory_bytes?).ok());
     let share = memory.min().unwrap_or(0) / SHARE;
     share.clamp(*ALL.start(), *ALL.end())

@@ -1,15 +1,22 @@
-//! Changes of the store when one manager goes on alone (`docker swarm init --force-new-cluster`).
+//! Changes of the store when one manager goes on alone (`docker swarm init --force-new-cluster`), or a standby takes over.
 
-use model::{NodeId, NodeRole};
+use controlapi::{standby, takeover};
+use model::{Availability, NodeId, NodeRole, Timestamp};
 use state::{Transaction, View};
 use std::net::SocketAddr;
 use store::Member;
 
 /// This manager with a number that nobody had, and the transaction that lets go of all other managers: their boards stay in the
 /// cluster, and one that comes back becomes a worker. None if the view knows no cluster, or not this node.
-pub fn force_new_cluster(view: &View, me: &NodeId, address: SocketAddr) -> Option<(Member, Transaction)> {
+pub fn force_new_cluster(
+    view: &View,
+    me: &NodeId,
+    address: SocketAddr,
+    now: Timestamp,
+) -> Option<(Member, Transaction)> {
     let mut cluster = (**view.cluster()?).clone();
-    view.node(me)?;
+    let is_standby = view.node(me)?.membership.standby;
+    let given_up = standby::only_manager(view).filter(|_| is_standby);
     let keys = cluster.keys.as_mut()?;
     let used = view.nodes().filter_map(|node| node.membership.raft_id).max();
     let id = keys.next_raft_id.max(used.map_or(0, |used| used + 1));
@@ -19,7 +26,11 @@ pub fn force_new_cluster(view: &View, me: &NodeId, address: SocketAddr) -> Optio
     transaction.update(cluster);
     for node in view.nodes() {
         let mut changed = (**node).clone();
+        changed.membership.end_standby();
         if node.id == *me {
+            if is_standby {
+                changed.spec.availability = Availability::Active;
+            }
             changed.spec.role = NodeRole::Manager;
             changed.membership.role = NodeRole::Manager;
             changed.membership.raft_id = Some(id);
@@ -34,7 +45,10 @@ pub fn force_new_cluster(view: &View, me: &NodeId, address: SocketAddr) -> Optio
         }
     }
     for volume in view.volumes() {
-        transaction.update(volume.fork());
+        transaction.update(match given_up {
+            Some(manager) => takeover::without_writer(volume.fork(), &manager.id, now),
+            None => volume.fork(),
+        });
     }
     // This copy of the store may be out of date, and a backup has no layers. Boards offer the names of the images that they still have.
     for name in view.image_names() {
@@ -83,7 +97,8 @@ mod tests {
         first.create(model::ImageName::default());
         let view = View::default().apply(1, &first).unwrap();
         let address = "10.0.0.2:2377".parse().unwrap();
-        let (member, transaction) = force_new_cluster(&view, &"b".into(), address).unwrap();
+        let (member, transaction) =
+            force_new_cluster(&view, &"b".into(), address, Timestamp::UNIX_EPOCH).unwrap();
         assert_eq!(member.id, 3);
         let after = view.apply(2, &transaction).unwrap();
         let managers: Vec<_> = after
@@ -102,7 +117,7 @@ mod tests {
         let volume = after.volume(&"v".into()).unwrap();
         assert!(volume.forked == Some(4) && volume.generation > 5);
         assert_eq!(after.image_names().count(), 0);
-        assert!(force_new_cluster(&View::default(), &"b".into(), address).is_none());
-        assert!(force_new_cluster(&view, &"stranger".into(), address).is_none());
+        assert!(force_new_cluster(&View::default(), &"b".into(), address, Timestamp::UNIX_EPOCH).is_none());
+        assert!(force_new_cluster(&view, &"stranger".into(), address, Timestamp::UNIX_EPOCH).is_none());
     }
 }

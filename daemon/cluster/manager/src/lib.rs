@@ -43,7 +43,7 @@ pub use controlapi::ClusterView;
 pub use controlapi::authority::tls_info;
 pub use controlapi::founding::{FIRST_RAFT_ID, Founded, Founding, found};
 pub use controlapi::key_rotation::join_key_update;
-pub use controlapi::single_node;
+pub use controlapi::{single_node, standby, takeover};
 pub use current_manager::CurrentManager;
 pub use force_new_cluster::force_new_cluster;
 pub use manager::Manager;

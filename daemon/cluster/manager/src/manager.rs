@@ -75,6 +75,11 @@ impl Manager {
         self.inner.reported.silent(&self.inner.store.view(), time)
     }
 
+    /// Counts a node without a session as down, without waiting for its heartbeats.
+    pub fn give_up(&self, node: &NodeId) {
+        self.inner.reported.give_up(node);
+    }
+
     /// Ends everything, the store last.
     pub async fn close(&self) {
         self.inner.new_epoch();

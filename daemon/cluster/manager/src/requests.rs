@@ -104,7 +104,13 @@ impl Manager {
 
     /// Marks the other copy of a volume as outdated, at its writer's request. Returns the volume's new generation.
     pub(crate) async fn outdate_peer(&self, node: &NodeId, id: &VolumeId, epoch: u64) -> Result<u64, Error> {
-        let now = self.now();
+        let (now, reports) = (self.now(), self.inner.reported.reports());
+        if let Some(standby) = controlapi::standby::awaited(&self.inner.store.view(), &reports) {
+            return Err(Error::Unavailable(format!(
+                "the standby {} may have taken over, and has not been heard since the manager started",
+                standby.description.hostname
+            )));
+        }
         self.change(|view| volumes::outdate_peer(view, node, id, epoch, now))
             .await
     }

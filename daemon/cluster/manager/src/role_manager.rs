@@ -3,15 +3,19 @@
 //! ```text
 //! spec.role = manager:  number given → node opens its store → learner → voter → membership.role = manager
 //! spec.role = worker:   (leader: hands over first) → out of the quorum → membership.role = worker, number dropped
+//! the standby:          number given → node opens its copy → learner → caught up → membership.standby = true
 //! ```
 //! Each pass performs the first step that succeeds, then re-evaluates; all steps are idempotent. A failing step, for an unreachable
 //! node for example, does not block the others.
 
+mod standby;
+
 use crate::ManagerContext;
 use model::{LastMessage, Node, NodeRole};
+use rand::RngExt as _;
 use state::{Transaction, View};
 use std::time::Duration;
-use store::{CommitError, Member, MemberInfo, MembershipError};
+use store::{CommitError, Member, MemberInfo, MembershipError, RaftStatus, STANDBY_IDS};
 
 /// The delay after a failed step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,6 +39,12 @@ pub(crate) enum Step {
     Remove(u64),
     /// Updates a member's address.
     SetAddress(u64, String),
+    /// Assigns a new Raft ID to the standby, which begins an empty copy.
+    BeginStandby(Node),
+    /// Records that the standby's copy is complete.
+    RecordStandby(Node),
+    /// Records that a node is no standby any more.
+    EndStandby(Node),
 }
 
 /// Runs while this node leads.
@@ -46,9 +56,9 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
     loop {
         let (view, begun) = (views.borrow_and_update().clone(), tokio::time::Instant::now());
         reports.mark_unchanged();
-        let members = status.borrow_and_update().members.clone();
+        let raft = status.borrow_and_update().clone();
         // Re-evaluated for each step, as the previous steps may have taken long.
-        let mut due = due_now(&view, &members, manager).into_iter();
+        let mut due = due_now(&view, &raft, manager).into_iter();
         if let Some(step) = due.find(|step| !failed.contains(step)) {
             tracing::debug!(?step, "changing the managers");
             if let Err(error) = take(manager, &view, step.clone()).await {
@@ -83,20 +93,21 @@ pub(crate) async fn reconcile(manager: &ManagerContext) {
     }
 }
 
-fn due_now(view: &View, members: &[MemberInfo], manager: &ManagerContext) -> Vec<Step> {
+fn due_now(view: &View, raft: &RaftStatus, manager: &ManagerContext) -> Vec<Step> {
     let raft_reports = manager.reported.raft_reports();
-    due(view, members, &manager.me, &|node| {
-        let number = node.membership.raft_id;
-        match raft_reports.get(&node.id) {
-            Some(raft_report) if raft_report.raft_id.is_some() && raft_report.raft_id == number => {
-                RaftStore::Open(raft_report.address.to_string())
-            }
-            Some(raft_report) if raft_report.lost.is_some() && raft_report.lost == number => {
-                RaftStore::Damaged
-            }
-            _ => RaftStore::NotOpen,
+    let raft_store = |node: &Node, number: Option<u64>| match raft_reports.get(&node.id) {
+        Some(raft_report) if raft_report.raft_id.is_some() && raft_report.raft_id == number => {
+            RaftStore::Open(raft_report.address.to_string())
         }
-    })
+        Some(raft_report) if raft_report.lost.is_some() && raft_report.lost == number => RaftStore::Damaged,
+        _ => RaftStore::NotOpen,
+    };
+    let wanted = controlapi::standby::wanted(view, &manager.reported.reports());
+    let wanted = wanted.map(|node| (&**node, raft_store(node, node.membership.standby_id)));
+    let mut steps = standby::due(view, wanted, &raft.standbys);
+    let of_manager = |node: &Node| raft_store(node, node.membership.raft_id);
+    steps.extend(due(view, &raft.members, &manager.me, &of_manager));
+    steps
 }
 
 /// The store that a node has under its number.
@@ -203,11 +214,29 @@ async fn take(manager: &ManagerContext, view: &View, step: Step) -> Result<(), S
             if role == NodeRole::Worker {
                 node.membership.raft_id = None;
             }
-            let mut transaction = Transaction::new();
-            transaction.update(node);
-            commit(manager, transaction).await
+            update(manager, node).await
+        }
+        Step::BeginStandby(mut node) => {
+            let id = rand::rng().random_range(STANDBY_IDS);
+            (node.membership.standby_id, node.membership.standby) = (Some(id), false);
+            update(manager, node).await
+        }
+        Step::RecordStandby(mut node) => {
+            tracing::info!(node = %node.id, "the standby has a complete copy of the store");
+            node.membership.standby = true;
+            update(manager, node).await
+        }
+        Step::EndStandby(mut node) => {
+            node.membership.end_standby();
+            update(manager, node).await
         }
     }
+}
+
+async fn update(manager: &ManagerContext, node: Node) -> Result<(), String> {
+    let mut transaction = Transaction::new();
+    transaction.update(node);
+    commit(manager, transaction).await
 }
 
 fn number(view: &View, mut node: Node) -> Transaction {

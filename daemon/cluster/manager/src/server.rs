@@ -7,7 +7,8 @@ use rpc::Caller;
 use rpc::proto::raft_server::{Raft, RaftServer};
 use rpc::proto::{RaftCall, RaftReply};
 use std::sync::Arc;
-use tokio::sync::Semaphore;
+use store::Store;
+use tokio::sync::{Semaphore, watch};
 use tonic::{Request, Response, Status};
 
 /// The limit on concurrent unauthenticated requests; further ones wait.
@@ -23,6 +24,7 @@ pub(crate) const GENERATION_HEADER: &str = "bramble-generation";
 
 struct RaftService {
     current: CurrentManager,
+    standby: watch::Receiver<Option<Store>>,
     callers: Arc<Callers>,
 }
 
@@ -42,16 +44,20 @@ impl Raft for RaftService {
         let call = request.into_inner();
         let verb = store::Verb::from_number(call.verb)
             .ok_or_else(|| Status::unimplemented(format!("unknown Raft verb {}", call.verb)))?;
-        let manager = self.current.here()?;
-        let me = manager.inner.store.me().id;
+        let copy = self.standby.borrow().clone();
+        let store = match copy {
+            Some(copy) => copy,
+            None => self.current.here()?.store().clone(),
+        };
+        let me = store.me().id;
         if call.to != 0 && call.to != me {
             let mut status =
                 Status::failed_precondition(format!("this manager's Raft ID is {me}, not {}", call.to));
-            let generation = generation(&manager.inner.store.view());
+            let generation = generation(&store.view());
             status.metadata_mut().insert(GENERATION_HEADER, generation.into());
             return Err(status);
         }
-        let (store, sender) = (manager.store(), NodeId::from(peer.node_id.as_str()));
+        let sender = NodeId::from(peer.node_id.as_str());
         if was_demoted && store.refuses_former_manager(&sender, verb, &call.body) {
             return Err(Status::permission_denied("this node is no longer a manager"));
         }
@@ -63,9 +69,11 @@ impl Raft for RaftService {
     }
 }
 
-/// All that a node serves on its one port. Strangers get no further than the membership service.
+/// All that a node serves on its one port. Strangers get no further than the membership service. `standby`: the node's copy of the store, while
+/// it is a standby.
 pub fn services(
     current: CurrentManager,
+    standby: watch::Receiver<Option<Store>>,
     callers: Arc<Callers>,
     promises: Arc<dyn Promises>,
     engine_api: Arc<dyn EngineApi>,
@@ -86,6 +94,7 @@ pub fn services(
     };
     let raft = RaftService {
         current: current.clone(),
+        standby,
         callers: callers.clone(),
     };
     tonic::service::Routes::default()

@@ -32,7 +32,7 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
     let (seal, store) = (Arc::new(Seal(seal)), to.join("raft"));
     store::write_copy(&store, seal.clone(), &view)?;
     let member = store::force_new_cluster(&store, seal, |view| {
-        manager::force_new_cluster(view, &me, address)
+        manager::force_new_cluster(view, &me, address, node.clock.now())
     })?;
     let mut saved = node.membership.borrow().clone();
     saved.raft_id = Some(member.id);

@@ -15,10 +15,12 @@ pub type Answer<T = ()> = oneshot::Sender<Result<T, Error>>;
 pub enum Command {
     /// `docker swarm init`; the answer is this node's id.
     Init(Box<Init>, Answer<String>),
-    /// `docker swarm init --force-new-cluster`
+    /// `docker swarm init --force-new-cluster`, or `bramble takeover`
     ForceNewCluster {
         /// The address at which others reach this board; its own choice if absent.
         advertise: Option<SocketAddr>,
+        /// True for `bramble takeover`: the store is a standby's copy.
+        as_standby: bool,
         /// Takes this node's id.
         done: Answer<String>,
     },

@@ -34,6 +34,8 @@ pub struct Config {
     pub volume_driver: Option<String>,
     /// The floating address of a cluster that this board founds.
     pub floating_address: Option<String>,
+    /// True if this board only votes, and runs nothing.
+    pub witness: bool,
     /// The card's file, whose join key is taken off once the board is in.
     pub card: Option<PathBuf>,
     /// Mistakes on the card, and what of it could not be carried out.

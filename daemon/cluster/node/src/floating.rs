@@ -217,9 +217,10 @@ fn board(node: &Node) -> Board {
         links: floating::links(),
         advertised: node.address().ip(),
         ready: node.tasks.borrow().is_some(),
-        healthy: !conditions
-            .iter()
-            .any(|condition| UNHEALTHY.contains(&condition.kind)),
+        healthy: !node.config.witness
+            && !conditions
+                .iter()
+                .any(|condition| UNHEALTHY.contains(&condition.kind)),
         manager: node.manager.borrow().is_some(),
     }
 }

@@ -52,6 +52,7 @@ mod standing;
 pub mod statedir;
 mod status;
 pub mod survey;
+mod takeover;
 pub mod trust;
 mod uplink;
 

@@ -154,7 +154,7 @@ impl Life {
         let membership = Membership::new(board.state.clone(), saved);
         let (manager, tasks) = (watch::Sender::default(), watch::Sender::default());
         let (is_original, unreached) = (watch::Sender::default(), watch::Sender::default());
-        let removed_manager = watch::Sender::default();
+        let (standby, removed_manager) = (watch::Sender::default(), watch::Sender::default());
         let (sender, commands) = mpsc::channel(4);
         let node = Arc::new(Node {
             join_key: join_keys.stretched(),
@@ -172,6 +172,7 @@ impl Life {
             trust,
             expired,
             manager: manager.subscribe(),
+            standby: standby.subscribe(),
             removed_manager: removed_manager.subscribe(),
             session_state: session.subscribe(),
             tasks: tasks.subscribe(),
@@ -204,6 +205,7 @@ impl Life {
             session: session.clone(),
             renewal: renewal.clone(),
             manager,
+            standby,
             raft_numbers,
             generation: watch::Sender::default(),
             removed_manager,

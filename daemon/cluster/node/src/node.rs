@@ -66,6 +66,8 @@ pub struct Node {
 
     /// The manager here, if there is one.
     pub manager: watch::Receiver<Option<Manager>>,
+    /// The copy of the store, while this worker is the standby.
+    pub standby: watch::Receiver<Option<Store>>,
     /// The last manager here of which another one said that its node was removed.
     pub removed_manager: watch::Receiver<Option<Member>>,
     /// Orders of the managers.

@@ -131,6 +131,7 @@ fn state_of_member(node: &Node, found: &mut Vec<Condition>) -> BoardState {
         )
         .advise("check the network, and that more than half of the managers are on")
     }));
+    found.extend(node.manager_lost());
     match node.store().map(|store| store.status().borrow().clone()) {
         None if node.membership.borrow().is_manager() => BoardState::Trouble,
         Some(quorum) if quorum.leader.is_none() => {

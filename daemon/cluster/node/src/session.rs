@@ -29,6 +29,16 @@ impl Session {
         });
     }
 
+    /// Adds nodes that may be managers by now.
+    pub fn expect_managers(&self, members: Vec<store::MemberInfo>) {
+        let managers = members.into_iter().map(|member| rpc::proto::Manager {
+            node: member.node.to_string(),
+            address: member.address,
+        });
+        self.0
+            .send_modify(|session_state| session_state.managers.extend(managers));
+    }
+
     /// Voids all that other managers said.
     pub fn only(&self, me: &str) {
         self.0.send_modify(|session_state| {

@@ -256,6 +256,7 @@ fn filled_in(said: Card, kernels: &str, serial: &str) -> anyhow::Result<Config> 
             trusted_workers: said.trusted_workers,
             volume_driver: said.volume_driver,
             floating_address: said.floating_address,
+            witness: said.witness.unwrap_or(false),
             card: None,
             problems: Vec::new(),
         },

@@ -15,6 +15,8 @@ use tonic::transport::Channel;
 
 /// The reason to stop a search.
 const LED_ANEW: &str = "the leader has changed";
+/// The reason why the only manager has no session with itself.
+const NOT_LEADING_YET: &str = "this board is the only manager, and does not lead yet";
 
 /// The way to the managers.
 pub(crate) struct Uplink {
@@ -42,6 +44,10 @@ impl agent::Uplink for Uplink {
                 () = self.led_anew() => return Err(LED_ANEW.to_owned()),
             }
         }
+        let is_sole_successor = || node.membership.borrow().is_sole_successor(&me);
+        if is_sole_successor() {
+            return Err(NOT_LEADING_YET.to_owned());
+        }
         let mut managers = places.managers;
         // Who answered the last time may be no manager any more: without word of the leader, another is asked first.
         let attempt = self.attempts.fetch_add(1, Ordering::Relaxed);
@@ -55,6 +61,10 @@ impl agent::Uplink for Uplink {
             found = self.dial(&all, Expected::AnyManager) => found,
             () = self.led_anew() => return Err(LED_ANEW.to_owned()),
         };
+        // This board may have taken over meanwhile.
+        if is_sole_successor() {
+            return Err(NOT_LEADING_YET.to_owned());
+        }
         if found.is_err() {
             if let Err(error) = dataplane::forget_neighbours().await {
                 tracing::debug!(%error, "clearing the kernel's table of neighbours failed");

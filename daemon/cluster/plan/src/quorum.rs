@@ -3,6 +3,7 @@
 //! Wanted are 1 manager of 1 or 2 boards, 3 from three boards, 5 from seven: odd numbers, since an even one survives
 //! no more losses than the odd one below it. What is decided is the wanted role (`NodeSpec::role`); membership in Raft
 //! follows it and shows in `Membership::role`. Boards whose role a person chose count, also while they are down, and are left alone.
+//! A witness counts as a board, and can be a manager although it is drained.
 //!
 //! Of several boards the best made for it is chosen (see [`manager_rank`]), but none loses its seat to a better one: to change managers
 //! costs more than a better one brings.
@@ -129,7 +130,7 @@ fn is_candidate(node: &Node) -> bool {
     node.spec.role == NodeRole::Worker
         && node.membership.role == NodeRole::Worker
         && !node.membership.by_hand
-        && draft::takes_tasks(node)
+        && (draft::takes_tasks(node) || node.description.witness && is_up(node))
 }
 
 /// True if a manager may be made a worker.

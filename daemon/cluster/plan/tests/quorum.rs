@@ -164,3 +164,15 @@ proptest! {
         prop_assert_eq!(chosen_well, well.min(wanted - 1));
     }
 }
+
+#[test]
+fn a_drained_third_board_gets_a_vote_only_if_it_is_a_witness() {
+    for (is_witness, expected) in [(false, 0), (true, 2)] {
+        let mut simulated = founded(3);
+        simulated.edit_node(3, |node| {
+            node.spec.availability = Availability::Drain;
+            node.description.witness = is_witness;
+        });
+        assert_eq!(promoted(&mut simulated).len(), expected);
+    }
+}

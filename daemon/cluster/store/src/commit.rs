@@ -102,7 +102,7 @@ impl Store {
             self.note(None);
             return Err(CommitError::NoQuorum);
         }
-        let Some(_turn) = self.turns.take(size).await else {
+        let Some(turn) = self.turns.take(size).await else {
             return Err(CommitError::NoQuorum);
         };
         if !self.wait_for_transfer().await {
@@ -123,7 +123,10 @@ impl Store {
         )
         .await;
         pending.is_answered = writing.is_ok();
-        drop(pending);
+        drop((pending, turn));
+        if let Ok(Ok(answer)) = &writing {
+            self.wait_for_standbys(answer.data.index).await;
+        }
         match writing.map_err(|_| CommitError::NoQuorum)? {
             Ok(answer) => match answer.data.outcome {
                 Ok(()) => Ok(Committed {

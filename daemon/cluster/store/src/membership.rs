@@ -39,15 +39,15 @@ impl Store {
             .await
     }
 
-    /// Takes a manager out of the quorum.
+    /// Takes a manager out of the quorum, or removes a standby.
     ///
     /// # Errors
     /// [`MembershipError::WouldLoseQuorum`] if too few of the others answer.
     pub async fn remove(&self, id: u64) -> Result<(), MembershipError> {
-        let members = self.status().borrow().members.clone();
-        if members.iter().all(|member| member.id != id) {
+        if self.member(id).is_none() {
             return Ok(());
         }
+        let members = self.status().borrow().members.clone();
         // Includes voters that are being added or removed.
         let voters: BTreeSet<u64> = self
             .raft

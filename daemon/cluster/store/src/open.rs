@@ -125,6 +125,7 @@ impl Store {
             transferring,
             turns: Arc::default(),
             unanswered_commits: Arc::default(),
+            missed_by_standby: Arc::default(),
         })
     }
 

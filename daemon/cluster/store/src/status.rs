@@ -1,6 +1,7 @@
 //! The leader and the quorum's members, as this manager knows them.
 
 use crate::link::LastContacts;
+use crate::standby::STANDBY_IDS;
 use crate::types::{ManagerNode, Raft, is_majority};
 use model::NodeId;
 use openraft::RaftMetrics;
@@ -28,6 +29,8 @@ pub struct RaftStatus {
     pub term: u64,
     /// All managers, by number.
     pub members: Vec<MemberInfo>,
+    /// Members that only keep a copy: see [`STANDBY_IDS`].
+    pub standbys: Vec<MemberInfo>,
     /// False if this manager knows that no majority is there.
     pub quorum: bool,
 }
@@ -135,7 +138,7 @@ fn read(
         };
         quorums.iter().all(|voters| voters.contains(&id)) && (committed || voted())
     };
-    let members: Vec<MemberInfo> = membership
+    let (standbys, members): (Vec<MemberInfo>, Vec<MemberInfo>) = membership
         .nodes()
         .map(|(id, place)| MemberInfo {
             id: *id,
@@ -145,7 +148,7 @@ fn read(
             reachable: reachable(*id),
             caught_up: !elected || *id == metrics.id || has_newest(metrics, *id),
         })
-        .collect();
+        .partition(|member| STANDBY_IDS.contains(&member.id));
     let leader = metrics
         .current_leader
         .and_then(|id| members.iter().find(|member| member.id == id));
@@ -157,6 +160,7 @@ fn read(
         term: metrics.current_term,
         quorum: leader.is_some() && is_majority(membership, &there),
         members,
+        standbys,
     }
 }
 

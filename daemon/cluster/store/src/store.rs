@@ -17,6 +17,7 @@ use openraft::error::Fatal;
 use parking_lot::Mutex;
 use state::{Key, View};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -54,6 +55,8 @@ pub struct Store {
     pub(crate) transferring: Arc<watch::Sender<bool>>,
     pub(crate) turns: Arc<Turns>,
     pub(crate) unanswered_commits: Arc<Mutex<Option<UnansweredCommits>>>,
+    /// The last entry that a standby did not take in time.
+    pub(crate) missed_by_standby: Arc<AtomicU64>,
 }
 
 impl Store {
@@ -152,10 +155,11 @@ impl Store {
         self.leader_contact.heard().leader
     }
 
-    /// The manager with this Raft ID, if it is in the quorum.
+    /// The manager or standby with this Raft ID.
     pub(crate) fn member(&self, id: u64) -> Option<MemberInfo> {
         let status = self.status.borrow();
-        status.members.iter().find(|member| member.id == id).cloned()
+        let mut all = status.members.iter().chain(&status.standbys);
+        all.find(|member| member.id == id).cloned()
     }
 
     /// True if a message is to be refused whose `sender` is no manager as far as this node knows.

@@ -23,6 +23,8 @@ pub struct Config {
     pub generic_resources: Vec<model::GenericResource>,
     /// TCP ports that the settings choose for the web page and the Engine API.
     pub chosen_ports: Vec<u16>,
+    /// True if this board only votes, and runs nothing.
+    pub witness: bool,
     /// Labels of this board's engine.
     pub labels: BTreeMap<String, String>,
     /// Labels that may change while the daemon runs.

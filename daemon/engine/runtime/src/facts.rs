@@ -51,6 +51,7 @@ pub(crate) fn describe(config: &Config, volumes: &Volumes) -> NodeDescription {
         join_key_id: None,
         no_replication: None,
         wired_subnet: None,
+        witness: config.witness,
     }
 }
 

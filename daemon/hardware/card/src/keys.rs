@@ -47,7 +47,7 @@ pub(crate) const LABEL: &str = "a text in quotes, such as ssd = \"true\"";
 pub(crate) const DISCOVERY: &str = "discovery";
 
 /// Every key but labels.
-pub(crate) const KEYS: [Key; 38] = [
+pub(crate) const KEYS: [Key; 39] = [
     text(
         "",
         "cluster",
@@ -176,6 +176,12 @@ pub(crate) const KEYS: [Key; 38] = [
             Some(setting) => put(&mut card.floating_address, true, || setting.to_string()),
             None => false,
         },
+    ),
+    key(
+        "",
+        "witness",
+        "true or false",
+        Take::Flag(|card, flag| card.witness = Some(flag)),
     ),
     text("", "state-dir", "a path that begins with '/'", |card, text| {
         path(&mut card.state_dir, text)

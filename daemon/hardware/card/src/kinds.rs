@@ -48,6 +48,8 @@ pub struct Card {
     pub volume_driver: Option<String>,
     /// The floating address of a cluster that this board founds: an address, or `dhcp`.
     pub floating_address: Option<String>,
+    /// True if the board only votes, and runs nothing.
+    pub witness: Option<bool>,
     /// The folder for what must last.
     pub state_dir: Option<PathBuf>,
     /// The folder for what goes with a reboot.
@@ -198,6 +200,7 @@ impl Card {
             generic_resources: over.generic_resources.or(self.generic_resources),
             log: over.log.or(self.log),
             led: over.led.or(self.led),
+            witness: over.witness.or(self.witness),
             watchdog: over.watchdog.or(self.watchdog),
             board_root: over.board_root.or(self.board_root),
             labels,

@@ -42,6 +42,10 @@ macro_rules! kinds {
 kinds! {
     /// The board has missed its heartbeats.
     BoardDown = "board-down", Critical;
+    /// The standby has lost contact with the only manager, and can take over.
+    ManagerLost = "manager-lost", Critical;
+    /// The only manager has not heard its standby since it started, and the standby may have taken over.
+    StandbyAwaited = "standby-awaited", Warning;
     /// The board's release is too old or too new for the leader's.
     Incompatible = "incompatible", Critical;
     /// The leader can't reach the manager's store, though the board has a session.

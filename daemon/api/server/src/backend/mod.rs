@@ -47,6 +47,10 @@ pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Ba
     fn floating_address(&self) -> model::FloatingStatus;
     /// Refuses a floating address that is in use, or in no subnet of this board.
     async fn check_floating_address(&self, address: std::net::Ipv4Addr) -> Result<(), Error>;
+    /// What a takeover by this board would do now.
+    async fn takeover_status(&self) -> model::TakeoverStatus;
+    /// Makes this standby the only manager.
+    async fn take_over(&self) -> Result<(), Error>;
     /// The conditions of this board and, as far as a leader answers, of the whole cluster; the most serious first.
     async fn conditions(&self) -> Vec<Condition>;
     /// Metrics of this board, its daemon and the cluster, in OpenMetrics format.

@@ -16,6 +16,7 @@ mod portainer_agent;
 mod registry;
 pub(crate) mod swarm;
 mod system;
+mod takeover;
 mod updates;
 mod usage;
 pub(crate) mod version;
@@ -72,6 +73,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(volumes::routes(&state))
         .merge(operations::routes_of_leader(&state))
         .merge(floating::routes(&state))
+        .merge(takeover::routes())
         .merge(board())
         .fallback(no_such_page);
     let routes = routes

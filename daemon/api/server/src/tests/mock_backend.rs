@@ -110,6 +110,12 @@ impl Backend for MockBackend {
     async fn check_floating_address(&self, _: std::net::Ipv4Addr) -> Result<(), Error> {
         Ok(())
     }
+    async fn takeover_status(&self) -> model::TakeoverStatus {
+        controlapi::takeover::status(None, &"n1".into(), controlapi::takeover::Contact::default())
+    }
+    async fn take_over(&self) -> Result<(), Error> {
+        Ok(())
+    }
     fn discovery(&self) -> Vec<crate::backend::DiscoverySource> {
         Vec::new()
     }

@@ -3,6 +3,7 @@
 use super::Unknown;
 use crate::ClusterView;
 use crate::nodes::successor_advice;
+use crate::standby;
 use model::{Condition, ConditionKind, Node, NodeState, Protocol, Severity, Subject, Timestamp, UPDATING};
 
 /// The time for which a board that is being updated may be away, in seconds.
@@ -67,7 +68,18 @@ fn of_down_board(cluster: &ClusterView, node: &Node, since: Timestamp) -> Vec<Co
         let clock = Condition::new(ConditionKind::Clock, "its clock may be wrong").since(since);
         clock.advise("run \"docker info\" on that board for details")
     });
-    std::iter::once(condition).chain(clock).collect()
+    let awaited = standby::awaited(&cluster.view, &cluster.reports).filter(|standby| standby.id == node.id);
+    let awaited = awaited.map(|_| awaited_standby(node).since(since));
+    std::iter::once(condition).chain(awaited).chain(clock).collect()
+}
+
+fn awaited_standby(node: &Node) -> Condition {
+    let message = "the manager has not heard this standby since it started. If the standby has taken over, changes made now will be \
+                   dropped. Replicated volumes with two copies stay closed";
+    Condition::new(ConditionKind::StandbyAwaited, message).advise(format!(
+        "switch the standby on. If it has not taken over, go on without it: docker node update --availability drain {}",
+        node.description.hostname
+    ))
 }
 
 fn down() -> Condition {

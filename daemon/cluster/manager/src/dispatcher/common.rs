@@ -18,6 +18,8 @@ pub(super) struct Common {
     pub image_access: Access,
     /// For its senders only.
     pub alert_fallback: Option<AlertFallback>,
+    /// For the standby.
+    pub manager_start: u64,
     volume_names: Vec<String>,
     trust: Option<proto::Trust>,
     standing: proto::Standing,
@@ -31,6 +33,7 @@ impl Common {
             managers,
             image_access: image_names::trusted_access(view),
             alert_fallback: alerts::fallback(view),
+            manager_start: controlapi::standby::manager_start(view),
             volume_names: view.volumes().map(|volume| volume.spec.name.clone()).collect(),
             trust: trust(view),
             standing: crate::standing(view),

@@ -173,6 +173,8 @@ impl SentState {
             manager: node.membership.raft_id.is_some(),
             raft_id: node.membership.raft_id.unwrap_or_default(),
             set_back: set_back.is_some() && set_back == node.membership.raft_id,
+            standby_id: node.membership.standby_id.unwrap_or_default(),
+            manager_start: node.membership.standby_id.map_or(0, |_| common.manager_start),
         };
         if self.role.replace(role) != Some(role) {
             messages.push(from_leader::Message::Role(role));

@@ -2,7 +2,7 @@
 
 use crate::ManagerContext;
 use crate::copied_card::{CopiedCard, copied_card, has_missed, start_of};
-use model::{Node, NodeDescription, NodeId, Protocol, TaskId, TaskState, Timestamp, Unfit};
+use model::{Availability, Node, NodeDescription, NodeId, Protocol, TaskId, TaskState, Timestamp, Unfit};
 use rpc::proto::{self, CardHistory};
 use state::{Transaction, View};
 use std::collections::BTreeMap;
@@ -75,6 +75,10 @@ pub(super) async fn learn(
         });
         let mut next = (**known).clone();
         next.membership.board_public = public.or(known.membership.board_public.as_ref()).cloned();
+        if missed {
+            // Raft would notice only at the next commit that the copy lacks entries.
+            next.membership.end_standby();
+        }
         // One that tells no start keeps the last: without any it would be a board that joins, and may bring containers.
         if set_back.is_none() && !start_of(card_history).is_empty() {
             next.membership.start = Some(start_of(card_history).to_owned());
@@ -231,6 +235,11 @@ pub(super) async fn record(
             },
             ..(**known).clone()
         };
+        if description.witness {
+            next.spec.availability = Availability::Drain;
+        } else if known.description.witness {
+            next.spec.availability = Availability::Active;
+        }
         next.membership.address = Some(address);
         next.status.addr = Some(address.ip().to_string());
         if next == **known {

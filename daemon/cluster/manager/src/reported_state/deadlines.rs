@@ -19,6 +19,16 @@ impl ReportedState {
         }
     }
 
+    /// Ends the wait for a node that a user has given up, unless it has a session.
+    pub fn give_up(&self, id: &NodeId) {
+        let mut inner = self.inner.lock();
+        if !inner.heard.contains_key(id) {
+            inner.deadlines.insert(id.clone(), Instant::now());
+        }
+        drop(inner);
+        self.touch();
+    }
+
     /// Marks nodes down whose deadline has passed; gives the time of the next look. Time in which this manager did not run, for want of
     /// memory, say, doesn't count. Else all nodes would be down after it, and the cluster's only leader would start all tasks anew.
     pub fn expire(&self) -> Instant {

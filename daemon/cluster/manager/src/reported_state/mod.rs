@@ -130,6 +130,8 @@ impl ReportedState {
         };
         if me.is_some() {
             inner.pruned = view.clone();
+            let standby = view.nodes().find(|node| node.membership.standby);
+            reports.unheard_standby = standby.map(|node| node.id.clone());
             for node in view.nodes() {
                 inner.deadlines.insert(node.id.clone(), until);
                 reports
@@ -162,6 +164,9 @@ impl ReportedState {
         inner.contacts.note(id);
         if inner.reports.leader.as_ref() != Some(id) {
             inner.reached = Some(Instant::now());
+        }
+        if inner.reports.unheard_standby.as_ref() == Some(id) {
+            Arc::make_mut(&mut inner.reports).unheard_standby = None;
         }
         let moved = inner.raft_reports.insert(id.clone(), raft_report) != Some(raft_report);
         let news = inner.mark_ready(id, raft_report.address, unfit, now);

@@ -257,9 +257,16 @@ impl Parts {
                 Command::StartStandalone(done) => drop(done.send(Ok(()))),
                 Command::Init(_, done) => drop(done.send(Err(command::already_in()))),
                 Command::Join(_, done) => drop(done.send(Err(command::already_in()))),
-                Command::ForceNewCluster { advertise, done } => {
+                Command::ForceNewCluster {
+                    advertise,
+                    as_standby,
+                    done,
+                } => {
                     let address = advertise.unwrap_or_else(|| self.node.address());
-                    drop(done.send(self.quorum.force_new_cluster(address).await));
+                    drop(done.send(match as_standby {
+                        true => Box::pin(self.quorum.take_over(address)).await,
+                        false => self.quorum.force_new_cluster(address).await,
+                    }));
                 }
                 Command::Unlock(_, done) => drop(done.send(Err(command::not_locked()))),
                 Command::Leave { force, done } => match self.may_leave(force).await {

@@ -59,6 +59,7 @@ impl Parts {
                 saved.cluster = name;
                 saved.raft_id = Some(manager::FIRST_RAFT_ID);
                 saved.lost = None;
+                saved.standby_id = None;
                 saved.managers = vec![(founded.node.to_string(), address)];
                 saved.listens_also_at = listening::address(also.as_ref());
             })
@@ -94,6 +95,7 @@ impl Parts {
                 saved.cluster = cluster;
                 saved.raft_id = None;
                 saved.lost = None;
+                saved.standby_id = None;
                 saved.managers = managers;
                 saved.listens_also_at = listening::address(also.as_ref());
             }),

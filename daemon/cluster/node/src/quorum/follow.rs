@@ -23,7 +23,8 @@ const SET_ASIDE: &str = "this manager's store was damaged and set aside (raft.da
      managers once a majority of them is reachable";
 /// The same if this board is the only manager.
 const ONLY_ONE_SET_ASIDE: &str = "the store of this cluster's only manager was damaged and set aside (raft.damaged in the state folder); its tasks keep \
-     running. To restore the cluster from a backup: bramble restore --cluster PLACE. To start over without containers and \
+     running. If the cluster has a standby, switch this board off and run there: bramble takeover. To restore the cluster \
+     from a backup: bramble restore --cluster PLACE. To start over without containers and \
      services, but keep the volumes: docker swarm leave --force";
 
 impl Quorum {
@@ -56,6 +57,7 @@ impl Quorum {
                 () = changed(&mut generation) => {}
                 // A user's command has closed and reopened the store. If reopening failed, it is retried here.
                 Ok(()) = managers.changed() => {}
+                () = self.copy_diverges() => self.discard_diverged_copy().await,
                 never = self.follow_hangs() => match never {},
                 fault = self.failed() => {
                     tracing::warn!("this manager's store is closed until the disk works again");
@@ -80,7 +82,7 @@ impl Quorum {
     /// Reports a hung disk under the store for as long as it hangs. The store stays open: the hardware watchdog asks it whether to
     /// restart the board.
     async fn follow_hangs(&self) -> Infallible {
-        let Some(mut hang) = self.node.store().map(|store| store.hang()) else {
+        let Some(mut hang) = self.store().map(|store| store.hang()) else {
             return std::future::pending().await;
         };
         loop {
@@ -92,7 +94,7 @@ impl Quorum {
 
     /// Returns once the disk has failed under the store that is open here.
     async fn failed(&self) -> DiskFault {
-        match self.node.store() {
+        match self.store() {
             Some(store) => store.failed().await,
             None => std::future::pending().await,
         }
@@ -104,10 +106,13 @@ impl Quorum {
         // Read only now: the previous holder of the turn may have invalidated the role.
         let wanted = self.node.session_state.borrow().role;
         let saved = self.membership.get();
+        let is_sole_successor = saved.is_sole_successor(self.me().as_str());
+        let wanted = wanted.filter(|role| !is_sole_successor || Some(role.raft_id) == saved.raft_id);
         let now = Part {
             saved: saved.raft_id,
             lost: saved.lost,
             open: self.raft_numbers.borrow().open,
+            standby: saved.standby_id,
             certificate: self.credentials.identity().role(),
         };
         for step in steps(wanted, &now) {
@@ -155,6 +160,9 @@ impl Quorum {
                 self.close().await;
                 anyhow::bail!(explain_set_aside(&candidates::managers_by_id(&self.node)))
             }
+            Step::BeginCopy(raft_id) => self.begin_copy(raft_id).await,
+            Step::OpenCopy(raft_id) => self.open_copy(raft_id).await,
+            Step::RemoveCopy => self.remove_copy().await,
             Step::Remove => {
                 tracing::info!("this node is no longer a manager");
                 self.close().await;
@@ -225,8 +233,9 @@ impl Quorum {
             return Ok(());
         }
         tracing::warn!(
-            "another manager forced a new cluster, so this manager's store is set aside: bramble restore lists it"
+            "another board took over or forced a new cluster, so this manager's store is set aside: bramble restore lists it"
         );
+        let standbys = store.status().borrow().standbys.clone();
         self.close().await;
         block_in_place(|| files::set_aside(&self.node.board.state, stores::SUPERSEDED))?;
         self.membership.update(|saved| {
@@ -235,6 +244,7 @@ impl Quorum {
         })?;
         // The new quorum may already have assigned a Raft ID, which it sends only once: invalidate only the old ID.
         self.session.invalidate_role(saved.raft_id);
+        self.session.expect_managers(standbys);
         Ok(())
     }
 }

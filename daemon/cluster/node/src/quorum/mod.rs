@@ -4,6 +4,7 @@
 //!  worker ── promoted ──→ an empty store, filled by the others ──→ manager
 //!     ↑ ←──────────── demoted: the store is removed ───────────────── │
 //!                     damaged, set back or superseded: set aside, and filled anew under another number
+//!  worker ── chosen ────→ an empty copy, filled by the manager ──→ standby ── takes over ──→ manager
 //! ```
 //! `steps` decides, `follow` carries it out. [`Quorum`] is the only writer of the manager here.
 
@@ -11,6 +12,7 @@ mod files;
 mod follow;
 mod force_new_cluster;
 mod generation;
+mod standby;
 mod steps;
 
 use crate::credentials::Credentials;
@@ -46,6 +48,8 @@ pub(crate) struct Quorum {
     pub renewal: Arc<Renewal>,
     /// The manager here.
     pub manager: watch::Sender<Option<Manager>>,
+    /// The standby's copy of the store. It is in the folder of a manager's store, so at most one of them exists.
+    pub standby: watch::Sender<Option<Store>>,
     /// The part of the cluster's store that this board has, as it is reported to the managers.
     pub raft_numbers: watch::Sender<RaftNumbers>,
     /// The highest generation of the quorum that another manager reported; written by the store's transport.
@@ -102,6 +106,14 @@ impl Quorum {
         if let Some(manager) = self.manager.send_replace(None) {
             manager.close().await;
         }
+        if let Some(copy) = self.standby.send_replace(None) {
+            copy.close().await;
+        }
+    }
+
+    /// The open store of this manager or standby.
+    fn store(&self) -> Option<Store> {
+        self.node.store().or_else(|| self.standby.borrow().clone())
     }
 
     /// Closes the store, and has it opened again as the managers want it.

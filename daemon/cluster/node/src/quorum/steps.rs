@@ -18,6 +18,12 @@ pub enum Step {
     AwaitNumber,
     /// Removes the store: the node is no manager.
     Remove,
+    /// Begins a standby's empty copy, which the manager fills.
+    BeginCopy(u64),
+    /// Opens the standby's copy on the disk.
+    OpenCopy(u64),
+    /// Removes the copy: the node is no standby, or one under another number.
+    RemoveCopy,
 }
 
 /// The node's part in the quorum now.
@@ -29,12 +35,36 @@ pub struct Part {
     pub lost: Option<u64>,
     /// The number of the store that is open.
     pub open: Option<u64>,
+    /// The number of its copy as a standby.
+    pub standby: Option<u64>,
     /// The role of its certificate.
     pub certificate: Role,
 }
 
 /// Decides. Without a word of the managers, the node takes up the part that it had.
 pub fn steps(wanted: Option<proto::Role>, now: &Part) -> Vec<Step> {
+    let copy = match wanted {
+        Some(role) => Some(role.standby_id).filter(|id| *id != 0 && !role.manager),
+        None => now.standby,
+    };
+    let mut steps = Vec::new();
+    if now.standby.is_some() && now.standby != copy {
+        steps.push(Step::RemoveCopy);
+    }
+    let as_manager = Part {
+        open: now.open.filter(|_| now.standby.is_none()),
+        ..*now
+    };
+    steps.extend(steps_as_manager(wanted, &as_manager));
+    match copy {
+        Some(id) if now.standby != copy => steps.push(Step::BeginCopy(id)),
+        Some(id) if now.open != copy => steps.push(Step::OpenCopy(id)),
+        _ => {}
+    }
+    steps
+}
+
+fn steps_as_manager(wanted: Option<proto::Role>, now: &Part) -> Vec<Step> {
     let mut steps = Vec::new();
     match wanted {
         Some(role) if role.manager => {
@@ -83,12 +113,14 @@ mod tests {
                 manager,
                 raft_id,
                 set_back,
+                ..proto::Role::default()
             })
         };
         let part = |saved, lost, open, certificate| Part {
             saved,
             lost,
             open,
+            standby: None,
             certificate,
         };
         let (worker, manager) = (Role::Worker, Role::Manager);
@@ -157,5 +189,45 @@ mod tests {
         for (what, wanted, now, expected) in rows {
             assert_eq!(steps(wanted, &now), expected, "{what}");
         }
+    }
+
+    #[test]
+    fn a_standby_keeps_its_copy_until_the_leader_says_otherwise() {
+        use Step::{Begin, BeginCopy, Certify, OpenCopy, Remove, RemoveCopy};
+        let role = |raft_id, standby_id| {
+            Some(proto::Role {
+                manager: raft_id != 0,
+                raft_id,
+                standby_id,
+                ..proto::Role::default()
+            })
+        };
+        let worker = |standby, open| Part {
+            saved: None,
+            lost: None,
+            open,
+            standby,
+            certificate: Role::Worker,
+        };
+        let standby = worker(Some(9), Some(9));
+        assert_eq!(steps(role(0, 9), &worker(None, None)), [BeginCopy(9)]);
+        assert_eq!(steps(role(0, 9), &standby), []);
+        assert_eq!(steps(None, &standby), []);
+        assert_eq!(steps(None, &worker(Some(9), None)), [OpenCopy(9)]);
+        assert_eq!(steps(role(0, 8), &standby), [RemoveCopy, BeginCopy(8)]);
+        assert_eq!(steps(role(0, 0), &standby), [RemoveCopy]);
+        assert_eq!(
+            steps(role(2, 9), &standby),
+            [RemoveCopy, Certify(Role::Manager), Begin(2)]
+        );
+        let manager = Part {
+            saved: Some(2),
+            certificate: Role::Manager,
+            ..worker(None, Some(2))
+        };
+        assert_eq!(
+            steps(role(0, 9), &manager),
+            [Remove, Certify(Role::Worker), BeginCopy(9)]
+        );
     }
 }

@@ -39,6 +39,9 @@ pub struct SavedMembership {
     pub raft_id: Option<u64>,
     /// The Raft ID whose store was damaged and set aside, until a new ID is assigned.
     pub lost: Option<u64>,
+    /// The Raft ID of its copy of the store while it is a standby.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby_id: Option<u64>,
     /// The generation of the quorum that this board last switched to: a store that is still being refilled does not know it yet.
     pub generation: u64,
     /// This board's last address: a machine that answers there as the same node has the original of this card.
@@ -79,6 +82,13 @@ impl SavedMembership {
     /// True if the node holds a store, or is waiting to replace a damaged one.
     pub fn is_manager(&self) -> bool {
         self.raft_id.is_some() || self.lost.is_some()
+    }
+
+    /// True if the node `me` is the only manager of a quorum that has superseded another. It must follow no other leader: a former
+    /// manager that was alone leads again when it starts, until it learns of the takeover.
+    pub fn is_sole_successor(&self, me: &str) -> bool {
+        let is_alone = matches!(&*self.managers, [(manager, _)] if manager == me);
+        self.generation > 0 && self.raft_id.is_some() && is_alone
     }
 
     /// True if the board joined through its card's settings, not through `docker swarm init` or `join`.

@@ -80,6 +80,8 @@ impl PlanCache {
             leader: _,
             unreachable_managers: _,
             unstored: _,
+            // No rule reads it.
+            unheard_standby: _,
         } = &old_reports;
 
         for (id, _, new) in changed(&self.networks.clone(), Network::table(view)) {

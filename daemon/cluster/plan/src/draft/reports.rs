@@ -29,6 +29,8 @@ pub struct Reports {
     /// Managers that this leader did not reach though their boards were there, and since when. Those that were replaced for it stay here, as they
     /// would be of no use again.
     pub unreachable_managers: BTreeMap<NodeId, Timestamp>,
+    /// The standby, until it has had a session with this leader. It may have taken over while this manager was off.
+    pub unheard_standby: Option<NodeId>,
     /// Newest statuses reported by nodes. They may stay here after the plan has stored them; the later state counts.
     pub tasks: OrdMap<TaskId, TaskStatus>,
     /// Reports of nodes on their copies of replicated volumes.

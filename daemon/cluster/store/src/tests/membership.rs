@@ -3,6 +3,7 @@
 use super::cluster::{TIMEOUT, TestCluster, create_service, leader, one_leader, peer};
 use crate::{CommitError, MembershipError, RaftStatus};
 use state::MAX_TRANSACTION;
+use std::sync::atomic::Ordering::SeqCst;
 use tokio::time::timeout;
 use verdict::InTime as _;
 
@@ -100,4 +101,35 @@ async fn an_address_changes_and_too_much_is_refused() {
     timeout(TIMEOUT, moved).await.in_time().expect("open");
     let large = create_service(&"x".repeat(MAX_TRANSACTION));
     assert!(matches!(first.commit(large).await, Err(CommitError::TooLarge(_))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_waits_for_a_standby_only_while_that_answers() {
+    let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
+    let id = crate::STANDBY_IDS.start;
+    let first = cluster.found(dir.path(), one_leader()).await;
+    let _standby = cluster.open_with(dir.path(), id, one_leader()).await;
+    first.add_learner(peer(id)).await.unwrap();
+    let mut status = first.status();
+    let is_ready = |status: &RaftStatus| status.standbys.iter().any(|one| one.reachable && one.caught_up);
+    timeout(TIMEOUT, status.wait_for(is_ready))
+        .await
+        .in_time()
+        .expect("open");
+    assert_eq!(first.status().borrow().members.len(), 1);
+
+    cluster.slow.store(50, SeqCst);
+    let index = first.commit(create_service("both")).await.unwrap().version.index;
+    let matching = first.raft.metrics().borrow().replication.as_ref().unwrap()[&id];
+    let has_timed_out = first.missed_by_standby.load(SeqCst) == index;
+    assert!(matching.unwrap().index >= index || has_timed_out);
+
+    cluster.cut.lock().unwrap().insert(id);
+    first.commit(create_service("alone")).await.unwrap();
+    let missed = first.missed_by_standby.load(SeqCst);
+    first.commit(create_service("at once")).await.unwrap();
+    assert_eq!(first.missed_by_standby.load(SeqCst), missed);
+    first.remove(id).await.unwrap();
+    let gone = status.wait_for(|status| status.standbys.is_empty());
+    timeout(TIMEOUT, gone).await.in_time().expect("open");
 }

@@ -1,0 +1,94 @@
+//! `bramble takeover`: the standby continues without the only manager.
+
+use crate::question::confirm;
+use anyhow::bail;
+use clap::Args;
+use client::{ApiClient, explain_older_release};
+use http::Method;
+use model::{TAKEOVER_ROUTE, TakeoverStatus};
+use std::path::PathBuf;
+
+pub const EXAMPLES: &str = "\
+Examples:
+  bramble takeover --dry-run    show what would continue on this board, and what would stay behind
+  bramble takeover              show the same, ask, and take over
+
+Run it on the standby: the second of two boards, which keeps a copy of the manager's store. Switch the
+manager off first. If the manager returns, it joins as the new standby.";
+
+/// `bramble takeover`
+#[derive(Args)]
+pub struct Takeover {
+    /// Only show what a takeover would do.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask for confirmation, also if this board may be out of date.
+    #[arg(long)]
+    yes: bool,
+    /// Take over although another machine answers at the manager's address.
+    #[arg(long)]
+    force: bool,
+    /// Socket of the Engine API [default: from DOCKER_HOST, else /run/docker.sock].
+    #[arg(long, value_name = "SOCKET")]
+    api: Option<PathBuf>,
+}
+
+pub async fn run(asked: Takeover) -> anyhow::Result<()> {
+    let api_client = ApiClient::find(asked.api)?;
+    let status = api_client.get::<TakeoverStatus>(TAKEOVER_ROUTE).await;
+    let status = status.map_err(|error| explain_older_release(error, "this board", "take over"))?;
+    let only_shows = asked.dry_run && status.standby;
+    if let Some(obstacle) = status.obstacle(asked.force, true).filter(|_| !only_shows) {
+        bail!(obstacle);
+    }
+    println!("{}", consequences(&status));
+    if only_shows {
+        return Ok(());
+    }
+    println!("{}", status.pledge());
+    if !asked.yes {
+        confirm(&format!("Is {} switched off?", status.manager))?;
+    }
+    let (force, accepts) = (asked.force, !status.outdated.is_empty());
+    let path = format!("{TAKEOVER_ROUTE}?force={force}&accept-outdated={accepts}");
+    eprintln!("Taking over …");
+    api_client.ask(Method::POST, &path, None).await?;
+    println!(
+        "This board is the manager, and starts the services. If {0} returns, it joins as the standby. If it is gone for good: docker \
+         node rm {0}",
+        status.manager
+    );
+    Ok(())
+}
+
+/// Describes what continues, and what does not.
+fn consequences(status: &TakeoverStatus) -> String {
+    let manager = &status.manager;
+    let mut lines = vec![format!("This board is the standby of {manager}.")];
+    if let Some(last) = status.last_contact {
+        let last = last.strftime("%Y-%m-%d %H:%M:%S UTC");
+        lines.push(format!(
+            "It has the cluster's state as of their last contact, at {last}."
+        ));
+    }
+    if !status.volumes.is_empty() {
+        lines.push(format!(
+            "Replicated volumes that continue: {}",
+            status.volumes.join(", ")
+        ));
+    }
+    if !status.left_behind.is_empty() {
+        let names = status.left_behind.join(", ");
+        lines.push(format!(
+            "Volumes that stay on {manager}, and whose services wait for it: {names}"
+        ));
+    }
+    lines.push(format!("Standalone containers on {manager} stay there."));
+    lines.extend(
+        status
+            .outdated
+            .iter()
+            .map(|sentence| format!("Warning: {sentence}")),
+    );
+    lines.join("\n")
+}

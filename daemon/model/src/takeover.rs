@@ -1,0 +1,75 @@
+//! A standby's takeover from the only manager: whether it is possible, and what it would cost.
+
+use crate::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+
+/// `GET` gives a [`TakeoverStatus`]. `POST` takes over, and gives the status of before; it takes the flags `accept-outdated` and `force`. The
+/// board that is asked answers both, without a leader.
+pub const TAKEOVER_ROUTE: &str = "/bramble/takeover";
+
+/// What a takeover by this board would do now.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct TakeoverStatus {
+    /// True if this board has a complete copy of the store.
+    pub standby: bool,
+    /// The manager's host name; empty unless this board is a standby.
+    pub manager: String,
+    /// The time of the manager's last message; absent if there was none since this board's daemon started.
+    pub last_contact: Option<Timestamp>,
+    /// The reason why a takeover is refused.
+    pub refusal: Option<String>,
+    /// True if the flag `force` overrides the refusal.
+    pub forceable: bool,
+    /// Sentences on what is or may be out of date on this board. A takeover needs the flag `accept-outdated` if there are any.
+    pub outdated: Vec<String>,
+    /// Replicated volumes that continue without the manager.
+    pub volumes: Vec<String>,
+    /// Volumes and folders that only the manager has. Their services wait for it.
+    pub left_behind: Vec<String>,
+}
+
+impl TakeoverStatus {
+    /// What the user has to confirm, as no board can check it.
+    pub fn pledge(&self) -> String {
+        format!(
+            "{0} must be switched off. If {0} is only cut off from this board, it keeps running, and the cluster drops all that {0} \
+             has done since the last contact.",
+            self.manager
+        )
+    }
+
+    /// The reason why a takeover with these flags is refused.
+    pub fn obstacle(&self, force: bool, accepts_outdated: bool) -> Option<String> {
+        let refusal = self.refusal.clone().filter(|_| !(force && self.forceable));
+        let is_unaccepted = !self.outdated.is_empty() && !accepts_outdated;
+        let advice = "To take over all the same, set accept-outdated.";
+        refusal.or_else(|| is_unaccepted.then(|| format!("{} {advice}", self.outdated.join(" "))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_flag_overrides_only_its_own_obstacle() {
+        let mut status = TakeoverStatus {
+            refusal: Some("It answers.".to_owned()),
+            outdated: vec!["Old.".to_owned()],
+            ..TakeoverStatus::default()
+        };
+        assert_eq!(status.obstacle(true, true).as_deref(), Some("It answers."));
+        status.forceable = true;
+        assert_eq!(status.obstacle(false, true).as_deref(), Some("It answers."));
+        assert!(
+            status
+                .obstacle(true, false)
+                .unwrap()
+                .starts_with("Old. To take over")
+        );
+        assert_eq!(status.obstacle(true, true), None);
+    }
+}
