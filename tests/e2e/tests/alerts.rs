@@ -206,7 +206,7 @@ fn full_card(site: &Site<'_>) -> Result<()> {
     site.lab.wait_for("an alert that waits", TIMEOUT, || {
         let said = site.command("alert").ok()?;
         contains(&said, "unsent, failing")?;
-        contains(&said, "the data partition is full").map(Some)
+        contains(&said, "data partition is full").map(Some)
     })?;
     site.inboxes.set_reachable(true)?;
     site.got("full", &name, [1, 0])?;

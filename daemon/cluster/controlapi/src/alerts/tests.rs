@@ -404,6 +404,7 @@ fn cluster_of(nodes: &[(&str, NodeRole, Protocol)], has_autolock: bool) -> View 
     let (mut objects, mut cluster) = (Transaction::new(), Cluster::default());
     cluster.spec.name = Some("home".to_owned());
     cluster.spec.encryption_config.auto_lock_managers = Some(has_autolock);
+    cluster.keys.get_or_insert_default().join_key = Some(Hidden::new("key".to_owned()));
     objects.create(cluster);
     for (id, role, protocol) in nodes {
         let mut node = Node {
