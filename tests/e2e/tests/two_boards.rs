@@ -39,12 +39,13 @@ fn stands_by(lab: &Lab, standby: &Board, manager: &Board) -> Result<u64> {
             status["Manager"] == *manager.name() && status["LastContact"].is_string(),
             "{status}"
         );
-        let node: Value =
-            serde_json::from_str(&docker(standby, &format!("node inspect {}", standby.name()))?)?;
-        let membership = &node[0]["BrambleMembership"];
-        Ok(membership["StandbyId"]
-            .as_u64()
-            .filter(|_| membership["Standby"] == true))
+        let node = standby
+            .api("GET", &format!("/nodes/{}", standby.name()), None)?
+            .ok()?
+            .json()?;
+        let membership = &node["BrambleMembership"];
+        ensure!(membership["Standby"] == true, "{node}");
+        Ok(membership["StandbyId"].as_u64())
     })
 }
 
@@ -134,8 +135,10 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
             &bramble(first, &words("takeover --yes")).fails()?,
             "is no standby",
         )?;
-        let shown = bramble(second, &words("takeover --dry-run")).ok()?;
-        contains(&shown, "wait for it: photos")
+        lab.wait_for("the volume that would stay behind", TIMEOUT, || {
+            let shown = bramble(second, &words("takeover --dry-run")).ok()?;
+            contains(&shown, "wait for it: photos").map(Some)
+        })
     })?;
     part("the manager is lost", || {
         create_secret(first, "last")?;
