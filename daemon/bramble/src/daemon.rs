@@ -21,6 +21,7 @@ use backend::Backend;
 use dataplane::Network;
 use discovery::Discovery;
 use drbd::Replicated;
+use history::History;
 use node::addresses::Watcher;
 use node::daemon_tasks::Tasks;
 use node::life::{Inputs, Next};
@@ -37,9 +38,10 @@ use web_page::WebPage;
 ///
 /// # Errors
 /// If the daemon cannot start, or one of its parts has failed.
-pub async fn run(config: Config) -> anyhow::Result<Next> {
+pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> {
     let own = &config.node;
     let board = BoardIdentity::open(&own.state_dir, &own.run_dir, &own.board_root)?;
+    history.start(&own.state_dir, &own.hostname);
     tracing::info!(board = %board.key, version = env!("CARGO_PKG_VERSION"), "bramble");
     for problem in &own.problems {
         tracing::warn!(%problem, "invalid setting on the card");
@@ -72,7 +74,7 @@ pub async fn run(config: Config) -> anyhow::Result<Next> {
     let life = Life::open(own.clone(), addresses, board, inputs)?;
     let node = life.node().clone();
 
-    let backend = Backend::open(&config, node.clone(), runtime, engine).await;
+    let backend = Backend::open(&config, node.clone(), runtime, engine, history).await;
     let ended = CancellationToken::new();
     backend::upkeep::start(&backend, &mut tasks, &shutdown);
     tasks.spawn_optional("free memory", free_memory::give_back(shutdown.clone()));

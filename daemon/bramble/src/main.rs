@@ -3,6 +3,7 @@
 mod daemon;
 mod free_memory;
 mod list_sources;
+mod log;
 mod password;
 mod restore;
 mod restore_cluster;
@@ -11,6 +12,7 @@ mod tcp;
 use anyhow::Context as _;
 use appliance::{confirm, setup, slot};
 use clap::{Parser, Subcommand};
+use history::{Ending, History};
 use node::life::Next;
 use node::settings::{Config, Sources};
 use std::path::{Path, PathBuf};
@@ -20,6 +22,7 @@ const EXAMPLES: &str = "\
 Examples:
   bramble daemon                           run this board with the settings of its card
   docker node ls                           list the boards of the cluster
+  bramble doctor                           try the boards, their network and a service; say what to mend
   docker run -d -p 80:80 nginx             run a container on one of them
   bramble context create --role deploy     create a certificate to deploy from another computer
   bramble password                         show the password of the web page, http://CLUSTER.local:2378
@@ -27,6 +30,7 @@ Examples:
   bramble volume move db board-2           move a volume, and the containers that use it, to another board
   bramble disk ls                          list the disks that are plugged into the boards
   bramble backup init /mnt/usb/backups     create a repository for backups
+  bramble history --since 2d               show what happened in the last two days
   bramble update --bundle bramble.raucb    update the system of all boards
 
 Manage the cluster with the docker command, on any board. bramble only adds the commands that docker lacks.
@@ -149,7 +153,7 @@ fn main() -> ExitCode {
         },
         Command::Slot(arguments) => done(slot::run(&arguments)),
         Command::Confirm(arguments) => done(confirm::run(&arguments, socket)),
-        Command::Setup(arguments) => done(log("info").and_then(|()| setup::run(&arguments))),
+        Command::Setup(arguments) => done(log::start("info", None).and_then(|()| setup::run(&arguments))),
         Command::Discovery(arguments) => done(list_sources::run(arguments)),
         Command::Password(arguments) => done(password::run(&arguments)),
         Command::Restore(arguments) => done(restore::run(&arguments)),
@@ -194,12 +198,13 @@ fn start_anew() -> anyhow::Error {
 
 fn run(sources: &Sources) -> anyhow::Result<Next> {
     let mut config = Config::read(sources)?;
-    if let Err(error) = log(&config.log) {
+    let history = History::new(&config.node.run_dir);
+    if let Err(error) = log::start(&config.log, Some(&history)) {
         if !sources.files.is_empty() {
             return Err(error);
         }
         // An invalid filter on the card must not stop the board.
-        log("info")?;
+        log::start("info", Some(&history))?;
         config.node.problems.push(format!("{error:#}"));
     }
     free_memory::keep_limits();
@@ -217,25 +222,13 @@ fn run(sources: &Sources) -> anyhow::Result<Next> {
         .max_blocking_threads(32)
         .enable_all()
         .build()?;
-    let done = runtime.block_on(daemon::run(config));
+    let done = runtime.block_on(daemon::run(config, history.clone()));
+    if let Err(error) = &done {
+        history.log(format!("bramble: {error:#}").as_bytes(), true);
+    }
+    history.close(if done.is_ok() { Ending::Stop } else { Ending::Error });
     // Blocking calls that hang must not keep the process alive.
     runtime.shutdown_timeout(std::time::Duration::from_secs(2));
     raft.shutdown_background();
     done
-}
-
-fn log(filter: &str) -> anyhow::Result<()> {
-    // These libraries log for their developers; the store and the discovery sources log what users need.
-    let directives = format!(
-        "{},openraft=off,zookeeper_client=off",
-        node::settings::current_log_filter(filter)
-    );
-    let filter = tracing_subscriber::EnvFilter::try_new(directives)
-        .with_context(|| format!("log = \"{filter}\" is not a valid log filter"))?;
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_target(false)
-        .with_ansi(false)
-        .init();
-    Ok(())
 }

@@ -34,6 +34,7 @@ pub mod any_case;
 mod app_update;
 mod backoff;
 pub mod board;
+mod checkup;
 pub mod cluster;
 mod condition;
 pub mod config;
@@ -52,6 +53,7 @@ pub mod file;
 mod floating;
 mod gone_volume;
 pub mod hidden;
+mod history;
 pub mod host_config;
 mod host_devices;
 pub mod https;
@@ -103,6 +105,7 @@ pub use access::*;
 pub use app_update::*;
 pub use backoff::Backoff;
 pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit};
+pub use checkup::*;
 pub use cluster::*;
 pub use condition::{
     CONDITIONS_ROUTE, Condition, ConditionKind, Severity, Subject, SubjectKind, first_names,
@@ -124,6 +127,7 @@ pub use floating::{
 };
 pub use gone_volume::GoneVolume;
 pub use hidden::Hidden;
+pub use history::*;
 pub use host_config::*;
 pub use host_devices::*;
 pub use id::*;

@@ -4,7 +4,7 @@ use crate::template::{TemplateBoard, fields, render};
 use model::{Contents, Mount, REPLICATED, Task, path_parts};
 
 /// Paths below which every board has the same, or files of its system.
-const SYSTEM_TREES: [&str; 14] = [
+const SYSTEM_TREES: [&str; 15] = [
     "/dev",
     "/etc/localtime",
     "/etc/machine-id",
@@ -12,6 +12,7 @@ const SYSTEM_TREES: [&str; 14] = [
     "/etc/timezone",
     "/lib/modules",
     "/proc",
+    "/run/bramble",
     "/run/containerd",
     "/run/dbus",
     "/run/udev",

@@ -8,9 +8,9 @@ use std::io::Write as _;
 
 pub const TEMPERATURE: &str = "sys/class/thermal/thermal_zone0/temp";
 /// Raspberry Pi's own kernel says 1 here while the supply gives too little.
-const UNDER_VOLTAGE: &str = "sys/class/hwmon/hwmon1/in0_lcrit_alarm";
+pub const UNDER_VOLTAGE: &str = "sys/class/hwmon/hwmon1/in0_lcrit_alarm";
 pub const LED: &str = "sys/class/leds/ACT/trigger";
-const WATCHDOG: &str = "dev/watchdog0";
+pub const WATCHDOG: &str = "dev/watchdog0";
 
 pub fn put(board: &Board, path: &str, text: &str) -> Result<()> {
     let path = board.hardware().join(path);

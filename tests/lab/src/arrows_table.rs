@@ -46,6 +46,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("backup", &["fsutil", "resolver"]),
     ("disks", &["atomicfile", "exec", "fsutil", "model"]),
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
+    ("history", &["atomicfile", "model"]),
     ("volumes", &["atomicfile", "exec", "fsutil", "model", "resolver"]),
     // engine
     ("containerd", &["atomicfile", "exec", "model"]),
@@ -121,6 +122,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "drbd",
             "exec",
             "fsutil",
+            "history",
             "images",
             "manager",
             "model",

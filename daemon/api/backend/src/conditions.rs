@@ -49,6 +49,21 @@ impl Backend {
         conditions::merge(node::report::conditions(&self.node), of_cluster, &self.node.id())
     }
 
+    /// The same on the leader, without a look at the card.
+    pub(super) fn conditions_as_leader(&self, manager: &manager::Manager) -> Vec<Condition> {
+        conditions::merge(
+            node::report::conditions(&self.node),
+            self.derive_conditions(manager),
+            &self.node.id(),
+        )
+    }
+
+    fn derive_conditions(&self, manager: &manager::Manager) -> Vec<Condition> {
+        let mut cluster = manager.seen();
+        cluster.wrong_clocks = self.wrong_clocks();
+        cluster.conditions()
+    }
+
     /// Nodes that announce on the LAN that their clocks may be wrong.
     pub(super) fn wrong_clocks(&self) -> BTreeSet<NodeId> {
         neighbours::wrong_clocks(&self.node.peers.borrow())
@@ -59,9 +74,7 @@ impl Backend {
             return Vec::new();
         }
         if let Some(manager) = self.manager().ok().filter(manager::Manager::leads) {
-            let mut cluster = manager.seen();
-            cluster.wrong_clocks = self.wrong_clocks();
-            return cluster.conditions();
+            return self.derive_conditions(&manager);
         }
         let cache = &self.condition_cache;
         if self.node.session_error().is_some() {

@@ -8,6 +8,7 @@ mod backups;
 mod cluster_store;
 mod conditions;
 mod data_disks;
+mod diagnostics;
 mod discovery;
 mod facts;
 mod hardware;
@@ -39,6 +40,7 @@ use async_trait::async_trait;
 use controlapi::access::{self, ClientCredentials};
 use exec::events::EventLog;
 use exec::local::{ContainerList as _, LocalRuntime};
+use history::History;
 use images_client::ClusterImages;
 use model::{Event, LogLine, LogOptions, LogSelector, Timestamp};
 use node::Node;
@@ -79,6 +81,12 @@ pub struct Backend {
     image_cleanup: u8,
     /// Steps of operations that this board performs.
     steps: operations::Steps,
+    /// The history on this board's card.
+    history: Arc<History>,
+    /// Limits the reads of the history, and the checkups, to one each.
+    turns: diagnostics::Turns,
+    /// Written by the task that feeds the hardware watchdog.
+    pub watchdog: watch::Sender<model::WatchdogStatus>,
     /// When the LED stops blinking to identify this board.
     blinking: watch::Sender<Option<Instant>>,
 }
@@ -90,6 +98,7 @@ impl Backend {
         node: Arc<Node>,
         runtime: Runtime,
         engine: exec::Engine,
+        history: Arc<History>,
     ) -> Arc<Self> {
         let disks = disks::Disks::open(disks::Config {
             board_root: config.node.board_root.clone(),
@@ -111,6 +120,9 @@ impl Backend {
             api_socket: config.api.clone(),
             image_cleanup: config.image_cleanup,
             steps: operations::Steps::default(),
+            history,
+            turns: diagnostics::Turns::default(),
+            watchdog: watch::Sender::default(),
             blinking: watch::Sender::default(),
         });
         backups::remove_left_copy(&config.node.state_dir).await;

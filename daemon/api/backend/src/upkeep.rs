@@ -8,6 +8,7 @@ mod image_cleanup;
 mod images_of_copies;
 mod leftover_volumes;
 mod moved_volumes;
+mod records;
 
 use crate::Backend;
 use futures::FutureExt as _;
@@ -23,6 +24,7 @@ pub fn start(backend: &Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationT
     };
     let this = || backend.clone();
     spawn("events of the cluster", cluster_events::follow(this()).boxed());
+    spawn("history", records::follow(this()).boxed());
     spawn("conditions", this().check_files_regularly().boxed());
     spawn(
         "images of replicated volumes",

@@ -10,6 +10,8 @@ mod change;
 mod console;
 mod context;
 mod disk;
+mod doctor;
+mod history;
 mod https;
 mod operation;
 mod question;
@@ -127,6 +129,18 @@ pub enum Command {
     /// Make this standby the manager, when the only manager is lost.
     #[command(after_help = takeover::EXAMPLES)]
     Takeover(takeover::Takeover),
+    /// Show the events, conditions and restarts of the last weeks.
+    #[command(after_help = history::EXAMPLES)]
+    History(history::History),
+    /// Try power, cards, network, a service and a registry; say what to mend, and write a report.
+    #[command(after_help = doctor::EXAMPLES)]
+    Doctor(doctor::Doctor),
+    /// Run a task of the doctor's service. The doctor starts it.
+    #[command(hide = true)]
+    DoctorTask {
+        /// The service to call.
+        peer: String,
+    },
     /// Update the system of all boards in the cluster, one board at a time.
     #[command(after_help = update::EXAMPLES)]
     Update(update::Update),
@@ -155,6 +169,9 @@ pub fn run(command: Command, password: AskPassword) -> anyhow::Result<()> {
         Command::App { command, api } => runtime.block_on(Box::pin(app::run(command, &find(api)?))),
         Command::Disk { command, api } => runtime.block_on(Box::pin(disk::run(command, &find(api)?))),
         Command::Takeover(asked) => runtime.block_on(Box::pin(takeover::run(asked))),
+        Command::History(options) => runtime.block_on(Box::pin(history::run(options))),
+        Command::Doctor(options) => runtime.block_on(Box::pin(doctor::run(options))),
+        Command::DoctorTask { peer } => runtime.block_on(Box::pin(doctor::run_task(&peer))),
         Command::Backup(backup) => runtime.block_on(Box::pin(backup::run(backup))),
         Command::Update(update) => runtime.block_on(Box::pin(update::run(&update))),
         Command::Console(console) => {

@@ -43,7 +43,11 @@ pub struct Upload {
 impl Upload {
     /// A value in JSON.
     pub fn json(value: &serde_json::Value) -> Self {
-        let body = value.to_string();
+        Self::bytes(value.to_string().into_bytes())
+    }
+
+    /// These bytes.
+    pub fn bytes(body: Vec<u8>) -> Self {
         Self {
             size: body.len() as u64,
             body: Full::new(Bytes::from(body))

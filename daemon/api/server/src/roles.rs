@@ -172,6 +172,7 @@ const VIEW: &[&str] = &[
     "/bramble/conditions",
     "/bramble/discovery",
     "/bramble/disks",
+    "/bramble/history",
     "/bramble/https",
     "/bramble/nodes/*/board",
     "/bramble/operations",

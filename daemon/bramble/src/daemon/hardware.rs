@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 /// Follows the node's state, and starts both as far as the settings want them.
 pub fn start(config: &Config, backend: Arc<Backend>, tasks: &mut Tasks, shutdown: &CancellationToken) {
     let (node, files) = (backend.node.clone(), Files::below(&config.node.board_root));
+    let watchdog_status = backend.watchdog.clone();
     let (state, followed) = watch::channel(BoardState::default());
     tasks.spawn("state", report::follow(node.clone(), state, shutdown.clone()));
     if config.led {
@@ -38,7 +39,12 @@ pub fn start(config: &Config, backend: Arc<Backend>, tasks: &mut Tasks, shutdown
             let node = node.clone();
             async move { node.liveness().await }.boxed()
         };
-        let feeding = watchdog::feed(files.path(watchdog::DEVICE), look, shutdown.clone());
+        let feeding = watchdog::feed(
+            files.path(watchdog::DEVICE),
+            look,
+            watchdog_status,
+            shutdown.clone(),
+        );
         tasks.spawn_optional("hardware watchdog", feeding);
     }
 }

@@ -36,6 +36,7 @@ pub mod conditions;
 pub mod container_spec;
 pub mod events;
 pub mod founding;
+pub mod history;
 pub mod image_names;
 pub mod key_rotation;
 pub mod local_volumes;

@@ -184,6 +184,7 @@ impl Life {
             connections: credentials.connections().clone(),
             unreached: unreached.subscribe(),
             founding_promise: Arc::default(),
+            probe_listener: Default::default(),
             peers: inputs.survey.peers.subscribe(),
             duplicates: inputs.survey.duplicates.subscribe(),
             survey: inputs.survey,

@@ -92,6 +92,8 @@ pub struct Node {
 
     /// The board that this one has promised to let found a cluster.
     pub founding_promise: Arc<FoundingPromise>,
+    /// Receives the probes of paths. A board can have only one listener, so checks take turns.
+    pub(crate) probe_listener: tokio::sync::Mutex<Option<dataplane::probes::Listener>>,
     /// The search for other boards.
     pub(crate) survey: Survey,
     /// Boards that mDNS or a discovery source has found; written by [`crate::survey`], as the next.

@@ -11,8 +11,10 @@
 mod check;
 mod evidence;
 mod service;
+mod trial;
 
 pub use service::ProbeService;
+pub use trial::try_all;
 
 use crate::node::{Node, changed};
 use appliance::conditions::Source;

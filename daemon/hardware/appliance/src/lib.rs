@@ -22,4 +22,5 @@ pub mod setup;
 pub mod slot;
 pub mod slots;
 pub mod system;
+pub mod trials;
 pub mod watchdog;

@@ -7,9 +7,10 @@
 
 use crate::board::Watchdog;
 use futures::future::BoxFuture;
-use model::LastMessage;
+use model::{LastMessage, WatchdogStatus};
 use std::path::PathBuf;
 use std::time::Duration;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -31,13 +32,16 @@ pub struct Liveness {
     pub store: Option<bool>,
 }
 
-/// Feeds the watchdog at `device` until shutdown, and stops it then. `look` gathers the signs of life.
+/// Feeds the watchdog at `device` until shutdown, and stops it then. `look` gathers the signs of life; `status` gets the
+/// outcome of each feeding.
 pub async fn feed(
     device: PathBuf,
     look: impl Fn() -> BoxFuture<'static, Liveness> + Send + Sync,
+    status: watch::Sender<WatchdogStatus>,
     shutdown: CancellationToken,
 ) {
-    let Some(mut watchdog) = open(device, &shutdown).await else {
+    status.send_modify(|status| status.wanted = true);
+    let Some(mut watchdog) = open(device, &status, &shutdown).await else {
         return;
     };
     let timeout = watchdog.timeout();
@@ -52,7 +56,8 @@ pub async fn feed(
             // The agent's loop has ended by then.
             signs.turns = None;
         }
-        match health.check(signs, Instant::now()) {
+        let checked = health.check(signs, Instant::now());
+        let error = match checked {
             Ok(()) => {
                 let fed = tokio::task::spawn_blocking(move || {
                     let fed = watchdog.feed();
@@ -60,15 +65,23 @@ pub async fn feed(
                 });
                 let Ok((back, fed)) = fed.await else { return };
                 watchdog = back;
-                if let Err(error) = fed {
+                if let Err(error) = &fed {
                     tracing::warn!(%error, "writing to the hardware watchdog failed");
                 }
+                fed.err().map(|error| format!("writing to it failed: {error}"))
             }
-            Err(part) => tracing::error!(
-                part,
-                "a part of the daemon is hung: the hardware watchdog will reboot this board"
-            ),
-        }
+            Err(part) => {
+                tracing::error!(
+                    part,
+                    "a part of the daemon is hung: the hardware watchdog will reboot this board"
+                );
+                Some(format!("{part} hangs"))
+            }
+        };
+        status.send_modify(|status| {
+            (status.error, status.starving) = (error, checked.is_err());
+            status.timeout_seconds = timeout.map(|timeout| timeout.as_secs());
+        });
         tokio::select! {
             () = shutdown.cancelled() => break,
             () = tokio::time::sleep(interval) => {}
@@ -81,13 +94,18 @@ pub async fn feed(
 
 /// Opens the watchdog, retrying until it succeeds; none after shutdown. The image starts the watchdog before the daemon, so giving up at
 /// the first error would reboot the board needlessly.
-async fn open(device: PathBuf, shutdown: &CancellationToken) -> Option<Watchdog> {
+async fn open(
+    device: PathBuf,
+    status: &watch::Sender<WatchdogStatus>,
+    shutdown: &CancellationToken,
+) -> Option<Watchdog> {
     let mut last_error = LastMessage::default();
     loop {
         let path = device.clone();
         match tokio::task::spawn_blocking(move || Watchdog::open(&path)).await {
             Ok(Ok(watchdog)) => return Some(watchdog),
             Ok(Err(error)) => {
+                status.send_modify(|status| status.error = Some(format!("opening it failed: {error}")));
                 if last_error.is_news(&error.to_string()) {
                     tracing::warn!(%error, "cannot open the hardware watchdog: the board will not reboot if the daemon hangs");
                 }
@@ -152,7 +170,12 @@ mod tests {
             feeds.notify_one();
             Box::pin(async { Liveness::default() })
         };
-        let feeding = tokio::spawn(feed(device.clone(), look, shutdown.clone()));
+        let feeding = tokio::spawn(feed(
+            device.clone(),
+            look,
+            watch::Sender::default(),
+            shutdown.clone(),
+        ));
         tokio::time::sleep(FEED_INTERVAL / 2).await;
         std::fs::write(&device, "").unwrap();
         tokio::time::timeout(TIMEOUT, fed.notified()).await.unwrap();

@@ -42,7 +42,9 @@ impl<'a> OptionChecker<'a> {
 
     fn check_command(&mut self, words: &[&str]) -> Result<()> {
         match words {
-            ["sudo", command @ ..] | ["ssh", _, command @ ..] => self.check_command(command),
+            ["sudo", command @ ..] | ["ssh", "-t", _, command @ ..] | ["ssh", _, command @ ..] => {
+                self.check_command(command)
+            }
             ["target/release/bramble", args @ ..] => self.check_args("bramble", args),
             [program, args @ ..] if PROGRAMS.contains(program) => self.check_args(program, args),
             [script, args @ ..] if SCRIPTS.contains(script) => {

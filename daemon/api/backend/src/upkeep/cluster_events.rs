@@ -1,12 +1,12 @@
 //! Events of the cluster, as managers see them.
 //!
 //! Every manager writes down what it sees, the leader's soft knowledge of nodes included, so that `docker events --since`
-//! has an answer, also from a new leader.
+//! has an answer, also from a new leader. The leader also records them in the history.
 
 use crate::Backend;
 use controlapi::events;
-use exec::events::EventLog;
 use manager::Manager;
+use model::HistoryEntry;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub async fn follow(backend: Arc<Backend>) {
             Some(manager) => {
                 log.clear();
                 tokio::select! {
-                    () = note_changes(log, &manager) => managers.changed().await,
+                    () = note_changes(&backend, &manager) => managers.changed().await,
                     end = managers.changed() => end,
                 }
             }
@@ -37,17 +37,33 @@ pub async fn follow(backend: Arc<Backend>) {
 }
 
 /// Looks whenever something changed; ends with the store.
-async fn note_changes(log: &EventLog, manager: &Manager) {
+async fn note_changes(backend: &Backend, manager: &Manager) {
     let (mut views, mut reports) = (manager.store().watch(), manager.reported());
-    let mut known = manager.seen();
+    let (mut known, mut has_led) = (manager.seen(), false);
     loop {
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
             changed = reports.changed() => if changed.is_err() { return },
         }
         let seen = manager.seen();
-        for event in events::between(&known, &seen) {
-            log.publish(event);
+        let (events, leads) = (events::between(&known, &seen), backend.leads_cluster());
+        if leads {
+            let board = &backend.node.config.hostname;
+            let elected = (!has_led)
+                .then(|| HistoryEntry::event(seen.now, "board", board, "leader", "became the leader"));
+            for entry in elected
+                .into_iter()
+                .chain(controlapi::history::between(&known, &seen, &events))
+            {
+                backend.history.add(HistoryEntry {
+                    shared: true,
+                    ..entry
+                });
+            }
+        }
+        has_led = leads;
+        for event in events {
+            backend.cluster_events.publish(event);
         }
         known = seen;
         tokio::time::sleep(CHECK_INTERVAL).await;

@@ -1,6 +1,7 @@
 //! The rest of the daemon, as the Engine API needs it.
 
 pub mod backups;
+pub mod diagnostics;
 mod discovery;
 mod distribution;
 mod facts;
@@ -21,6 +22,7 @@ use crate::peers::Peers;
 use async_trait::async_trait;
 use backups::Backups;
 use controlapi::access::ClientCredentials;
+use diagnostics::Diagnostics;
 use exec::local::LocalRuntime;
 use hardware::Hardware;
 use model::{BoardReport, Condition, Event, Hidden, LogLine, LogOptions, LogSelector, Timestamp};
@@ -34,7 +36,9 @@ pub type RegistryAuth = Hidden<String>;
 
 /// Everything that the Engine API needs from the rest of the daemon. The store is read and changed through [`containers::Cluster`].
 #[async_trait]
-pub trait Backend: Peers + containers::Cluster + Swarm + Hardware + Updates + Backups + Operations {
+pub trait Backend:
+    Peers + containers::Cluster + Swarm + Diagnostics + Hardware + Updates + Backups + Operations
+{
     /// This board's containers and images.
     fn runtime(&self) -> Arc<dyn LocalRuntime>;
     /// This board and its part in the cluster.

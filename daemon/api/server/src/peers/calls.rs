@@ -6,6 +6,7 @@ use super::Call;
 use super::failover::Retry;
 use crate::backend::{RegistryAuth, Stream};
 use crate::routes::backups::BACKUP_WORK;
+use crate::routes::diagnostics::BOARD_HISTORY;
 use crate::routes::images::{ListedImage, PrunedImages};
 use crate::routes::operations::{LOCAL_VOLUMES, OPERATIONS, STEPS};
 use crate::routes::volumes::REPLICATED_VOLUMES;
@@ -14,8 +15,8 @@ use bytes::Bytes;
 use containers::volumes::{NewVolume, ReplicatedVolumeState};
 use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
 use model::{
-    BoardReport, CONDITIONS_ROUTE, Cluster, Condition, ImageNames, LocalVolume, NameChange, Node, Operation,
-    Service, ServiceId, StepRequest, Timestamp, Volume,
+    BoardReport, CONDITIONS_ROUTE, Cluster, Condition, HistoryFilter, HistoryPage, ImageNames, LocalVolume,
+    NameChange, Node, Operation, Service, ServiceId, StepRequest, Timestamp, Volume,
 };
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -97,6 +98,11 @@ pub fn cluster_info() -> Call<Info> {
 /// The conditions of the whole cluster.
 pub fn conditions() -> Call<Vec<Condition>> {
     Call::new(Method::GET, CONDITIONS_ROUTE).list(MAX_LIST)
+}
+
+/// The entries of the history that follow the one with this id.
+pub fn shared_history(after: &str) -> Call<HistoryPage> {
+    Call::new(Method::GET, BOARD_HISTORY).query("after", after).json()
 }
 
 /// All operations.
@@ -331,6 +337,18 @@ pub fn volume_changes(volume: &str, known: Bytes) -> Call<Stream<Bytes>> {
         .arg(volume)
         .bytes(known)
         .stream()
+}
+
+/// The entries on a node's card.
+pub fn history(filter: &HistoryFilter) -> Call<HistoryPage> {
+    Call::new(Method::GET, BOARD_HISTORY)
+        .query_if("since", filter.since)
+        .query_if("until", filter.until)
+        .query_if("board", filter.board.as_ref())
+        .query_if("service", filter.service.as_ref())
+        .query("logs", filter.logs)
+        .query("limit", filter.limit)
+        .json()
 }
 
 /// Has a node perform a step of an operation. Each line is a [`model::StepEvent`].

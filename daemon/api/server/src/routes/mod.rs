@@ -4,6 +4,7 @@ pub(crate) mod backups;
 pub(crate) mod compressed;
 pub(crate) mod container;
 mod container_sizes;
+pub(crate) mod diagnostics;
 mod disks;
 mod events;
 mod floating;
@@ -129,6 +130,7 @@ fn board() -> Router<ApiState> {
         .route("/events", get(events::follow))
         .route("/bramble/board", get(system::board))
         .route(model::CONDITIONS_ROUTE, get(system::conditions))
+        .route(model::HISTORY_ROUTE, get(diagnostics::cluster_history))
         .route(crate::backend::DISCOVERY_ROUTE, get(system::discovery))
         .route("/bramble/images/{*name}", get(images::on_this_board))
         .route("/metrics", get(system::metrics))

@@ -4,7 +4,7 @@
 use crate::Error;
 use crate::http::{HttpError, parse_uri};
 use crate::peers::proxy;
-use crate::routes::{backups, disks, operations, updates};
+use crate::routes::{backups, diagnostics, disks, operations, updates};
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Request, State};
@@ -18,6 +18,7 @@ pub(crate) fn routes() -> Router<ApiState> {
     of_this_board()
         .route("/bramble/nodes/{id}/blink", post(answer))
         .route("/bramble/nodes/{id}/disks/{disk}", post(answer))
+        .route("/bramble/nodes/{id}/checkup", post(answer))
         .route("/bramble/nodes/{id}/restart", post(answer))
         .route("/bramble/nodes/{id}/update", post(answer))
         .route("/bramble/nodes/{id}/backup", post(answer))
@@ -30,6 +31,7 @@ fn of_this_board() -> Router<ApiState> {
         .route("/bramble/board/blink", post(blink))
         .route("/bramble/board/restart", post(restart))
         .merge(disks::routes())
+        .merge(diagnostics::routes())
         .merge(updates::routes())
         .merge(backups::routes())
         .merge(operations::routes())

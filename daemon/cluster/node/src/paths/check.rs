@@ -22,8 +22,6 @@ const MAX_COPIES: usize = 8;
 
 pub(super) struct Checker {
     node: Arc<Node>,
-    /// Opened by the first check.
-    listener: Option<Listener>,
     last_error: LastMessage,
 }
 
@@ -31,17 +29,12 @@ impl Checker {
     pub fn new(node: Arc<Node>) -> Self {
         Self {
             node,
-            listener: None,
             last_error: LastMessage::default(),
         }
     }
 
-    pub async fn close(&mut self) {
-        if let Some(listener) = self.listener.take()
-            && let Err(error) = listener.close().await
-        {
-            tracing::warn!(%error, "removing the rule for path probes failed");
-        }
+    pub async fn close(&self) {
+        close(&mut *self.node.probe_listener.lock().await).await;
     }
 
     pub async fn check(
@@ -56,7 +49,7 @@ impl Checker {
             .parse::<SocketAddr>()
             .unwrap_or(self.node.config.listen);
         let address = SocketAddr::from((peer.address, listens_at.port()));
-        let Some(dialed) = self.dial(&board.node, address).await else {
+        let Ok(dialed) = self.dial(&board.node, address).await else {
             // A slow board's kernel still accepts connections. Only the leader can tell that the board is not simply off.
             let is_closed = board.in_contact == Some(true) && rpc::probe(address).await != Probed::Connected;
             return match is_closed {
@@ -79,24 +72,27 @@ impl Checker {
     }
 
     /// Makes a new connection: a firewall may pass only those that it already knows.
-    async fn dial(&self, id: &str, address: SocketAddr) -> Option<Dialed> {
+    pub async fn dial(&self, id: &str, address: SocketAddr) -> Result<Dialed, String> {
         let (identity, expected) = (self.node.identity.borrow().clone(), Expected::Node(id.to_owned()));
-        let config = pki::tls::client_config(&identity, expected, &self.node.trust, &[rpc::ALPN]).ok()?;
-        self.node.connections.dialer.dial(&[address], config).await.ok()
+        let config = pki::tls::client_config(&identity, expected, &self.node.trust, &[rpc::ALPN]);
+        let (config, addresses) = (config.map_err(|error| error.to_string())?, [address]);
+        let dialed = self.node.connections.dialer.dial(&addresses, config).await;
+        dialed.map_err(|error| error.to_string())
     }
 
     /// The probes that have arrived; none unless the other board has sent them all, and this board was able to receive them.
-    async fn receive(&mut self, dialed: &Dialed, probes: &[Probe]) -> Option<BTreeSet<Probe>> {
-        if self.listener.is_none() {
+    pub async fn receive(&mut self, dialed: &Dialed, probes: &[Probe]) -> Option<BTreeSet<Probe>> {
+        let mut slot = self.node.probe_listener.lock().await;
+        if slot.is_none() {
             match Listener::open().await {
-                Ok(listener) => self.listener = Some(listener),
+                Ok(listener) => *slot = Some(listener),
                 Err(error) if self.last_error.is_news(&error.to_string()) => {
                     tracing::warn!(%error, "listening for path probes failed, retrying");
                 }
                 Err(_) => {}
             }
         }
-        let listener = self.listener.as_ref()?;
+        let listener = slot.as_ref()?;
         listener.clear();
         let nonce = rand::random();
         let probes = probes.iter().map(|probe| PathProbe {
@@ -113,9 +109,17 @@ impl Checker {
         let arrived = listener.collect(nonce).await;
         if arrived.is_none() {
             // Another program may have flushed the rule.
-            self.close().await;
+            close(&mut slot).await;
         }
         arrived
+    }
+}
+
+async fn close(listener: &mut Option<Listener>) {
+    if let Some(listener) = listener.take()
+        && let Err(error) = listener.close().await
+    {
+        tracing::warn!(%error, "removing the rule for path probes failed");
     }
 }
 

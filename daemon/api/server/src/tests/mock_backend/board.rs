@@ -42,6 +42,19 @@ impl crate::backend::updates::Updates for MockBackend {
 }
 
 #[async_trait]
+impl crate::backend::diagnostics::Diagnostics for MockBackend {
+    async fn history(&self, _: model::HistoryFilter) -> Result<model::HistoryPage, Error> {
+        Ok(model::HistoryPage::default())
+    }
+    async fn shared_history(&self, _: String) -> Result<Vec<model::HistoryEntry>, Error> {
+        Ok(Vec::new())
+    }
+    async fn checkup(&self, part: crate::backend::diagnostics::Checkup) -> Result<serde_json::Value, Error> {
+        Ok(format!("{part:?}").into())
+    }
+}
+
+#[async_trait]
 impl crate::backend::hardware::Hardware for MockBackend {
     fn blink(&self) {}
     async fn disks(&self) -> Vec<model::DataDisk> {

@@ -1,0 +1,133 @@
+//! Feeds the history with conditions, failures of containers and the watchdog's state, and copies the leader's entries.
+//!
+//! The leader records for the cluster, and the other managers keep copies. A board records its own conditions only while no leader does.
+
+use crate::Backend;
+use controlapi::history::ContainerFailures;
+use exec::local::LocalRuntime;
+use futures::StreamExt as _;
+use history::{ConditionTracker, Ending};
+use model::{HistoryEntry, Timestamp};
+use node::LocalNodeState;
+use server::peers::{Target, calls};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// Between two looks at the conditions, and between two requests for the leader's entries.
+const INTERVAL: Duration = Duration::from_secs(3);
+/// For the leader's entries.
+const COPY_TIMEOUT: Duration = Duration::from_secs(15);
+/// The pause after the leader has refused: it has an older release, or does not trust this worker.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(60);
+/// With fewer managers, workers keep copies too.
+const ENOUGH_MANAGERS: usize = 3;
+
+/// Records until the daemon stops.
+pub async fn follow(backend: Arc<Backend>) {
+    futures::join!(
+        Box::pin(note_conditions(&backend)),
+        Box::pin(copy_from_leader(&backend)),
+        note_containers(&backend),
+        note_watchdog(&backend)
+    );
+}
+
+impl Backend {
+    /// True if this board leads a cluster, and not merely its own store.
+    pub(super) fn leads_cluster(&self) -> bool {
+        self.is_member() && self.manager().is_ok_and(|manager| manager.leads())
+    }
+
+    fn is_member(&self) -> bool {
+        *self.node.state.borrow() == LocalNodeState::Active
+    }
+
+    fn has_session(&self) -> bool {
+        self.is_member() && self.node.session_state.borrow().connected
+    }
+}
+
+async fn note_conditions(backend: &Backend) {
+    let history = &backend.history;
+    let (mut of_cluster, mut of_board) = (ConditionTracker::default(), ConditionTracker::default());
+    loop {
+        sleep(INTERVAL).await;
+        if !history.is_loaded() {
+            continue;
+        }
+        let (open, mut own) = (
+            history.open_conditions(false),
+            node::report::conditions(&backend.node),
+        );
+        if backend.has_session() {
+            own.retain(|condition| open.iter().any(|begin| begin.kind == condition.kind.as_str()));
+        }
+        for entry in of_board.look(open, &own, Timestamp::now()) {
+            history.add(entry);
+        }
+        let Some(manager) = backend.manager().ok().filter(|_| backend.leads_cluster()) else {
+            of_cluster = ConditionTracker::default();
+            continue;
+        };
+        let all = backend.conditions_as_leader(&manager);
+        for entry in of_cluster.look(history.open_conditions(true), &all, Timestamp::now()) {
+            history.add(HistoryEntry {
+                shared: true,
+                ..entry
+            });
+        }
+    }
+}
+
+async fn copy_from_leader(backend: &Backend) {
+    let mut after = "none".to_owned();
+    loop {
+        sleep(INTERVAL).await;
+        let managers = backend.node.session_state.borrow().managers.len();
+        let keeps_copy = !backend.is_worker() || managers < ENOUGH_MANAGERS;
+        if !keeps_copy || !backend.has_session() || backend.leads_cluster() || !backend.history.is_loaded() {
+            continue;
+        }
+        let asked = backend
+            .peers()
+            .call(Target::Leader, calls::shared_history(&after));
+        match timeout(COPY_TIMEOUT, Box::pin(asked)).await {
+            Ok(Ok(page)) => {
+                after = page.entries.last().map_or(after, |last| last.id.clone());
+                backend.history.copy(page.entries);
+            }
+            Ok(Err(error)) if error.status() < 500 || backend.is_untrusted().await => {
+                sleep(REFUSAL_PAUSE).await
+            }
+            _ => {}
+        }
+    }
+}
+
+async fn note_containers(backend: &Backend) {
+    let runtime: Arc<dyn LocalRuntime> = server::Backend::runtime(backend);
+    let (_, mut events) = runtime.events_since(None);
+    let mut failures = ContainerFailures::default();
+    while let Some(event) = events.next().await {
+        let entry = event
+            .ok()
+            .and_then(|event| failures.entry(&event, &backend.node.config.hostname));
+        entry.into_iter().for_each(|entry| backend.history.add(entry));
+    }
+}
+
+/// Saves the log before the watchdog resets the board.
+async fn note_watchdog(backend: &Backend) {
+    let (mut watchdog, mut was_starving) = (backend.watchdog.subscribe(), false);
+    while watchdog.changed().await.is_ok() {
+        let is_starving = watchdog.borrow_and_update().starving;
+        if std::mem::replace(&mut was_starving, is_starving) != is_starving {
+            backend.history.expect(if is_starving {
+                Ending::Hang
+            } else {
+                Ending::Unexpected
+            });
+        }
+    }
+}

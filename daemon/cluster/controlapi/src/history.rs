@@ -1,0 +1,324 @@
+//! The rules of the history: which changes are worth an entry, and how the entries of several boards become one list.
+
+use crate::ClusterView;
+use model::{
+    EntryType, Event, HistoryEntry, HistoryPage, OperationId, OperationState, Severity, TaskId, TaskState,
+};
+use state::Key;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The facts of events that are recorded. A node's state and reachability are conditions.
+const FACTS: [&str; 5] = ["image", "replicas", "updatestate", "availability", "role"];
+/// The number of containers that are remembered as signalled.
+const MAX_SIGNALLED: usize = 256;
+
+/// The leader's entries for the change between two snapshots, which has caused `events`.
+pub fn between(before: &ClusterView, after: &ClusterView, events: &[Event]) -> Vec<HistoryEntry> {
+    let of_events = events.iter().filter_map(|event| of_event(before, after, event));
+    let mut entries: Vec<HistoryEntry> = of_events.collect();
+    let reported = state::changed(&before.reports.tasks, &after.reports.tasks);
+    let mut tasks: BTreeSet<TaskId> = reported.map(|(id, ..)| id.clone()).collect();
+    for key in after.view.changed_since(&before.view) {
+        match key {
+            Key::Task(id) => drop(tasks.insert(id)),
+            Key::Operation(id) => entries.extend(of_operation(before, after, &id)),
+            _ => {}
+        }
+    }
+    entries.extend(tasks.iter().filter_map(|id| of_task(before, after, id)));
+    entries
+}
+
+fn of_event(before: &ClusterView, after: &ClusterView, event: &Event) -> Option<HistoryEntry> {
+    let is_node = event.kind == "node";
+    let message = match event.action.as_str() {
+        "create" if is_node => "joined".to_owned(),
+        "create" => "created".to_owned(),
+        "remove" => "removed".to_owned(),
+        _ => {
+            let changes: Vec<String> = FACTS.iter().filter_map(|fact| change(event, fact)).collect();
+            let id = event.id.as_str().into();
+            let specs = [before, after].map(|cluster| cluster.view.service(&id).map(|service| &service.spec));
+            match changes.is_empty() {
+                false => format!("updated: {}", changes.join(", ")),
+                // The plan changes objects too.
+                true if specs[0] == specs[1] => return None,
+                true => "updated".to_owned(),
+            }
+        }
+    };
+    let object = if is_node { "board" } else { event.kind };
+    let name = event.attributes.get("name")?;
+    Some(HistoryEntry::event(
+        event.at,
+        object,
+        name,
+        &event.action,
+        message,
+    ))
+}
+
+/// `replicas 2 → 3`
+fn change(event: &Event, fact: &str) -> Option<String> {
+    let value = |age: &str| {
+        let value = event.attributes.get(&format!("{fact}.{age}"))?;
+        Some(match value.split_once("@sha256:") {
+            Some((tag, digest)) => format!("{tag}@{digest:.12}"),
+            None => value.clone(),
+        })
+    };
+    Some(match (value("old"), value("new")?) {
+        (_, new) if fact == "updatestate" => format!("state {new}"),
+        (old, new) => format!("{fact} {} → {new}", old?),
+    })
+}
+
+fn of_task(before: &ClusterView, after: &ClusterView, id: &TaskId) -> Option<HistoryEntry> {
+    let current = |cluster: &ClusterView| Some(cluster.shared_task(cluster.view.task(id)?));
+    let task = current(after).filter(|task| !task.is_standalone())?;
+    let status = &task.status;
+    let has_failed = matches!(status.state, TaskState::Failed | TaskState::Rejected);
+    if !has_failed || current(before).is_some_and(|task| task.status.state.is_final()) {
+        return None;
+    }
+    let node = task.node_id.as_ref().and_then(|id| after.view.node(id));
+    let board = node.map(|node| node.description.hostname.clone());
+    let place = board.as_ref().map(|board| format!(" on {board}"));
+    let cause = status.err.as_ref().unwrap_or(&status.message);
+    let message = format!("a task failed{}: {cause}", place.unwrap_or_default());
+    Some(HistoryEntry {
+        board,
+        severity: Some(Severity::Warning),
+        ..HistoryEntry::event(
+            after.now,
+            "service",
+            &task.origin.service_name,
+            "task-failed",
+            message,
+        )
+    })
+}
+
+fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> Option<HistoryEntry> {
+    let operation = after.view.operation(id)?;
+    let (state, title) = (operation.status.state, &operation.title);
+    let had_ended = before
+        .view
+        .operation(id)
+        .map(|known| known.status.state.has_ended());
+    let outcome = match (had_ended, state.has_ended()) {
+        (None, false) => "started".to_owned(),
+        (None | Some(false), true) => state.to_string(),
+        _ => return None,
+    };
+    let error = operation.status.error.as_ref().map(|error| format!(": {error}"));
+    let message = format!("{title}: {outcome}{}", error.unwrap_or_default());
+    let app = operation.spec.app().and_then(|id| after.view.service(id));
+    let (object, name) = app.map_or(("operation", ""), |app| ("service", app.spec.name.as_str()));
+    Some(HistoryEntry {
+        severity: (state == OperationState::Failed).then_some(Severity::Warning),
+        ..HistoryEntry::event(after.now, object, name, &format!("operation-{outcome}"), message)
+    })
+}
+
+/// Finds the failures of standalone containers in a board's events. Only their board knows of them.
+#[derive(Default)]
+pub struct ContainerFailures {
+    /// Containers that a user has signalled, so that their exit is no failure.
+    signalled: VecDeque<String>,
+}
+
+impl ContainerFailures {
+    /// The entry for the next event of `board`.
+    pub fn entry(&mut self, event: &Event, board: &str) -> Option<HistoryEntry> {
+        if event.kind != "container" || event.only_here {
+            return None;
+        }
+        let signalled = self.signalled.iter().position(|id| *id == event.id);
+        let what = match event.action.as_str() {
+            "kill" if signalled.is_none() => {
+                self.signalled.truncate(MAX_SIGNALLED - 1);
+                self.signalled.push_front(event.id.clone());
+                return None;
+            }
+            "die" => match (signalled, event.attributes.get("exitCode")?.as_str()) {
+                (Some(at), _) => return self.signalled.remove(at).and(None),
+                (None, "0") => return None,
+                (None, code) => format!("exited with code {code}"),
+            },
+            "oom" => "ran out of memory".to_owned(),
+            "health_status: unhealthy" => "became unhealthy".to_owned(),
+            _ => return None,
+        };
+        let (name, kind) = (event.attributes.get("name")?, event.action.rsplit(' ').next()?);
+        Some(HistoryEntry {
+            board: Some(board.to_owned()),
+            severity: Some(Severity::Warning),
+            ..HistoryEntry::event(event.at, "container", name, kind, format!("{what} on {board}"))
+        })
+    }
+}
+
+/// The part of a board's answer that counts. An untrusted worker speaks only for itself.
+pub fn accept(mut page: HistoryPage, board: &str, is_trusted: bool) -> HistoryPage {
+    let is_own = |entry: &HistoryEntry| !entry.shared && entry.board.as_deref() == Some(board);
+    page.entries.retain(|entry| is_trusted || is_own(entry));
+    page
+}
+
+/// One list from the answers of several boards. A condition that both a board and the leader have recorded begins and ends once.
+pub fn merge(pages: Vec<HistoryPage>, limit: usize) -> HistoryPage {
+    let mut all = HistoryPage::default();
+    for page in pages {
+        all.entries
+            .extend(page.entries.into_iter().map(HistoryEntry::tidied));
+        all.truncated |= page.truncated;
+        all.warnings.extend(page.warnings);
+    }
+    all.keep_newest(limit);
+    // The severity of each condition that is open; none once it has ended.
+    let mut states = BTreeMap::new();
+    all.entries.retain(|entry| {
+        let state = match entry.entry_type {
+            EntryType::Begin => Some(entry.severity),
+            EntryType::End => None,
+            _ => return true,
+        };
+        let key = entry.condition_key();
+        let is_news = states.get(&key).is_none_or(|known| match state {
+            Some(_) => state > *known,
+            None => state != *known,
+        });
+        if is_news {
+            states.insert(key, state);
+        }
+        is_news
+    });
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::{Condition, ConditionKind, Replicated, Service, Subject, Task, TaskStatus, Timestamp};
+    use state::Transaction;
+    use std::sync::Arc;
+
+    fn texts(entries: &[HistoryEntry]) -> Vec<String> {
+        let text = |entry: &HistoryEntry| format!("{}: {}", entry.subject(), entry.text());
+        entries.iter().map(text).collect()
+    }
+
+    fn changes(before: &ClusterView, after: &ClusterView) -> Vec<String> {
+        texts(&between(before, after, &crate::events::between(before, after)))
+    }
+
+    /// A cluster with a service that was written at `index`, and its task.
+    fn cluster(index: u64, replicas: u64) -> ClusterView {
+        let (mut service, mut task) = (Service::default(), Task::default());
+        service.spec.name = "web".into();
+        service.spec.mode.replicated = Some(Replicated {
+            replicas: Some(replicas),
+        });
+        task.origin.service_name = "web".into();
+        let mut objects = Transaction::new();
+        objects.create(service).create(task);
+        let mut cluster = ClusterView::default();
+        cluster.view = cluster.view.apply(index, &objects).unwrap();
+        cluster
+    }
+
+    #[test]
+    fn only_changes_that_a_user_would_notice_are_recorded() {
+        let first = cluster(1, 2);
+        assert_eq!(changes(&ClusterView::default(), &first), ["service web: created"]);
+        assert_eq!(changes(&first, &cluster(2, 2)), [""; 0]);
+        assert_eq!(
+            changes(&first, &cluster(2, 3)),
+            ["service web: updated: replicas 2 → 3"]
+        );
+    }
+
+    #[test]
+    fn a_failed_task_is_recorded_once() {
+        let running = cluster(1, 1);
+        let fail = |message: &str| {
+            let status = TaskStatus {
+                state: TaskState::Failed,
+                err: Some("non-zero exit (3)".into()),
+                message: message.into(),
+                ..TaskStatus::default()
+            };
+            let mut failed = running.clone();
+            Arc::make_mut(&mut failed.reports)
+                .tasks
+                .insert(TaskId::default(), status);
+            failed
+        };
+        assert_eq!(
+            changes(&running, &fail("a")),
+            ["service web: a task failed: non-zero exit (3)"]
+        );
+        assert_eq!(changes(&fail("a"), &fail("b")), [""; 0]);
+    }
+
+    #[test]
+    fn a_container_that_was_stopped_has_not_failed() {
+        let mut failures = ContainerFailures::default();
+        let events = [
+            ("kill", ""),
+            ("kill", ""),
+            ("die", "137"),
+            ("die", "0"),
+            ("oom", ""),
+            ("die", "137"),
+        ];
+        let entries = events.into_iter().filter_map(|(action, code)| {
+            let attributes = [("name", "db"), ("exitCode", code)];
+            let event = Event {
+                kind: "container",
+                action: action.to_owned(),
+                id: "1".to_owned(),
+                attributes: attributes
+                    .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                    .into(),
+                at: Timestamp::UNIX_EPOCH,
+                only_here: false,
+            };
+            failures.entry(&event, "pi")
+        });
+        assert_eq!(
+            texts(&entries.collect::<Vec<_>>()),
+            [
+                "container db: ran out of memory on pi",
+                "container db: exited with code 137 on pi"
+            ]
+        );
+    }
+
+    #[test]
+    fn copies_and_second_witnesses_add_nothing() {
+        let full = Condition::new(ConditionKind::VolumeFull, "full").about(Subject::volume("db"));
+        let page = |entries: &[(i64, EntryType)]| {
+            let entry = |&(second, entry_type): &(i64, EntryType)| HistoryEntry {
+                id: second.to_string(),
+                entry_type,
+                ..HistoryEntry::begin(Timestamp::from_second(second).unwrap(), &full)
+            };
+            HistoryPage {
+                entries: entries.iter().map(entry).collect(),
+                ..HistoryPage::default()
+            }
+        };
+        let (begin, end) = (EntryType::Begin, EntryType::End);
+        let leader = page(&[(1, end), (2, begin), (5, end), (7, begin)]);
+        let pages = vec![leader.clone(), page(&[(3, begin), (6, end)]), leader.clone()];
+        assert_eq!(merge(pages.clone(), 10), leader);
+        let newest = merge(pages, 1);
+        assert_eq!(
+            (newest.entries.as_slice(), newest.truncated),
+            (&leader.entries[3..], true)
+        );
+        assert_eq!(accept(leader, "pi", false).entries, []);
+    }
+}
