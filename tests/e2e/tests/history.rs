@@ -113,21 +113,16 @@ fn entries_outlive_their_leader(lab: &Lab) -> Result<()> {
 }
 
 fn entries_outlive_a_power_cut(lab: &Lab) -> Result<()> {
-    // A warning takes the log to the card.
-    let board = lab
-        .boards()
-        .iter()
-        .find(|board| board.daemon_pid().is_some())
-        .context("no board runs")?;
-    let mut saved = String::new();
-    must_become("the log on the card", TIMEOUT, || {
-        saved = fs::read_to_string(board.state_dir().join("history/last-log"))?;
-        contains(&saved, "WARN")
+    // A warning takes the log to the card: that of the hot board, or of the lost leader.
+    let saved_warning = |board: &Board| {
+        board.daemon_pid()?;
+        let saved = fs::read_to_string(board.state_dir().join("history/last-log")).ok()?;
+        Some(saved.lines().rfind(|line| line.contains(" WARN "))?.to_owned())
+    };
+    let (board, warning) = lab.wait_for("a warning on a card", TIMEOUT, || {
+        let mut boards = lab.boards().iter();
+        Ok(boards.find_map(|board| Some((board, saved_warning(board)?))))
     })?;
-    let warning = saved
-        .lines()
-        .rfind(|line| line.contains("WARN"))
-        .context("no warning")?;
     lab.power_off_all()?;
 
     // Alone, the board has no quorum.
@@ -137,7 +132,11 @@ fn entries_outlive_a_power_cut(lab: &Lab) -> Result<()> {
         "",
         &["replicas 1 → 0", "hot ended after", "after a power cut"],
     )?;
-    shows(board, &format!("--logs --board {}", board.name()), &[warning])?;
+    shows(
+        board,
+        &format!("--logs --board {}", board.name()),
+        &[warning.as_str()],
+    )?;
     let mut others = lab.boards().iter().filter(|other| other.name() != board.name());
     others.try_for_each(Board::start)?;
     lab.ready()?;

@@ -62,11 +62,18 @@ async fn remove_next(api_client: &ApiClient, run: &RunName) -> anyhow::Result<bo
             .and_then(Value::as_array)
             .into_iter()
             .flatten();
-        let names = objects.filter_map(|object| object.pointer(name)?.as_str());
-        for name in names.filter(|name| run.removes(name)) {
-            anyhow::ensure!(route != "/tasks", "a task has not ended");
+        for object in objects {
+            let name = object.pointer(name).and_then(Value::as_str);
+            let Some(name) = name.filter(|name| run.removes(name)) else {
+                continue;
+            };
             is_clean = false;
-            let path = format!("{}/{name}", route.trim_end_matches("/json"));
+            let path = match (route, object["Id"].as_str()) {
+                ("/tasks", _) => anyhow::bail!("a task has not ended"),
+                // Other boards have copied the image by its id.
+                ("/images/json", Some(id)) => format!("/images/{id}"),
+                _ => format!("{route}/{name}"),
+            };
             match api_client.ask(Method::DELETE, &path, None).await {
                 Err(error) if !client::is_missing(&error) => return Err(error),
                 _ => {}
