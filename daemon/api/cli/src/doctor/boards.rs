@@ -6,17 +6,19 @@ use anyhow::Context as _;
 use client::{ApiClient, explain_older_release};
 use futures::future::join_all;
 use model::{
-    BoardReport, CHECKUP_ROUTE, CONDITIONS_ROUTE, ClockCheckup, Condition, HardwareCheckup, Node, NodeState,
-    PathTrial, Timestamp,
+    BoardReport, CHECKUP_ROUTE, CONDITIONS_ROUTE, ClockCheckup, Condition, ConditionKind, HardwareCheckup,
+    Node, NodeState, PathTrial, Timestamp,
 };
 use serde_json::{Value, json};
 use std::time::Duration;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The most boards of one run.
 const MAX_BOARDS: usize = 32;
 /// For one part of a board's checkup. A board gives up on its card after 60 s.
 const TIMEOUT: Duration = Duration::from_secs(75);
+/// For boards to report that they have found the leader: some heartbeats.
+const SETTLING: Duration = Duration::from_secs(20);
 
 /// A board that is tried.
 pub struct Board {
@@ -167,9 +169,25 @@ pub async fn try_registry(api_client: &ApiClient, boards: &[Board], image: &str)
     answers.into_iter().map(verdict).collect()
 }
 
+/// The conditions, once a cluster that has just formed or elected a leader has settled.
+async fn settled_conditions(api_client: &ApiClient) -> anyhow::Result<Vec<Condition>> {
+    use ConditionKind::{Incomplete, ManagerUnreachable, NoLeader, NoSession};
+    let may_pass = |one: &Condition| {
+        one.is_warning() && matches!(one.kind, Incomplete | ManagerUnreachable | NoLeader | NoSession)
+    };
+    let deadline = Instant::now() + SETTLING;
+    loop {
+        let conditions: Vec<Condition> = api_client.get(CONDITIONS_ROUTE).await?;
+        if !conditions.iter().any(may_pass) || Instant::now() >= deadline {
+            return Ok(conditions);
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
 /// The cluster's conditions as findings. Marks the boards that get no new tasks.
 pub async fn read_conditions(api_client: &ApiClient, boards: &mut [Board]) -> Vec<Finding> {
-    let conditions: Vec<Condition> = match api_client.get(CONDITIONS_ROUTE).await {
+    let conditions = match settled_conditions(api_client).await {
         Ok(conditions) => conditions,
         Err(error) => {
             return vec![Finding::problem(
