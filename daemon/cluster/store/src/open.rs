@@ -13,6 +13,7 @@ use crate::options::{Options, raft_config};
 use crate::removed::Removed;
 use crate::runtime;
 use crate::snapshot::{self, Receiver};
+use crate::standby::STANDBY_IDS;
 use crate::state_machine::{AppliedState, StateMachine};
 use crate::status::{self, RaftStatus};
 use crate::store::Store;
@@ -28,12 +29,18 @@ use tokio::time::Instant;
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The state up to the last committed entry. All that openraft reads later is read here too: what can't be opened is found now, not in the middle of an election.
-fn read_state(disk: &Disk) -> failure::Result<AppliedState> {
+///
+/// The disk learns of a commit only with a later entry, and a standby may never hear a leader again. It applies its whole log: the only voter
+/// takes no entry back.
+fn read_state(disk: &Disk, is_standby: bool) -> failure::Result<AppliedState> {
     disk.vote()?;
     disk.purged()?;
     let (mut state, committed) = (AppliedState::of(disk.snapshot()?)?, disk.committed()?);
     // openraft would read them all again to apply them, while a board that starts has much else to do.
-    disk.read_entries(|entry| state.replay(entry, committed))?;
+    disk.read_entries(|entry| {
+        let committed = if is_standby { Some(entry.log_id) } else { committed };
+        state.replay(entry, committed);
+    })?;
     Ok(state)
 }
 
@@ -53,10 +60,13 @@ impl Store {
         } = options;
         let (shown, views) = watch::channel(View::default());
         let removed = Removed::default();
-        let noted = removed.clone();
+        let (noted, is_standby) = (removed.clone(), STANDBY_IDS.contains(&me.id));
         let opening = tokio::task::spawn_blocking(move || {
             let disk = Disk::open(&dir, seal, newest_format)?;
-            let (state, sizes) = (read_state(&disk)?, (disk.log_bytes(), disk.snapshot_bytes()));
+            let (state, sizes) = (
+                read_state(&disk, is_standby)?,
+                (disk.log_bytes(), disk.snapshot_bytes()),
+            );
             let disk = DiskThread::start(disk).map_err(|error| OpenError::Raft(error.to_string()))?;
             let state_machine = StateMachine::new(disk.clone(), state, noted, shown);
             Ok::<_, OpenError>((disk, state_machine, sizes))

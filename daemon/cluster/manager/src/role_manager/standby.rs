@@ -9,7 +9,13 @@ use store::{Member, MemberInfo};
 /// The steps that are due. `wanted`: the node that is to be the standby, and the copy that it reports; `learners`: Raft's standbys.
 pub(super) fn due(view: &View, wanted: Option<(&Node, RaftStore)>, learners: &[MemberInfo]) -> Vec<Step> {
     let current = current(view);
-    let id = current.and_then(|node| node.membership.standby_id);
+    // The learner of a copy that ends is removed first: the commit that ends the copy would wait for it.
+    let has_copy = wanted
+        .as_ref()
+        .is_some_and(|(_, copy)| *copy != RaftStore::Damaged);
+    let id = current
+        .and_then(|node| node.membership.standby_id)
+        .filter(|_| has_copy);
     let others = learners.iter().filter(|learner| Some(learner.id) != id);
     let mut steps: Vec<Step> = others.map(|learner| Step::Remove(learner.id)).collect();
     let learner = learners.iter().find(|learner| Some(learner.id) == id);
@@ -84,9 +90,12 @@ mod tests {
         ));
         assert!(matches!(
             *steps(Some(7), damaged, Some(true)),
-            [Step::BeginStandby(_)]
+            [Step::Remove(7), Step::BeginStandby(_)]
         ));
-        assert!(matches!(*steps(Some(7), None, Some(true)), [Step::EndStandby(_)]));
+        assert!(matches!(
+            *steps(Some(7), None, Some(true)),
+            [Step::Remove(7), Step::EndStandby(_)]
+        ));
         assert_eq!(steps(None, None, Some(true)), [Step::Remove(7)]);
         assert_eq!(steps(None, None, None), []);
     }

@@ -1,6 +1,6 @@
 //! Managers that join, move and leave.
 
-use super::cluster::{TIMEOUT, TestCluster, create_service, leader, one_leader, peer};
+use super::cluster::{TIMEOUT, TestCluster, create_service, leader, one_leader, peer, wait_for_service};
 use crate::{CommitError, MembershipError, RaftStatus};
 use state::MAX_TRANSACTION;
 use std::sync::atomic::Ordering::SeqCst;
@@ -104,11 +104,11 @@ async fn an_address_changes_and_too_much_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_commit_waits_for_a_standby_only_while_that_answers() {
+async fn a_standby_has_each_commit_and_delays_none_once_it_is_silent() {
     let (dir, cluster) = (tempfile::tempdir().unwrap(), TestCluster::default());
     let id = crate::STANDBY_IDS.start;
     let first = cluster.found(dir.path(), one_leader()).await;
-    let _standby = cluster.open_with(dir.path(), id, one_leader()).await;
+    let standby = cluster.open_with(dir.path(), id, one_leader()).await;
     first.add_learner(peer(id)).await.unwrap();
     let mut status = first.status();
     let is_ready = |status: &RaftStatus| status.standbys.iter().any(|one| one.reachable && one.caught_up);
@@ -124,7 +124,18 @@ async fn a_commit_waits_for_a_standby_only_while_that_answers() {
     let has_timed_out = first.missed_by_standby.load(SeqCst) == index;
     assert!(matching.unwrap().index >= index || has_timed_out);
 
+    wait_for_service(&standby, "both").await;
     cluster.cut.lock().unwrap().insert(id);
+    cluster.stores.lock().unwrap().remove(&id);
+    standby.close().await;
+    drop(standby);
+    let reopened = cluster.reopen(dir.path(), id).await;
+    assert_eq!(
+        reopened.view().index(),
+        index,
+        "no leader tells it of the last commit"
+    );
+
     first.commit(create_service("alone")).await.unwrap();
     let missed = first.missed_by_standby.load(SeqCst);
     first.commit(create_service("at once")).await.unwrap();
