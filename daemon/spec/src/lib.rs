@@ -16,7 +16,7 @@
 //!
 //! `placement` and `dirty` compare tasks with such values: whether a board [`fits`] a task, and whether a task is still what its service
 //! wants ([`is_dirty`]). `references` collects the images and volumes that specs name ([`ServiceReferences`]).
-//! `confinement` says which volumes the role `deploy` does not get ([`ReservedVolume`]).
+//! `confinement` says which volumes the role `deploy` does not get ([`ReservedVolume`]), and `features` what needs a recent release ([`Feature`]).
 //!
 //! Pure: results depend on the arguments alone. This crate must not know clocks or the cluster.
 #![deny(missing_docs)]
@@ -25,6 +25,7 @@ mod confinement;
 mod constraint;
 mod data_mounts;
 mod dirty;
+mod features;
 mod filters;
 mod host_options;
 mod image_change;
@@ -41,6 +42,7 @@ pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is
 pub use constraint::{Constraint, ConstraintError};
 pub use data_mounts::{DataMount, data_mount, data_mounts, folder};
 pub use dirty::{is_dirty, touches_tasks};
+pub use features::Feature;
 pub use filters::{Filters, Names};
 pub use host_options::{HostOptions, NamespaceMode};
 pub use image_change::ImageChanges;

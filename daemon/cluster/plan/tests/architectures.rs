@@ -89,6 +89,32 @@ fn a_task_waits_for_the_only_node_that_may_run_its_image_even_without_history() 
 }
 
 #[test]
+fn a_release_that_would_drop_a_tasks_options_does_not_get_the_task() {
+    let mut simulated = SimulatedCluster::new(2, 1);
+    simulated.edit_node(2, |node| node.description.protocol = Some(model::Protocol::V1));
+    create(
+        &mut simulated,
+        "global image=ok label:bramble.privileged=true label:bramble.reach=internet",
+    );
+    simulated.pass(SOON);
+    assert_eq!(
+        wanted(&simulated),
+        [
+            format!("{} running", node_id(1)),
+            format!("{} pending", node_id(2))
+        ]
+    );
+    let errors: Vec<String> = tasks(&simulated)
+        .into_iter()
+        .filter_map(|task| task.status.err)
+        .collect();
+    assert_eq!(
+        errors,
+        ["no suitable node (release too old for this combination of bramble labels on 1 node)"]
+    );
+}
+
+#[test]
 fn a_global_service_runs_only_on_nodes_that_can_run_its_image() {
     for (words, rejections) in [("image=only:amd64", 3), ("image=only:amd64 platform=amd64", 0)] {
         let mut simulated = mixed();

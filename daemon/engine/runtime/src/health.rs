@@ -107,7 +107,12 @@ impl Check {
     /// Writes it to a container's folder.
     pub fn save(check: Option<&Self>, folder: &Path) -> std::io::Result<()> {
         match check {
-            Some(check) => std::fs::write(folder.join(NAME), serde_json::to_vec(check)?),
+            // Its command may have the value of a secret.
+            Some(check) => atomicfile::write_unsynced(
+                &folder.join(NAME),
+                &serde_json::to_vec(check)?,
+                atomicfile::PRIVATE,
+            ),
             None => atomicfile::remove(&folder.join(NAME)),
         }
     }

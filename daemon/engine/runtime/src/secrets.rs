@@ -153,6 +153,35 @@ pub(crate) async fn mount_files(
         .map_err(|error| Error::Temporary(format!("mounting secrets and configs: {error}")))
 }
 
+/// Replaces the placeholders of secrets in a task's spec. The result is for the container's process, and must not be shown.
+///
+/// # Errors
+/// [`Error::Fatal`] if a secret is gone, or is not a text.
+pub(crate) async fn fill_placeholders(secrets: &SecretCache, task: &mut Task) -> Result<(), Error> {
+    let Some(container) = &mut task.spec.container_spec else {
+        return Ok(());
+    };
+    let placed: Vec<String> = template::placed_secrets(container).map(str::to_owned).collect();
+    let mut values = Vec::new();
+    for reference in references(container) {
+        if matches!(reference.key, FileKey::Secret(_)) && placed.contains(&reference.target.name) {
+            let file = secrets.get(&reference.key, reference.name).await?;
+            let text = std::str::from_utf8(file.data.reveal())
+                .ok()
+                .filter(|text| !text.contains('\0'));
+            let binary = || {
+                Error::Fatal(format!(
+                    "secret {} has a placeholder, but is not a text",
+                    reference.name
+                ))
+            };
+            values.push((reference.target.name.clone(), text.ok_or_else(binary)?.to_owned()));
+        }
+    }
+    template::fill_secrets(container, &values);
+    Ok(())
+}
+
 /// Fills in a template; what it names of other secrets and configs must be among the task's own.
 async fn fill_template(
     secrets: &SecretCache,
@@ -186,7 +215,11 @@ fn write(dir: &Path, files: &[(Bytes, FileTarget)]) -> std::io::Result<()> {
     unmount(dir)?;
     std::fs::create_dir_all(dir)?;
     let size = tmpfs_size(files);
-    let flags = MsFlags::MS_NODEV | MsFlags::MS_NOEXEC | MsFlags::MS_NOSUID;
+    let mut flags = MsFlags::MS_NODEV | MsFlags::MS_NOSUID;
+    flags.set(
+        MsFlags::MS_NOEXEC,
+        files.iter().all(|(_, target)| target.mode & 0o111 == 0),
+    );
     let options = format!("size={size},mode=0700");
     // Kernels from 6.4 on keep it out of the swap as well.
     let unswapped = format!("{options},noswap");

@@ -6,11 +6,13 @@
 
 mod eval;
 mod parse;
+mod placeholders;
 mod task;
 mod value;
 mod variables;
 
 pub use eval::Functions;
+pub use placeholders::{fill_secrets, hide_secrets, placed_secrets, secret_placeholder};
 pub use task::{TemplateBoard, expand, fields, render_file};
 pub use value::Value;
 

@@ -1,5 +1,6 @@
 //! Task templates: the values that they can refer to, and the fields in which they are expanded.
 
+use super::placeholders::{secret_placeholder, targets};
 use super::{MAX_LENGTH, TemplateError, Value, render};
 use model::{ContainerSpec, Task};
 use std::collections::BTreeMap;
@@ -62,14 +63,16 @@ pub fn fields(task: &Task, board: &TemplateBoard) -> Value {
     ])
 }
 
-/// A container's spec with all templates filled in: in its environment, mounts and host name.
+/// A container's spec with all templates filled in: in its environment, mounts and host name. Placeholders of secrets stay.
 ///
 /// # Errors
 /// The expansion that failed, in swarmkit's wording.
 pub fn expand(container: &ContainerSpec, data: &Value) -> Result<ContainerSpec, String> {
     let mut grown = 0;
     let mut fill = |what: &str, text: &str| {
-        let filled = render(text, data, &|_, _| None);
+        let filled = render(text, data, &|function, args| {
+            (function == "secret" && what == "env").then(|| placeholder(container, text, args))
+        });
         let filled = filled.map_err(|error| format!("expanding {what} failed: {error}"))?;
         grown += filled.len().saturating_sub(text.len());
         match grown {
@@ -97,6 +100,22 @@ pub fn expand(container: &ContainerSpec, data: &Value) -> Result<ContainerSpec, 
         *hostname = fill("hostname", hostname)?;
     }
     Ok(filled)
+}
+
+/// The result of `secret` in a line of the environment. Placeholders are later found as text, so they have one spelling.
+fn placeholder(container: &ContainerSpec, line: &str, args: &[Value]) -> Result<Value, String> {
+    match args {
+        [Value::Text(name)]
+            if targets(container).any(|target| target == name)
+                && line.contains(&secret_placeholder(name)) =>
+        {
+            Ok(Value::Text(secret_placeholder(name)))
+        }
+        _ => Err(format!(
+            "write {}, with the target of one of the service's secrets",
+            secret_placeholder("TARGET")
+        )),
+    }
 }
 
 /// Renders a templated secret or config for a container whose spec is already expanded. `other` looks up the task's other files by kind

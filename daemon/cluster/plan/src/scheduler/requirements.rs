@@ -6,7 +6,7 @@ use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::platforms::{self, ImagePlatform};
 use model::{DiscreteResource, NodeId, PortConfig, PortSpan, Task};
-use spec::{Constraint, LabelOptions};
+use spec::{Constraint, Feature, LabelOptions};
 use std::collections::BTreeSet;
 
 /// The requirements of tasks of one spec.
@@ -24,8 +24,8 @@ pub(crate) struct Requirements {
     pub(crate) memory: i64,
     pub(crate) generic_resources: Vec<DiscreteResource>,
     pub(crate) host_ports: Vec<PortSpan>,
-    /// It has ranges of ports.
-    pub(crate) port_ranges: bool,
+    /// What it needs of a board's release.
+    pub(crate) feature: Option<Feature>,
     /// One of its networks is encrypted.
     pub(crate) encrypted: bool,
     /// On one board; 0: any number.
@@ -67,7 +67,8 @@ impl Requirements {
                 .filter_map(|resource| resource.discrete_resource_spec.clone())
                 .collect(),
             host_ports: host_ports(task),
-            port_ranges: task.has_port_ranges(),
+            feature: Feature::of(&task.spec, &task.origin.service_labels)
+                .or(task.has_port_ranges().then_some(Feature::PortRanges)),
             encrypted: constraint_enforcer::is_encrypted(task),
             max_replicas: placement
                 .and_then(|placement| placement.max_replicas)

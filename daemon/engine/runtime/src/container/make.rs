@@ -39,6 +39,7 @@ impl Container {
             oci::find_volumes(container, &self.engine.places(&self.id).volumes);
         }
         self.make_sources(&mut task).await?;
+        secrets::fill_placeholders(&self.engine.secrets, &mut task).await?;
         let container = task.spec.container_spec.as_ref().unwrap_or(&default);
         let image = self
             .with_rootfs(container.image.as_deref().unwrap_or_default())

@@ -34,7 +34,7 @@ async fn own_process(local: &Local, id: &str) -> Result<Process, Error> {
 pub(super) async fn process(local: &Local, exec: &Exec, size: Option<(u32, u32)>) -> Result<Any, Error> {
     let (id, wanted) = (&exec.container.id, &exec.wanted);
     let mut process = own_process(local, id).await?;
-    let mut env = exec.container.env.clone();
+    let mut env = process.env().clone().unwrap_or_default();
     if !wanted.user.is_empty() {
         let (name, layers) = (wanted.user.clone(), local.layers(id).await?);
         let spec = exec.container.task.spec.container_spec.clone();

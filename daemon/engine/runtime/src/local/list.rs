@@ -228,6 +228,7 @@ impl Local {
         let lives = matches!(state, LocalState::Running | LocalState::Paused);
         let spec = record.spec.as_ref().map(|spec| spec.value.as_slice());
         let spec = StoredSpec::read(spec.unwrap_or_default());
+        let (args, env) = without_secrets(&task, spec.process.args(), &spec.process.env);
         let of_end = |part: fn(&ExitStatus) -> Option<model::Timestamp>| ended.as_ref().and_then(part);
         let host_ports = Container::new(self.engine.clone(), task.clone()).host_ports();
         let created = match task.is_standalone() {
@@ -256,8 +257,8 @@ impl Local {
                 .health(&record.id, &folder, lives)
                 .filter(|_| state != LocalState::Created),
             mounts: spec.mounts(&run, &self.engine.config.state_dir.join("volumes")),
-            args: spec.process.args().to_vec(),
-            env: spec.process.env,
+            args,
+            env,
             dir: spec.process.cwd,
             hostname: spec.hostname,
             terminal: spec.process.terminal,
@@ -286,4 +287,13 @@ impl Local {
         };
         Check::load(folder).map(|_| known.unwrap_or_else(unknown))
     }
+}
+
+/// A process's arguments and environment, with placeholders for the values of secrets.
+fn without_secrets(task: &Task, args: &[String], env: &[String]) -> (Vec<String>, Vec<String>) {
+    let (mut args, mut env) = (args.to_vec(), env.to_vec());
+    if let Some(container) = &task.spec.container_spec {
+        spec::template::hide_secrets(container, &mut env, &mut args);
+    }
+    (args, env)
 }
