@@ -30,6 +30,58 @@ pub fn debian(package: &str) -> Result<PathBuf> {
     })
 }
 
+/// Debian 13's Docker Compose, which Bramble's image has too.
+///
+/// # Errors
+/// As for [`debian`].
+pub fn compose() -> Result<PathBuf> {
+    Ok(debian("docker-compose")?.join("usr/libexec/docker/cli-plugins/docker-compose"))
+}
+
+/// A value of `DOCKER_CONFIG` with which programs find [`compose`], once that has been called.
+pub fn docker_config_with_compose() -> PathBuf {
+    tools().join("debian-docker-compose/usr/libexec/docker")
+}
+
+/// The folder with the files of some packages of Debian 13, and of the libraries that they need.
+///
+/// # Errors
+/// When one cannot be had from the machine's own mirror.
+pub(crate) fn debian_with_libraries(packages: &[&str]) -> Result<PathBuf> {
+    let is_library = |name: &&str| {
+        let is_for_others = name.contains("perl")
+            || ["libllvm", "libz3", "libsystemd-shared"]
+                .iter()
+                .any(|start| name.starts_with(start));
+        ["lib", "zlib", "python3"]
+            .iter()
+            .any(|start| name.starts_with(start))
+            && !is_for_others
+    };
+    let names = packages.join(" ");
+    once(
+        &format!("debian-{}-whole", packages.join("-")),
+        &format!("{SUITE} {names}"),
+        |folder| {
+            let config = tools().join("apt/apt.conf");
+            configure(&config)?;
+            run(apt_get(&config).arg("update")).ok()?;
+            let mut simulate = Command::new("apt-get");
+            simulate
+                .env("APT_CONFIG", &config)
+                .args(["install", "--simulate", "--no-install-recommends"]);
+            let said = run(simulate.args(packages)).ok()?;
+            let needed = said
+                .lines()
+                .filter_map(|line| line.strip_prefix("Inst ")?.split(' ').next());
+            let all: Vec<&str> = needed
+                .filter(|name| is_library(name) || packages.contains(name))
+                .collect();
+            unpack(folder, &all)
+        },
+    )
+}
+
 /// The folder with the files of some packages of Debian 13, unpacked into one another.
 ///
 /// # Errors

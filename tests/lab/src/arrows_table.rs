@@ -137,8 +137,9 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "volumes",
         ],
     ),
+    ("apps", &["client", "controlapi", "model", "spec"]),
     ("builder", &["images", "model", "server"]),
-    ("cli", &["client", "model"]),
+    ("cli", &["apps", "client", "model"]),
     ("client", &["model"]),
     ("containers", &["controlapi", "exec", "model", "spec"]),
     (

@@ -1,4 +1,8 @@
-//! `bramble app`: services that follow their image's tag.
+//! `bramble app`: apps from compose files, and services that follow their image's tag.
+
+mod folder;
+mod manage;
+mod report;
 
 use crate::operation::{carry_out, follow_to_success};
 use crate::question::confirm;
@@ -14,6 +18,17 @@ use model::{
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
+  bramble app deploy            run this folder's compose.yaml, with its .env and its files
+  bramble app deploy --dry-run  only show what would change
+  bramble app show              list all apps
+  bramble app show shop --file  print the compose file that the cluster keeps
+  bramble app versions shop     list its earlier versions
+  bramble app rollback shop     go back to the version before
+  bramble app rm shop           remove it, and keep its volumes
+  bramble app catalog photos    search the ready apps
+  bramble app install immich --env ADDRESS=photos.local
+
+Newer images:
   bramble app                   list the services that follow their image's tag
   bramble app check             ask the registries for newer images now
   bramble app update photos     pull, back up, update and watch; roll back on failure
@@ -27,6 +42,8 @@ A label makes a service follow its tag:
 /// The subcommands of `bramble app`.
 #[derive(Subcommand)]
 pub enum Command {
+    #[command(flatten)]
+    Manage(manage::Command),
     /// List the services that follow their image's tag.
     #[command(visible_alias = "list", after_help = EXAMPLES)]
     Ls,
@@ -78,6 +95,7 @@ fn explain(error: anyhow::Error) -> anyhow::Error {
 
 pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
     match command.unwrap_or(Command::Ls) {
+        Command::Manage(command) => Box::pin(manage::run(command, api_client)).await?,
         Command::Ls => print!("{}", table(&list(api_client).await?, Timestamp::now())),
         Command::Check { services } => check_all(api_client, services).await?,
         Command::Update { service } => Box::pin(update(api_client, &service)).await?,

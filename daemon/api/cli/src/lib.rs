@@ -83,7 +83,7 @@ pub enum Command {
         #[arg(long, value_name = "SOCKET", global = true)]
         api: Option<PathBuf>,
     },
-    /// Check services for newer images, update one, or restore its data after a failed update.
+    /// Run compose files and ready apps, go back to earlier versions, and update their images.
     #[command(after_help = app::EXAMPLES)]
     App {
         /// The subcommand.

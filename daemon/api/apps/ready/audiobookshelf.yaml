@@ -1,0 +1,27 @@
+services:
+  audiobookshelf:
+    image: ghcr.io/advplyr/audiobookshelf:latest
+    environment:
+      TZ: ${TZ}
+    volumes:
+      - config:/config
+      - metadata:/metadata
+      - podcasts:/podcasts
+      - media:/media:ro
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1/healthcheck"]
+      timeout: 20s
+      retries: 5
+      start_period: 5m
+    deploy:
+      labels:
+        bramble.route: ${ADDRESS}:80
+      resources: { reservations: { memory: 192M } }
+volumes:
+  config:
+  metadata:
+  podcasts:
+  # The shared folder of the app samba.
+  media:
+    external: true
+    name: samba_files

@@ -1,0 +1,24 @@
+services:
+  heimdall:
+    image: lscr.io/linuxserver/heimdall:latest
+    environment:
+      TZ: ${TZ}
+      # Heimdall queries the pages that it links to, which are on the LAN.
+      ALLOW_INTERNAL_REQUESTS: "true"
+    ports:
+      - "${PORT}:80"
+    volumes:
+      - config:/config
+    # A static file, as each page would write a session to the card.
+    healthcheck:
+      test: [CMD, curl, -sS, -o, /dev/null, "http://127.0.0.1/favicon.ico"]
+      timeout: 20s
+      retries: 5
+      start_period: 10m
+    deploy:
+      labels:
+        bramble.route: ${ADDRESS}:80
+      resources: { reservations: { memory: 96M } }
+      placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
+volumes:
+  config:

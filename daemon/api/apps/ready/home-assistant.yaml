@@ -1,0 +1,23 @@
+services:
+  home-assistant:
+    image: ghcr.io/home-assistant/home-assistant:stable
+    environment:
+      TZ: ${TZ}
+    volumes:
+      - config:/config
+    # Device discovery uses multicast on the LAN. A service on the board's network can't have a route.
+    network_mode: host
+    # Home Assistant can be set to HTTPS.
+    healthcheck:
+      test: curl -so /dev/null http://127.0.0.1:8123/ || curl -kso /dev/null https://127.0.0.1:8123/
+      timeout: 20s
+      retries: 5
+      start_period: 20m
+    stop_grace_period: 60s
+    deploy:
+      labels:
+        bramble.page: "http://:8123/"
+      resources: { reservations: { memory: 512M } }
+      placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
+volumes:
+  config:

@@ -1,0 +1,25 @@
+services:
+  jellyfin:
+    image: jellyfin/jellyfin:latest
+    ports:
+      - "${PORT}:8096"
+    volumes:
+      - config:/config
+      - cache:/cache
+      - media:/media:ro
+    # The image has its own test. The first start creates a database, which is slow on an SD card.
+    healthcheck:
+      timeout: 20s
+      retries: 5
+      start_period: 10m
+    deploy:
+      labels:
+        bramble.route: ${ADDRESS}:8096
+      resources: { reservations: { memory: 512M } }
+volumes:
+  config:
+  cache:
+  # The shared folder of the app samba.
+  media:
+    external: true
+    name: samba_files

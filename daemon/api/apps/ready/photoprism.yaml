@@ -1,0 +1,31 @@
+services:
+  photoprism:
+    image: photoprism/photoprism:latest
+    environment:
+      PHOTOPRISM_ADMIN_USER: admin
+      PHOTOPRISM_ADMIN_PASSWORD: ${PASSWORD}
+      PHOTOPRISM_SITE_URL: http://${ADDRESS}/
+      # The route provides HTTPS.
+      PHOTOPRISM_DISABLE_TLS: "true"
+      PHOTOPRISM_DATABASE_DRIVER: sqlite
+      # Each worker indexes new photos, which takes a lot of memory.
+      PHOTOPRISM_WORKERS: "1"
+    ports:
+      - "${PORT}:2342"
+    volumes:
+      - originals:/photoprism/originals
+      - storage:/photoprism/storage
+    healthcheck:
+      test: [CMD, curl, -fsS, -o, /dev/null, "http://127.0.0.1:2342/api/v1/status"]
+      timeout: 20s
+      retries: 5
+      start_period: 20m
+    stop_grace_period: 15s
+    deploy:
+      labels:
+        bramble.route: ${ADDRESS}:2342
+      resources: { reservations: { memory: 2048M } }
+      placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
+volumes:
+  originals:
+  storage:

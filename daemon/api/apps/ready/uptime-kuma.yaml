@@ -1,0 +1,19 @@
+services:
+  uptime-kuma:
+    image: louislam/uptime-kuma:2-slim
+    ports:
+      - "${PORT}:3001"
+    volumes:
+      - data:/app/data
+    # The image has its own test.
+    healthcheck:
+      timeout: 30s
+      retries: 5
+      start_period: 10m
+    deploy:
+      labels:
+        bramble.route: ${ADDRESS}:3001
+      resources: { reservations: { memory: 192M } }
+      placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
+volumes:
+  data:

@@ -1,0 +1,21 @@
+services:
+  vaultwarden:
+    image: vaultwarden/server:latest
+    environment:
+      # Security keys and attachments work only at this address.
+      DOMAIN: https://${ADDRESS}
+      SIGNUPS_ALLOWED: "true"
+    volumes:
+      - data:/data
+    # The image has its own test.
+    healthcheck:
+      timeout: 20s
+      retries: 5
+      start_period: 5m
+    deploy:
+      labels:
+        bramble.route: ${ADDRESS}:80
+      resources: { reservations: { memory: 64M } }
+      placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
+volumes:
+  data:

@@ -1,0 +1,134 @@
+//! The cluster's objects that a plan depends on.
+
+use crate::APP_LABEL;
+use crate::api::{self, Api, items, text};
+use crate::translate::Wanted;
+use crate::versions::{self, Version};
+use model::errdefs::Error;
+use model::{Node, Service};
+use serde_json::Value as Json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The label of containers, networks and volumes of `docker compose`.
+pub(crate) const PROJECT_LABEL: &str = "com.docker.compose.project";
+
+/// IDs by names.
+pub(crate) type Ids = BTreeMap<String, String>;
+
+/// The cluster, from the point of view of one app.
+#[derive(Default)]
+pub(crate) struct Cluster {
+    pub versions: Vec<Version>,
+    /// The app's own configs, and the external ones that it names.
+    pub configs: Vec<Json>,
+    pub secrets: Vec<Json>,
+    pub services: Vec<Service>,
+    pub networks: Vec<Json>,
+    pub nodes: Vec<Node>,
+    /// Those that exist, or that a service will create.
+    pub volumes: BTreeSet<String>,
+    /// True if `docker compose` has containers by the app's name.
+    pub is_project: bool,
+}
+
+/// The name of a config, secret, network or volume.
+pub(crate) fn name(object: &Json) -> &str {
+    object["Name"]
+        .as_str()
+        .unwrap_or_else(|| text(&object["Spec"]["Name"]))
+}
+
+pub(crate) fn id(object: &Json) -> &str {
+    object["Id"].as_str().unwrap_or_else(|| text(&object["ID"]))
+}
+
+pub(crate) fn label<'a>(object: &'a Json, key: &str) -> Option<&'a str> {
+    object["Labels"][key]
+        .as_str()
+        .or(object["Spec"]["Labels"][key].as_str())
+}
+
+pub(crate) fn ids(objects: &[Json]) -> Ids {
+    objects
+        .iter()
+        .map(|object| (name(object).to_owned(), id(object).to_owned()))
+        .collect()
+}
+
+pub(crate) fn named<'a>(objects: &'a [Json], wanted: &str) -> Option<&'a Json> {
+    objects.iter().find(|object| name(object) == wanted)
+}
+
+/// A volume's name without its board.
+pub(crate) fn volume_name(volume: &Json) -> &str {
+    name(volume).rsplit('/').next().unwrap_or_default()
+}
+
+/// The containers of `docker compose`, of one project or of all.
+pub(crate) async fn containers(api: &dyn Api, project: Option<&str>) -> Result<Vec<Json>, Error> {
+    let label = project.map_or(PROJECT_LABEL.to_owned(), |name| format!("{PROJECT_LABEL}={name}"));
+    api::get(
+        api,
+        &format!("/containers/json?all=1&{}", api::filter("label", &label)),
+    )
+    .await
+}
+
+impl Cluster {
+    /// Reads what loading a source needs.
+    pub async fn with_versions(api: &dyn Api, app: &str) -> Result<Self, Error> {
+        let configs = api::labelled(api, "configs", APP_LABEL, app).await?;
+        Ok(Self {
+            versions: versions::among(&configs),
+            configs,
+            ..Self::default()
+        })
+    }
+
+    /// Reads the rest.
+    pub async fn complete(&mut self, api: &dyn Api, app: &str, wanted: &Wanted) -> Result<(), Error> {
+        self.secrets = api::get(api, "/secrets").await?;
+        self.networks = api::get(api, "/networks").await?;
+        self.services = api::get(api, "/services").await?;
+        self.nodes = api::get(api, "/nodes").await?;
+        for (external, _) in wanted.configs.iter().filter(|(_, spec)| spec.is_none()) {
+            let found: Vec<Json> =
+                api::get(api, &format!("/configs?{}", api::filter("name", external))).await?;
+            self.configs
+                .extend(found.into_iter().filter(|config| name(config) == external));
+        }
+        let volumes: Json = api::get(api, "/volumes").await?;
+        let mounted = self
+            .services
+            .iter()
+            .flat_map(|service| service.spec.task_template.volumes());
+        self.volumes = items(&volumes["Volumes"])
+            .iter()
+            .map(volume_name)
+            .chain(mounted)
+            .map(str::to_owned)
+            .collect();
+        self.is_project = !containers(api, Some(app)).await?.is_empty();
+        Ok(())
+    }
+
+    pub fn service(&self, name: &str) -> Option<&Service> {
+        self.services.iter().find(|service| service.spec.name == name)
+    }
+
+    pub fn services_of<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a Service> {
+        self.services
+            .iter()
+            .filter(move |service| service.spec.stack() == Some(app))
+    }
+
+    /// The number of the next version.
+    pub fn next_version(&self) -> u32 {
+        self.configs
+            .iter()
+            .filter_map(versions::number)
+            .max()
+            .unwrap_or(0)
+            .saturating_add(1)
+    }
+}

@@ -1,0 +1,58 @@
+//! Apps: stacks whose compose file, variables and files the cluster keeps.
+//!
+//! ```text
+//!  Source ──→ load (docker compose config) ──→ translate ──→ plan ──→ Check ──→ apply
+//!                      ▲                           │           ▲                  │
+//!                      └─── secrets, once sorted ──┘           └── Engine API ◀───┘
+//! ```
+//!
+//! An app consists of ordinary objects: services and networks with the label of a stack, a config for each version and each mounted file,
+//! and a secret for each secret value. This crate must not know more than any other client of the Engine API.
+
+mod api;
+mod apply;
+mod check;
+mod cluster;
+mod conflicts;
+mod diff;
+mod images;
+mod kept;
+mod lines;
+mod list;
+mod load;
+mod loader;
+mod loader_errors;
+mod names;
+mod paths;
+mod plan;
+mod problem;
+mod progress;
+pub mod ready;
+mod remove;
+mod secrets;
+mod source;
+mod text;
+mod translate;
+mod variables;
+mod versions;
+
+pub use api::Api;
+pub use apply::apply;
+pub use check::{Check, Folder, NamedFile, check, name_in, preview};
+pub use diff::Change;
+pub use list::{App, AppKind, Member, group, list};
+pub use load::OVERRIDE_PREFIX;
+pub use loader::Loader;
+pub use names::suggest_name;
+pub use plan::{Action, Kind, Step};
+pub use problem::{Field, Problem, Severity};
+pub use progress::{Waiting, waiting};
+pub use remove::{forget, remove};
+pub use secrets::is_secret_name;
+pub use source::{Content, File, MAX_SOURCE, Source, Value};
+pub use text::decode;
+pub use variables::Variable;
+pub use versions::{Version, versions};
+
+/// The label of an app's configs and secrets, with the app's name.
+pub const APP_LABEL: &str = "com.bramble.app";

@@ -1,0 +1,244 @@
+//! Loads a source with Compose: `.env`, variables, `extends`, `include`, anchors and profiles are resolved there.
+
+use crate::api::members;
+use crate::loader::{Files, Loader};
+use crate::problem::{Field, Problem};
+use crate::source::{Content, Source, Value};
+use crate::{lines, loader_errors, paths, secrets, text, variables};
+use model::Hidden;
+use model::errdefs::Error;
+use serde_json::Value as Json;
+use std::collections::BTreeSet;
+
+/// The name under which the loader gets the compose file.
+pub(crate) const MAIN_FILE: &str = "app.compose.yaml";
+/// Files whose names begin with this are merged over the compose file, in the order of their names.
+pub const OVERRIDE_PREFIX: &str = "compose.override.";
+pub(crate) const DOT_ENV: &str = ".env";
+const VARIABLES_FILE: &str = "app.variables";
+/// The loader names one missing file in a run, and takes a second or two on a board.
+const MAX_MISSING: usize = 6;
+
+/// The result of loading.
+#[derive(Default)]
+pub(crate) struct Loaded {
+    /// The project in Compose's canonical form. Missing files count as empty.
+    pub project: Option<Json>,
+    pub missing: Vec<String>,
+    /// Variables without a value.
+    pub unset: Vec<String>,
+    /// Secret variables in places where the loader needs their values, such as ports.
+    pub needed: BTreeSet<String>,
+    pub problem: Option<Problem>,
+}
+
+fn words(line: &str) -> Vec<String> {
+    line.split(' ').map(str::to_owned).collect()
+}
+
+/// Parses the loader's JSON, in which each dollar sign is doubled.
+fn parse(printed: &str) -> Result<Json, Error> {
+    let parsed = serde_json::from_slice(printed.replace("$$", "$").as_bytes());
+    parsed.map_err(|error| Error::Internal(format!("parsing the output of Docker Compose: {error}")))
+}
+
+/// A line of an environment file that gives exactly this value.
+fn assignment(name: &str, value: &str) -> String {
+    let mut line = format!("{name}=\"");
+    for letter in value.chars() {
+        match letter {
+            '\\' | '"' | '$' => line.extend(['\\', letter]),
+            '\n' => line.push_str("\\n"),
+            '\r' => line.push_str("\\r"),
+            _ => line.push(letter),
+        }
+    }
+    line + "\"\n"
+}
+
+/// Turns the source's `.env` into variables; those that the source has already win.
+pub(crate) async fn read_dot_env(loader: &Loader, source: &mut Source) -> Result<Option<Problem>, Error> {
+    let bytes = match source.files.remove(DOT_ENV).map(|file| file.content) {
+        Some(Content::Plain(bytes)) => bytes,
+        Some(Content::Secret(bytes)) => bytes.reveal().clone(),
+        _ => return Ok(None),
+    };
+    let refused = |why: &dyn std::fmt::Display| {
+        let text = format!(
+            "The file .env is invalid at {}.",
+            why.to_string().trim_end_matches('.')
+        );
+        Some(Problem::error(None, text).of(Field::NamedFile(DOT_ENV.to_owned())))
+    };
+    let text = match text::decode(&bytes) {
+        Ok(text) => text.replace("\r\n", "\n"),
+        Err(problem) => return Ok(refused(&problem)),
+    };
+    let reader = "services: {reader: {image: reader, env_file: given.env}}";
+    let files = vec![
+        (MAIN_FILE.to_owned(), reader.into()),
+        ("given.env".to_owned(), text.into_bytes()),
+    ];
+    let output = loader
+        .run(
+            files,
+            &words(&format!(
+                "--project-name reader --file {MAIN_FILE} config --format json"
+            )),
+        )
+        .await?;
+    let Some(printed) = output.printed else {
+        return Ok(refused(&loader_errors::message(&output.errors)));
+    };
+    let project = parse(&printed)?;
+    let all = members(&project["services"]["reader"]["environment"]);
+    let all: Vec<(&String, &str)> = all
+        .filter_map(|(name, value)| Some((name, value.as_str()?)))
+        .collect();
+    for (name, value) in &all {
+        // A value may be built from a password. A short password would be found in unrelated values.
+        let contains = |(other, secret): &(&String, &str)| {
+            secret.len() >= 12 && secrets::looks_secret(other, secret) && value.contains(secret)
+        };
+        let value = match all.iter().any(contains) {
+            true => Value::Secret(Hidden::new((*value).to_owned())),
+            false => Value::guess(name, (*value).to_owned()),
+        };
+        if source.variables.get(*name).is_none_or(Value::is_empty) {
+            source.variables.insert((*name).clone(), value);
+        }
+    }
+    if source.variables.is_empty() {
+        // `env_file: .env` needs the file even then.
+        source.files.insert(DOT_ENV.to_owned(), crate::File::new(""));
+    }
+    Ok(None)
+}
+
+/// The files that the loader gets.
+fn files(source: &Source) -> Files {
+    let plain = source
+        .files
+        .iter()
+        .filter_map(|(path, file)| match &file.content {
+            Content::Plain(bytes) => Some((
+                path.clone(),
+                text::decode(bytes).map_or_else(|_| bytes.clone(), String::into_bytes),
+            )),
+            _ => None,
+        });
+    let mut files: Files = plain.collect();
+    let lifted: Vec<String> = source
+        .files
+        .keys()
+        .map(|path| secrets::lifted_prefix(path))
+        .collect();
+    let (mut all, mut dot_env) = (String::new(), String::new());
+    for (name, value) in &source.variables {
+        let line = match value {
+            Value::Plain(text) => assignment(name, text),
+            _ => assignment(name, &secrets::token(name)),
+        };
+        if !lifted.iter().any(|prefix| name.starts_with(prefix)) {
+            dot_env += &line;
+        }
+        if name != "COMPOSE_PROFILES" {
+            all += &line;
+        }
+    }
+    all.extend(
+        variables::stand_ins(source)
+            .into_iter()
+            .map(|(name, value)| assignment(name, value)),
+    );
+    if !dot_env.is_empty() {
+        files.push((DOT_ENV.to_owned(), dot_env.into_bytes()));
+    }
+    files.push((VARIABLES_FILE.to_owned(), all.into_bytes()));
+    files.push((MAIN_FILE.to_owned(), source.file.clone().into_bytes()));
+    files
+}
+
+fn arguments(app: &str, source: &Source, command: &str) -> Vec<String> {
+    let mut args = words(&format!(
+        "--project-name {app} --env-file {VARIABLES_FILE} --file {MAIN_FILE}"
+    ));
+    let overrides = source
+        .files
+        .keys()
+        .filter(|path| path.starts_with(OVERRIDE_PREFIX));
+    args.extend(overrides.map(|path| format!("--file={path}")));
+    args.extend(
+        source
+            .profiles
+            .iter()
+            .map(|profile| format!("--profile={profile}")),
+    );
+    args.extend(words(command));
+    args
+}
+
+pub(crate) async fn load(loader: &Loader, app: &str, source: &Source) -> Result<Loaded, Error> {
+    let (mut loaded, mut files) = (Loaded::default(), files(source));
+    let args = arguments(app, source, "config --format json");
+    loop {
+        let output = loader.run(files.clone(), &args).await?;
+        loaded.unset = loader_errors::unset_variables(&output.errors)
+            .map(str::to_owned)
+            .collect();
+        if let Some(printed) = output.printed {
+            loaded.project = Some(parse(&printed)?);
+            return Ok(loaded);
+        }
+        let Some(written) = loader_errors::missing_file(&output.errors) else {
+            loaded.needed = secrets::tokens_in(&output.errors);
+            loaded.problem = Some(loader_errors::explain(&output.errors, &source.file));
+            return Ok(loaded);
+        };
+        let Some(path) = paths::relative(written).filter(|path| paths::is_of_file(path)) else {
+            let text =
+                format!("{written} can't be read: an app has only its own files. Use a relative path.");
+            loaded.problem = Some(Problem::error(lines::with(&source.file, written), text));
+            return Ok(loaded);
+        };
+        loaded.missing.push(path.clone());
+        // Without a compose file, the loader would only go on to miss its services.
+        if loaded.missing.len() == MAX_MISSING || path.ends_with(".yml") || path.ends_with(".yaml") {
+            return Ok(loaded);
+        }
+        files.push((path, Vec::new()));
+    }
+}
+
+/// All profiles of a source that loads.
+pub(crate) async fn profiles(loader: &Loader, app: &str, source: &Source) -> Result<Vec<String>, Error> {
+    let mut texts = source
+        .files
+        .values()
+        .filter_map(|file| file.text())
+        .chain([source.file.as_str()]);
+    if !texts.any(|text| text.contains("profiles")) {
+        return Ok(Vec::new());
+    }
+    let output = loader
+        .run(files(source), &arguments(app, source, "config --profiles"))
+        .await?;
+    Ok(output
+        .printed
+        .unwrap_or_default()
+        .lines()
+        .map(str::to_owned)
+        .collect())
+}
+
+/// The environment files with `required: false`, which the loader skips without a word.
+pub(crate) fn optional_files(file: &str) -> Vec<String> {
+    let all: Vec<&str> = lines::numbered(file).map(|(_, line)| line).collect();
+    let optional = all.iter().enumerate().filter_map(|(at, line)| {
+        let written = line.split_once("path:")?.1.split([',', '}', '#']).next()?;
+        let mut neighbours = all.iter().skip(at.saturating_sub(1)).take(3);
+        let path = paths::relative(written.trim().trim_matches(['"', '\'']))?;
+        (neighbours.any(|line| line.contains("required: false")) && paths::is_of_file(&path)).then_some(path)
+    });
+    optional.collect()
+}

@@ -1,0 +1,202 @@
+//! Runs Compose's own loader, `docker compose config`, in a folder that has nothing but an app's files.
+
+use crate::paths;
+use model::errdefs::Error;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::Duration;
+use tempfile::TempDir;
+use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::process::Command;
+use tokio::sync::Semaphore;
+
+/// Runs the loader in a root of its own, in which its folder is [`CONFINED_ROOT`].
+const CONFINED: &str = include_str!("confined.sh");
+const CONFINED_ROOT: &str = "/.app";
+/// The dedicated user and group of a confined loader.
+const USER: &str = "65378";
+const PROGRAM: &str = "docker-compose";
+/// The docker command's folders of plugins. They come before `PATH`, where Debian 12 has Compose 1.
+const PLUGIN_FOLDERS: [&str; 4] = [
+    "/usr/local/lib/docker/cli-plugins",
+    "/usr/local/libexec/docker/cli-plugins",
+    "/usr/lib/docker/cli-plugins",
+    "/usr/libexec/docker/cli-plugins",
+];
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Most output that is read, in bytes. The loader is stopped after that.
+const MAX_OUTPUT: u64 = 2 << 20;
+const NOT_INSTALLED: &str = "Reading a compose file needs Docker Compose 2 on this machine: install the package docker-compose of Debian 13, \
+     or Docker's docker-compose-plugin.";
+
+/// Runs the loader, for one file at a time.
+#[derive(Clone)]
+pub struct Loader {
+    /// The parent of a confined loader's folder.
+    confined_in: Option<PathBuf>,
+    program: Option<PathBuf>,
+    turn: Arc<Semaphore>,
+}
+
+/// Files by their relative paths.
+pub(crate) type Files = Vec<(String, Vec<u8>)>;
+
+/// The result of a run. Paths are relative again.
+#[derive(Default)]
+pub(crate) struct Output {
+    /// The standard output, if the loader has succeeded.
+    pub printed: Option<String>,
+    pub errors: String,
+}
+
+impl Loader {
+    /// A loader that runs without privileges, without network, with limited memory, and in a root without this machine's files. Needs root.
+    /// `run_dir`: a folder on tmpfs.
+    pub fn confined(run_dir: &Path) -> Self {
+        Self {
+            confined_in: Some(run_dir.to_owned()),
+            ..Self::unconfined()
+        }
+    }
+
+    /// A loader with the rights of this process, for a user's own files.
+    pub fn unconfined() -> Self {
+        Self {
+            confined_in: None,
+            program: None,
+            turn: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// The same loader with this `docker-compose`, instead of the one that is installed.
+    #[must_use]
+    pub fn with_program(self, program: impl Into<PathBuf>) -> Self {
+        Self {
+            program: Some(program.into()),
+            ..self
+        }
+    }
+
+    pub(crate) async fn run(&self, files: Files, args: &[String]) -> Result<Output, Error> {
+        let failed = |error: std::io::Error| Error::Internal(format!("running Docker Compose: {error}"));
+        let turn = tokio::time::timeout(TIMEOUT, self.turn.acquire()).await;
+        let _turn = turn.map_err(|_| {
+            Error::Unavailable("Other compose files are being read: try again in a moment.".to_owned())
+        })?;
+        let this = self.clone();
+        let prepared =
+            tokio::task::spawn_blocking(move || this.prepare(&files).map(|folder| (folder, this.find())));
+        let (folder, program) = prepared.await.map_err(Error::internal)?.map_err(failed)?;
+        let program = program.ok_or_else(|| Error::Unimplemented(NOT_INSTALLED.to_owned()))?;
+        let (mut command, root) = self.command(folder.path(), &program);
+        let mut child = command.args(args).spawn().map_err(failed)?;
+        let (output, errors) = (read(child.stdout.take()), read(child.stderr.take()));
+        let ended = tokio::time::timeout(TIMEOUT, async { tokio::join!(output, errors, child.wait()) }).await;
+        drop(child);
+        tokio::task::spawn_blocking(move || drop(folder))
+            .await
+            .map_err(Error::internal)?;
+        let too_much = || Output {
+            printed: None,
+            errors: "Reading this file takes too much time or memory.".to_owned(),
+        };
+        let Ok((printed, errors, status)) = ended else {
+            return Ok(too_much());
+        };
+        let status = status.map_err(failed)?;
+        // Go reports running out of memory with pages of stack traces.
+        if status.code().is_none() || printed.len() as u64 == MAX_OUTPUT || errors.contains("fatal error: ") {
+            return Ok(too_much());
+        }
+        // Compose 1 answers unknown options with its help.
+        if !status.success() && errors.contains("Usage:") {
+            return Err(Error::Unimplemented(NOT_INSTALLED.to_owned()));
+        }
+        Ok(Output {
+            printed: status.success().then(|| paths::as_written(&root, &printed)),
+            errors: paths::as_written(&root, &errors),
+        })
+    }
+
+    fn find(&self) -> Option<PathBuf> {
+        let home = std::env::home_dir().filter(|_| self.confined_in.is_none());
+        let config = std::env::var_os("DOCKER_CONFIG")
+            .map(PathBuf::from)
+            .or(home.map(|home| home.join(".docker")));
+        let own = config.map(|config| config.join("cli-plugins"));
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let folders = own
+            .into_iter()
+            .chain(PLUGIN_FOLDERS.map(PathBuf::from))
+            .chain(std::env::split_paths(&path));
+        let mut candidates = self
+            .program
+            .clone()
+            .into_iter()
+            .chain(folders.map(|folder| folder.join(PROGRAM)));
+        candidates.find(|program| program.is_file())
+    }
+
+    /// Writes the files to a new folder that only this user can read. Blocks.
+    fn prepare(&self, files: &Files) -> std::io::Result<TempDir> {
+        use std::os::unix::fs::PermissionsExt as _;
+        let parent = self.confined_in.clone().unwrap_or_else(std::env::temp_dir);
+        let mut builder = tempfile::Builder::new();
+        builder
+            .prefix("compose-")
+            .permissions(std::fs::Permissions::from_mode(0o700));
+        let folder = builder.tempdir_in(parent.canonicalize()?)?;
+        let root = folder.path().to_string_lossy().into_owned();
+        std::fs::create_dir_all(paths::working_directory(&root))?;
+        for (path, bytes) in files {
+            let place = PathBuf::from(paths::place(&root, path));
+            place.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+            std::fs::write(place, bytes)?;
+        }
+        Ok(folder)
+    }
+
+    /// The command without its arguments, and the path at which it sees its folder.
+    fn command(&self, folder: &Path, program: &Path) -> (Command, String) {
+        let (mut command, root) = match self.confined_in {
+            Some(_) => {
+                let mut command = Command::new("unshare");
+                command.args(["--mount", "--net", "--", "sh", "-c", CONFINED, "confined"]);
+                command
+                    .arg(folder)
+                    .arg(USER)
+                    .arg(program)
+                    .arg(paths::working_directory(CONFINED_ROOT));
+                command.current_dir(folder);
+                (command, CONFINED_ROOT.to_owned())
+            }
+            None => {
+                let (mut command, root) = (Command::new(program), folder.to_string_lossy().into_owned());
+                command.current_dir(paths::working_directory(&root));
+                (command, root)
+            }
+        };
+        // The app's variables are in a file: the dynamic loader and the shell read the environment too.
+        command
+            .env_clear()
+            .env("PATH", std::env::var_os("PATH").unwrap_or_default())
+            .env("HOME", paths::home_directory(&root))
+            .env("PWD", paths::working_directory(&root))
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .kill_on_drop(true);
+        (command, root)
+    }
+}
+
+/// Reads a limited amount, and then closes the pipe.
+async fn read(from: Option<impl AsyncRead + Unpin>) -> String {
+    let mut bytes = Vec::new();
+    if let Some(from) = from {
+        // The exit status tells of a failure.
+        let _ = from.take(MAX_OUTPUT).read_to_end(&mut bytes).await;
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}

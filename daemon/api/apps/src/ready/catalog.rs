@@ -1,0 +1,317 @@
+//! The list of ready apps.
+
+/// A ready app.
+pub(super) struct Entry {
+    pub name: &'static str,
+    pub file: &'static str,
+    pub icon: &'static str,
+    pub title: &'static str,
+    pub summary: &'static str,
+    pub words: &'static str,
+    pub docs: &'static str,
+    /// The default of `ADDRESS`, without `.local`.
+    pub host: &'static str,
+    /// The default of `PORT`.
+    pub port: u16,
+    /// A line for each step.
+    pub steps: &'static str,
+}
+
+/// An entry with nothing but the files of this name.
+macro_rules! files {
+    ($name:literal) => {
+        Entry {
+            name: $name,
+            file: include_str!(concat!("../../ready/", $name, ".yaml")),
+            icon: include_str!(concat!("../../ready/", $name, ".svg")),
+            title: "",
+            summary: "",
+            words: "",
+            docs: "",
+            host: "",
+            port: 0,
+            steps: "",
+        }
+    };
+}
+
+/// The entries of each category.
+pub(super) static CATALOG: [(&str, &[Entry]); 6] = [
+    ("Photos and media", PHOTOS),
+    ("Files and documents", FILES),
+    ("Home", HOME),
+    ("Network", NETWORK),
+    ("Tools", TOOLS),
+    ("Databases", DATABASES),
+];
+
+const PHOTOS: &[Entry] = &[
+    Entry {
+        title: "Immich",
+        summary: "Photos and videos from your phones",
+        words: "google icloud gallery backup pictures",
+        docs: "https://docs.immich.app/",
+        host: "photos",
+        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
+            Install the Immich app on each phone, with http://${ADDRESS} as its server.",
+        ..files!("immich")
+    },
+    Entry {
+        title: "PhotoPrism",
+        summary: "A photo library that sorts itself",
+        words: "gallery pictures albums",
+        docs: "https://docs.photoprism.app/",
+        host: "photoprism",
+        port: 2342,
+        steps: "Open http://${ADDRESS}, and sign in as admin.",
+        ..files!("photoprism")
+    },
+    Entry {
+        title: "Jellyfin",
+        summary: "Films and music for every screen",
+        words: "plex emby movies tv video streaming",
+        docs: "https://jellyfin.org/docs/",
+        host: "jellyfin",
+        port: 8096,
+        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
+            Choose /media as the folder of a library: it has the files of Samba.",
+        ..files!("jellyfin")
+    },
+    Entry {
+        title: "Navidrome",
+        summary: "Streams your music collection",
+        words: "spotify subsonic audio mp3",
+        docs: "https://www.navidrome.org/docs/",
+        host: "music",
+        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
+            Copy music to the shared folder of Samba.",
+        ..files!("navidrome")
+    },
+    Entry {
+        title: "Audiobookshelf",
+        summary: "Audiobooks and podcasts",
+        words: "audible audio books",
+        docs: "https://www.audiobookshelf.org/docs",
+        host: "audiobooks",
+        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
+            Choose /media for books, which has the files of Samba, and /podcasts for podcasts.",
+        ..files!("audiobookshelf")
+    },
+];
+
+const FILES: &[Entry] = &[
+    Entry {
+        title: "Nextcloud",
+        summary: "Files, calendars and contacts, with apps for every device",
+        words: "dropbox drive cloud sync webdav",
+        docs: "https://docs.nextcloud.com/",
+        host: "cloud",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.",
+        ..files!("nextcloud")
+    },
+    Entry {
+        title: "Samba",
+        summary: "A shared folder for Windows, Mac and Linux",
+        words: "smb cifs nas share",
+        docs: "https://www.samba.org/samba/docs/",
+        steps: "Open \\\\bramble.local\\Files on Windows, or smb://bramble.local/Files on a Mac. The name of any board works too.\n\
+            Sign in as pi.",
+        ..files!("samba")
+    },
+    Entry {
+        title: "Syncthing",
+        summary: "Keeps folders the same on all your devices",
+        words: "dropbox sync",
+        docs: "https://docs.syncthing.net/",
+        host: "sync",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
+            On other devices, add this one with the address tcp://bramble.local:22000.",
+        ..files!("syncthing")
+    },
+    Entry {
+        title: "Paperless-ngx",
+        summary: "A searchable archive of scanned documents",
+        words: "pdf ocr scanner letters",
+        docs: "https://docs.paperless-ngx.com/",
+        host: "paperless",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.",
+        ..files!("paperless-ngx")
+    },
+    Entry {
+        title: "Radicale",
+        summary: "Calendars and contacts for all your devices",
+        words: "caldav carddav",
+        docs: "https://radicale.org/",
+        host: "calendar",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
+            Create a calendar, and add a CalDAV account with the same address on each device.",
+        ..files!("radicale")
+    },
+];
+
+const HOME: &[Entry] = &[
+    Entry {
+        title: "Home Assistant",
+        summary: "Automates lights, heating and sensors",
+        words: "smart iot automation zigbee",
+        docs: "https://www.home-assistant.io/docs/",
+        steps: "Open port 8123 of the board that runs it, such as http://board-1.local:8123: the first visitor creates the administrator.",
+        ..files!("home-assistant")
+    },
+    Entry {
+        title: "Mosquitto",
+        summary: "An MQTT broker for sensors and switches",
+        words: "iot smart zigbee",
+        docs: "https://mosquitto.org/documentation/",
+        port: 1883,
+        steps: "Connect devices to port ${PORT} of any board, as ${USERNAME}.",
+        ..files!("mosquitto")
+    },
+    Entry {
+        title: "Mealie",
+        summary: "Recipes, meal plans and shopping lists",
+        words: "cooking food kitchen",
+        docs: "https://docs.mealie.io/",
+        host: "recipes",
+        steps: "Open http://${ADDRESS} now, sign in as changeme@example.com with the password MyPassword, and change both.",
+        ..files!("mealie")
+    },
+];
+
+const NETWORK: &[Entry] = &[
+    Entry {
+        title: "Pi-hole",
+        summary: "Blocks advertisements on the whole network",
+        words: "dns ads adblock pihole",
+        docs: "https://docs.pi-hole.net/",
+        host: "pihole",
+        port: 8053,
+        steps: "Open http://${ADDRESS}/admin/, and sign in.\n\
+            In your router, set the DNS server to the cluster's floating address, or to the addresses of two boards.",
+        ..files!("pi-hole")
+    },
+    Entry {
+        title: "Pi-hole on every board",
+        summary: "Blocks advertisements, also while a board is off",
+        words: "dns ads adblock pihole",
+        docs: "https://docs.pi-hole.net/",
+        port: 8054,
+        steps: "Open /admin/ at port ${PORT} of a board. Each board has its own lists: copy them with Settings, Teleporter.\n\
+            In your router, set the DNS server to the cluster's floating address, or to the addresses of two boards.",
+        ..files!("pi-hole-everywhere")
+    },
+    Entry {
+        title: "AdGuard Home",
+        summary: "Blocks advertisements and trackers, with parental controls",
+        words: "dns ads adblock",
+        docs: "https://github.com/AdguardTeam/AdGuardHome/wiki",
+        host: "adguard",
+        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
+            Keep the ports 80 and 53 in its setup.\n\
+            In your router, set the DNS server to the cluster's floating address, or to the addresses of two boards.",
+        ..files!("adguard-home")
+    },
+    Entry {
+        title: "Uptime Kuma",
+        summary: "Tells you when a site or a device is down",
+        words: "monitoring status ping",
+        docs: "https://github.com/louislam/uptime-kuma/wiki",
+        host: "uptime",
+        port: 3001,
+        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.",
+        ..files!("uptime-kuma")
+    },
+    Entry {
+        title: "ntfy",
+        summary: "Sends notifications to your phone",
+        words: "push alerts messages",
+        docs: "https://docs.ntfy.sh/",
+        host: "ntfy",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
+            In the ntfy app, add http://${ADDRESS} as a server.",
+        ..files!("ntfy")
+    },
+];
+
+const TOOLS: &[Entry] = &[
+    Entry {
+        title: "Vaultwarden",
+        summary: "A password manager for Bitwarden's apps",
+        words: "1password keepass vault",
+        docs: "https://github.com/dani-garcia/vaultwarden/wiki",
+        host: "vault",
+        steps: "Vaultwarden needs HTTPS: install the cluster's certificate authority on each device, or give it a public name.\n\
+            Open https://${ADDRESS}, and create your account.\n\
+            Then set SIGNUPS_ALLOWED to false in the app's file.",
+        ..files!("vaultwarden")
+    },
+    Entry {
+        title: "Gitea",
+        summary: "Git repositories with issues and reviews",
+        words: "github gitlab forgejo code",
+        docs: "https://docs.gitea.com/",
+        host: "git",
+        port: 2222,
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
+            Git over SSH uses port ${PORT}.",
+        ..files!("gitea")
+    },
+    Entry {
+        title: "Miniflux",
+        summary: "A plain and quick feed reader",
+        words: "rss atom news",
+        docs: "https://miniflux.app/docs/",
+        host: "feeds",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.",
+        ..files!("miniflux")
+    },
+    Entry {
+        title: "linkding",
+        summary: "Bookmarks with tags and search",
+        words: "links pocket",
+        docs: "https://linkding.link/",
+        host: "links",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.",
+        ..files!("linkding")
+    },
+    Entry {
+        title: "Heimdall",
+        summary: "A start page with links to all your apps",
+        words: "dashboard homepage",
+        docs: "https://github.com/linuxserver/Heimdall",
+        host: "start",
+        port: 8081,
+        steps: "Open http://${ADDRESS}, and add your apps.",
+        ..files!("heimdall")
+    },
+    Entry {
+        title: "Grafana",
+        summary: "Charts and dashboards for any data",
+        words: "graphs metrics prometheus monitoring",
+        docs: "https://grafana.com/docs/grafana/latest/",
+        host: "grafana",
+        steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.",
+        ..files!("grafana")
+    },
+];
+
+const DATABASES: &[Entry] = &[
+    Entry {
+        title: "PostgreSQL",
+        summary: "A relational database",
+        words: "sql",
+        docs: "https://www.postgresql.org/docs/17/",
+        port: 5432,
+        steps: "Connect to port ${PORT} of any board, as postgres.",
+        ..files!("postgres")
+    },
+    Entry {
+        title: "MariaDB",
+        summary: "A relational database for programs that ask for MySQL",
+        words: "sql",
+        docs: "https://mariadb.com/docs/",
+        port: 3306,
+        steps: "Connect to port ${PORT} of any board, as root.",
+        ..files!("mariadb")
+    },
+];

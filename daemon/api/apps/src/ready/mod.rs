@@ -1,0 +1,359 @@
+//! Ready apps: compose files that come with Bramble, in the folder `ready`, and the questions to ask before their installation.
+//!
+//! A file's variables are its questions. All files use the same few names.
+
+mod catalog;
+
+use crate::problem::{self, Problem};
+use crate::source::{Source, Value};
+use catalog::{CATALOG, Entry};
+use model::Hidden;
+use rand::RngExt as _;
+use std::collections::BTreeMap;
+
+const MIN_PASSWORD: usize = 8;
+/// The characters of generated passwords: none is mistaken for another, or special in a URL.
+const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
+
+/// An app that is ready to install.
+#[derive(Clone, Debug)]
+pub struct Ready {
+    /// Its name, which the installed app gets too.
+    pub name: String,
+    /// Its makers' name for it.
+    pub title: String,
+    /// What it is for.
+    pub summary: String,
+    /// Its group in the catalog.
+    pub category: String,
+    /// More words to find it by.
+    pub words: String,
+    /// The memory that its services reserve.
+    pub memory_mb: u32,
+    /// The address of its makers' documentation.
+    pub docs: String,
+    /// The ready app that must be installed first.
+    pub needs: Option<String>,
+    /// Its questions.
+    pub fields: Vec<Field>,
+    /// The first steps after the installation, with variables.
+    pub steps: Vec<String>,
+    file: &'static str,
+}
+
+/// A question.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Field {
+    /// The variable.
+    pub name: String,
+    /// The kind of answer.
+    pub kind: Kind,
+    /// The question.
+    pub label: String,
+    /// The answer if none is given.
+    pub default: Option<String>,
+    /// True if it needs neither an answer nor a default.
+    pub optional: bool,
+}
+
+/// A kind of answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// The host name of a board.
+    Board,
+    /// The host name of a route.
+    Address,
+    /// A port's number.
+    Port,
+    /// A time zone.
+    Zone,
+    /// A user name.
+    Text,
+    /// A password that the owner signs in with; generated if none is given.
+    Password,
+    /// A secret that only the app's services need.
+    Generated,
+}
+
+/// A ready app with its answers.
+#[derive(Clone, Debug)]
+pub struct Filled {
+    /// The source to deploy.
+    pub source: Source,
+    /// The labels and values of generated passwords, which can't be read later.
+    pub passwords: Vec<(String, String)>,
+    /// The first steps.
+    pub steps: Vec<String>,
+}
+
+/// All ready apps, by category.
+pub fn all() -> Vec<Ready> {
+    entries()
+        .map(|(category, entry)| Ready::of(category, entry))
+        .collect()
+}
+
+/// The ready app with this name.
+pub fn find(name: &str) -> Option<Ready> {
+    entries()
+        .find(|(_, entry)| entry.name == name)
+        .map(|(category, entry)| Ready::of(category, entry))
+}
+
+/// The ready apps that have all these words.
+pub fn search(words: &str) -> Vec<Ready> {
+    let mut found = all();
+    found.retain(|app| {
+        let text = [
+            app.name.as_str(),
+            &app.title,
+            &app.summary,
+            &app.category,
+            &app.words,
+        ]
+        .join(" ")
+        .to_lowercase();
+        words
+            .to_lowercase()
+            .split_whitespace()
+            .all(|word| text.contains(word))
+    });
+    found
+}
+
+/// A ready app's icon, as SVG.
+pub fn icon(name: &str) -> Option<&'static str> {
+    entries()
+        .find(|(_, entry)| entry.name == name)
+        .map(|(_, entry)| entry.icon)
+}
+
+fn entries() -> impl Iterator<Item = (&'static str, &'static Entry)> {
+    CATALOG
+        .iter()
+        .flat_map(|(category, entries)| entries.iter().map(move |entry| (*category, entry)))
+}
+
+fn generate(length: usize) -> String {
+    let mut rng = rand::rng();
+    (0..length)
+        .map(|_| char::from(ALPHABET[rng.random_range(0..ALPHABET.len())]))
+        .collect()
+}
+
+impl Ready {
+    fn of(category: &str, entry: &Entry) -> Self {
+        let (address, port) = (format!("{}.local", entry.host), entry.port.to_string());
+        let questions = [
+            ("ADDRESS", Kind::Address, "Address", Some(address.as_str())),
+            ("PORT", Kind::Port, "Port", Some(port.as_str())),
+            ("USERNAME", Kind::Text, "User name", Some("admin")),
+            ("PASSWORD", Kind::Password, "Password", None),
+            ("TZ", Kind::Zone, "Time zone", Some("UTC")),
+            ("BOARD", Kind::Board, "Board that stores its data", None),
+            (
+                "DATABASE_PASSWORD",
+                Kind::Generated,
+                "Password of its database",
+                None,
+            ),
+            ("SECRET_KEY", Kind::Generated, "Secret key", None),
+        ];
+        let asked = questions
+            .into_iter()
+            .filter(|(name, ..)| entry.file.contains(&format!("${{{name}}}")));
+        let field = |(name, kind, label, default): (&str, Kind, &str, Option<&str>)| Field {
+            name: name.to_owned(),
+            kind,
+            label: label.to_owned(),
+            default: default.map(str::to_owned),
+            optional: default.is_none(),
+        };
+        let reserved = entry.file.split("memory: ").skip(1);
+        Self {
+            name: entry.name.to_owned(),
+            title: entry.title.to_owned(),
+            summary: entry.summary.to_owned(),
+            category: category.to_owned(),
+            words: entry.words.to_owned(),
+            memory_mb: reserved
+                .filter_map(|rest| rest.split_once('M')?.0.parse::<u32>().ok())
+                .sum(),
+            docs: entry.docs.to_owned(),
+            needs: entry
+                .file
+                .contains("name: samba_files")
+                .then(|| "samba".to_owned()),
+            fields: asked.map(field).collect(),
+            steps: entry.steps.lines().map(|step| step.trim().to_owned()).collect(),
+            file: entry.file,
+        }
+    }
+
+    /// Its compose file.
+    pub fn file(&self) -> &'static str {
+        self.file
+    }
+
+    /// Makes a source from answers. For an empty answer, the value of the `previous` source is taken, else the default or a generated one:
+    /// old data needs the old passwords.
+    ///
+    /// # Errors
+    /// The problem of each invalid answer.
+    pub fn fill(
+        &self,
+        answers: &BTreeMap<String, String>,
+        previous: Option<&Source>,
+    ) -> Result<Filled, Vec<Problem>> {
+        let source = Source {
+            file: self.file.to_owned(),
+            origin: Some(self.name.clone()),
+            ..Source::default()
+        };
+        let (mut filled, mut problems) = (
+            Filled {
+                source,
+                passwords: Vec::new(),
+                steps: self.steps.clone(),
+            },
+            Vec::new(),
+        );
+        for field in &self.fields {
+            let is_secret = matches!(field.kind, Kind::Password | Kind::Generated);
+            let answer = answers
+                .get(&field.name)
+                .map_or("", |answer| if is_secret { answer } else { answer.trim() });
+            let value = match previous.and_then(|previous| previous.variables.get(&field.name)) {
+                _ if !answer.is_empty() => {
+                    let refusal = field
+                        .refusal(answer)
+                        .map(|text| Problem::error(None, format!("{}: {text}.", field.label)));
+                    problems.extend(
+                        refusal.map(|problem| problem.of(problem::Field::Variable(field.name.clone()))),
+                    );
+                    field.value(answer)
+                }
+                Some(value) => value.clone(),
+                None if field.kind == Kind::Password => {
+                    let password = generate(16);
+                    filled.passwords.push((field.label.clone(), password.clone()));
+                    field.value(&password)
+                }
+                None if is_secret => field.value(&generate(48)),
+                None => field.value(field.default.as_deref().unwrap_or_default()),
+            };
+            if let Value::Plain(text) = &value {
+                filled
+                    .steps
+                    .iter_mut()
+                    .for_each(|step| *step = step.replace(&format!("${{{}}}", field.name), text));
+            }
+            filled.source.variables.insert(field.name.clone(), value);
+        }
+        if problems.is_empty() {
+            Ok(filled)
+        } else {
+            Err(problems)
+        }
+    }
+}
+
+impl Field {
+    fn value(&self, answer: &str) -> Value {
+        match self.kind {
+            Kind::Password | Kind::Generated => Value::Secret(Hidden::new(answer.to_owned())),
+            // As in routes, a single word is a name below `.local`.
+            Kind::Address if !answer.contains('.') => {
+                Value::Plain(format!("{}.local", answer.to_lowercase()))
+            }
+            Kind::Address => Value::Plain(answer.to_lowercase()),
+            _ => Value::Plain(answer.to_owned()),
+        }
+    }
+
+    fn refusal(&self, answer: &str) -> Option<&'static str> {
+        let has_only = |others: &str| {
+            answer.starts_with(|first: char| first.is_ascii_alphanumeric())
+                && answer
+                    .chars()
+                    .all(|letter| letter.is_ascii_alphanumeric() || others.contains(letter))
+        };
+        let (is_valid, rule) = match self.kind {
+            Kind::Board => (has_only(".-_"), "use the host name of a board"),
+            Kind::Address => (
+                has_only(".-"),
+                "use a host name such as photos.local, without http://",
+            ),
+            Kind::Port => (
+                has_only("") && answer.parse::<u16>().is_ok_and(|port| port > 0),
+                "use a number from 1 to 65535",
+            ),
+            Kind::Zone => (
+                jiff::tz::TimeZone::get(answer).is_ok(),
+                "use a name such as Europe/Berlin",
+            ),
+            Kind::Text => (has_only(".-_"), "use only letters, digits, . - and _"),
+            Kind::Password | Kind::Generated => (
+                answer.chars().count() >= MIN_PASSWORD && !answer.contains(char::is_control),
+                "use 8 characters or more, on one line",
+            ),
+        };
+        (!is_valid).then_some(rule)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn answers(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+        pairs
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+            .collect()
+    }
+
+    #[test]
+    fn a_reinstallation_keeps_the_secrets_and_answers() {
+        let app = find("miniflux").unwrap();
+        let first = app.fill(&answers(&[("ADDRESS", " News ")]), None).unwrap();
+        assert_eq!(first.passwords.len(), 1);
+        assert!(first.steps[0].contains("http://news.local"), "{:?}", first.steps);
+        let again = app
+            .fill(&answers(&[("PASSWORD", "")]), Some(&first.source))
+            .unwrap();
+        assert_eq!(
+            (again.source, again.passwords),
+            (first.source.clone(), Vec::new())
+        );
+        assert_ne!(
+            app.fill(&answers(&[("ADDRESS", "news")]), None).unwrap().source,
+            first.source
+        );
+    }
+
+    #[test]
+    fn invalid_answers_are_named_at_their_fields() {
+        let wrong = [
+            ("ADDRESS", "http://a"),
+            ("PORT", "65536"),
+            ("PASSWORD", "short"),
+            ("TZ", "Berlin"),
+            ("BOARD", "a b"),
+        ];
+        let problems = find("pi-hole").unwrap().fill(&answers(&wrong), None).unwrap_err();
+        let fields: Vec<_> = problems.into_iter().map(|problem| problem.field).collect();
+        assert_eq!(
+            fields,
+            wrong.map(|(name, _)| problem::Field::Variable(name.to_owned()))
+        );
+    }
+
+    #[test]
+    fn apps_are_found_by_all_their_words() {
+        let names = |words| search(words).into_iter().map(|app| app.name).collect::<Vec<_>>();
+        assert_eq!(names("PHOTOS phones"), ["immich"]);
+        assert_eq!(names("").len(), all().len());
+        assert_eq!(find("immich").unwrap().memory_mb, 3872);
+    }
+}

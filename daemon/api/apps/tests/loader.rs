@@ -1,0 +1,298 @@
+//! Compose files, read by Debian's Docker Compose, and their plans for an empty cluster.
+#![allow(clippy::unwrap_used)]
+
+use bramble_apps::{self as apps, Check, Field, File, Kind, Loader, Severity, Source, Value, ready};
+use std::collections::BTreeMap;
+
+const SHOP: &str = include_str!("shop.yaml");
+
+async fn preview(name: &str, source: Source) -> Check {
+    let loader = Loader::unconfined().with_program(lab::packages::compose().unwrap());
+    apps::preview(&loader, name, source).await.unwrap()
+}
+
+fn source(file: &str, files: &[(&str, &str)]) -> Source {
+    let files = files
+        .iter()
+        .map(|(path, text)| ((*path).to_owned(), File::new(*text)))
+        .collect();
+    Source {
+        file: file.to_owned(),
+        files,
+        ..Source::default()
+    }
+}
+
+fn shop(file: &str) -> Source {
+    let files = [
+        (
+            ".env",
+            "DB_PASSWORD='pa$s word'\nPORT=8085\nDATA=./data\nAPI=from-dot-env",
+        ),
+        ("db.env", "POSTGRES_USER=shop\nADMIN_TOKEN=in-env-file\n"),
+        ("common.yaml", "services:\n  base:\n    user: '70'\n"),
+        ("site.conf", "listen 80"),
+        ("tls.key", "in-key-file"),
+    ];
+    source(file, &files)
+}
+
+/// The settings of the plan's services, as `SERVICE WHAT: VALUE`.
+fn settings(check: &Check) -> Vec<String> {
+    let changes = check
+        .plan
+        .iter()
+        .flat_map(|step| step.changes.iter().map(move |change| (&step.name, change)));
+    changes
+        .map(|(name, change)| format!("{name} {}: {}", change.what, change.new.as_deref().unwrap()))
+        .collect()
+}
+
+fn errors(check: &Check) -> Vec<String> {
+    let errors = check
+        .problems
+        .iter()
+        .filter(|problem| problem.severity == Severity::Error);
+    errors.map(ToString::to_string).collect()
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_file_of_the_whole_specification_gets_its_plan() {
+    let check = preview("", shop(SHOP)).await;
+    assert!(check.is_ready(), "{:#?}", check.problems);
+    let all = settings(&check);
+    let missing = [
+        "shop_web image: nginx:1.27",
+        "shop_web port 80/tcp: 8085 on every board",
+        "shop_web label bramble.depends_on: db,migrate",
+        "shop_web label bramble.route: shop:80",
+        "shop_web network shop_default: as storefront, web",
+        "shop_web variable URL: postgres://shop:(secret shop.DB_PASSWORD-1)@db/shop",
+        "shop_web variable FORMAT: {{.Name}} costs $5",
+        "shop_web mount /uploads: volume shop_data.uploads",
+        "shop_web mem_limit: 256 MiB",
+        "shop_db user: 70",
+        "shop_db label bramble.shm_size: 134217728",
+        "shop_db variable POSTGRES_USER: shop",
+        "shop_db variable ADMIN_TOKEN: (secret shop.FILE_DB_ENV__ADMIN_TOKEN-1)",
+        "shop_db healthcheck.interval: 10s",
+        "shop_db mount /cache: volume shop_db-cache",
+        "shop_migrate runs of the job: 1",
+        "shop_migrate restart: on-failure",
+        "shop_radio network host: joined",
+        "shop_radio label bramble.devices: /dev/ttyUSB0:/dev/radio",
+        "shop_radio label bramble.privileged: true",
+    ];
+    let missing: Vec<&str> = missing
+        .into_iter()
+        .filter(|line| !all.iter().any(|known| known == line))
+        .collect();
+    assert!(missing.is_empty(), "{missing:#?} not in {all:#?}");
+    let names = |kind| {
+        check
+            .plan
+            .iter()
+            .filter(|step| step.kind == kind)
+            .map(|step| step.name.as_str())
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        names(Kind::Service),
+        ["shop_db", "shop_migrate", "shop_radio", "shop_web"]
+    );
+    assert_eq!((names(Kind::Config).len(), names(Kind::Secret).len()), (1, 4));
+    assert_eq!(check.profiles, ["debug"]);
+    let shown = format!(
+        "{:?} {:?} {:?}",
+        check.plan,
+        check.problems,
+        check.source.files["db.env"].text()
+    );
+    for secret in ["pa$s word", "in-env-file", "in-key-file", "from-dot-env"] {
+        assert!(!shown.contains(secret), "{secret} in {shown}");
+    }
+    let with_profile = Source {
+        profiles: ["debug".to_owned()].into(),
+        ..shop(SHOP)
+    };
+    assert!(settings(&preview("", with_profile).await).contains(&"shop_tools image: alpine".to_owned()));
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn missing_variables_and_files_become_fields() {
+    let check = preview(
+        "",
+        source(SHOP, &[("common.yaml", "services: {base: {user: '70'}}")]),
+    )
+    .await;
+    let errors = check
+        .problems
+        .iter()
+        .filter(|problem| problem.severity == Severity::Error);
+    let mut fields: Vec<&str> = errors
+        .map(|problem| match &problem.field {
+            Field::Variable(name) | Field::NamedFile(name) => name.as_str(),
+            _ => &problem.text,
+        })
+        .collect();
+    fields.sort_unstable();
+    assert_eq!(
+        fields,
+        ["API", "DATA", "DB_PASSWORD", "db.env", "site.conf", "tls.key"]
+    );
+    let port = check
+        .variables
+        .iter()
+        .find(|variable| variable.name == "PORT")
+        .unwrap();
+    assert_eq!((port.default.as_deref(), port.required), (Some("8080"), false));
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn copies_from_editors_and_web_pages_get_the_same_plan() {
+    let clean = preview("", shop(SHOP)).await.plan;
+    assert!(!clean.is_empty());
+    for copy in [
+        SHOP.replace("  ", "\t"),
+        SHOP.replace("  ", "\u{a0}\u{a0}"),
+        format!("\u{feff}{}", SHOP.replace('\n', "\r\n")),
+        format!("Save this:\n\n```yaml\n{SHOP}```\nThen start it."),
+    ] {
+        let check = preview("", shop(&copy)).await;
+        assert_eq!(check.plan, clean, "{:?} in {copy}", check.problems);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn mistakes_are_named_at_their_lines() {
+    let mut wrong = Vec::new();
+    for (lines, expected) in [
+        ("\tuser: a", "line 4: This line is indented with a tab"),
+        ("   user: a", "line 4: The indentation"),
+        (
+            "    port: [80]",
+            "line 4: Compose has no key port in services.web",
+        ),
+        ("    ports: ['80:80', '80:81']", "80"),
+        (
+            "    network_mode: container:vpn",
+            "line 4: web: network_mode: container:vpn is not possible",
+        ),
+        ("    labels: {bramble.rout: a}", "bramble.rout: not known"),
+        (
+            "    env_file: /etc/absent.env",
+            "line 4: /etc/absent.env can't be read",
+        ),
+        ("  own:\n    build: .", "line 5: own: apps run finished images"),
+        (
+            "    volumes: [a:/a, 'far:/b']\nvolumes:\n  a:\n  far: {external: true}",
+            "line 7: The volume far is external",
+        ),
+        (
+            "    ports: ['80:80']\n  z:\n    image: a\n    ports: ['80:80']",
+            "line 7: z: port 80 is already in use by the service a_web",
+        ),
+    ] {
+        let check = preview(
+            "a",
+            source(&format!("services:\n  web:\n    image: nginx\n{lines}\n"), &[]),
+        )
+        .await;
+        if check.is_ready() || !errors(&check).iter().any(|error| error.contains(expected)) {
+            wrong.push((lines, check.problems));
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:#?}");
+    let check = preview("My Photos", source("services: {web: {image: nginx}}", &[])).await;
+    assert!(
+        errors(&check)[0].ends_with("Try my-photos."),
+        "{:?}",
+        check.problems
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_secret_in_a_label_becomes_plain_with_a_warning() {
+    let mut source = source(
+        "services:\n  web:\n    image: nginx\n    labels:\n      key: ${API_KEY}\n",
+        &[],
+    );
+    source
+        .variables
+        .insert("API_KEY".to_owned(), Value::guess("API_KEY", "abc".to_owned()));
+    let check = preview("a", source).await;
+    assert!(settings(&check).contains(&"a_web container label key: abc".to_owned()));
+    let [warning] = check.problems.as_slice() else {
+        panic!("{:?}", check.problems)
+    };
+    assert_eq!(
+        (warning.severity, &warning.field),
+        (Severity::Warning, &Field::Variable("API_KEY".to_owned()))
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn every_ready_app_gets_a_plan() {
+    let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/ready")).unwrap();
+    assert_eq!(
+        folder.count(),
+        2 * ready::all().len(),
+        "an app has a compose file and an icon"
+    );
+    for (app, board) in ready::all().into_iter().zip(["", "pi-1"].into_iter().cycle()) {
+        let filled = app
+            .fill(&BTreeMap::from([("BOARD".to_owned(), board.to_owned())]), None)
+            .unwrap();
+        assert!(!filled.steps.concat().contains("${"), "{:?}", filled.steps);
+        let check = preview(&app.name, filled.source).await;
+        let problems: Vec<String> = check.problems.iter().map(ToString::to_string).collect();
+        let expected = usize::from(app.needs.is_some());
+        assert!(
+            problems.len() == expected && problems.iter().all(|one| one.contains("samba_files")),
+            "{}: {problems:?}",
+            app.name
+        );
+        let all = settings(&check).join("\n");
+        assert!(all.contains("healthcheck.retries: 5"), "{all}");
+        let is_pinned = !board.is_empty() && app.fields.iter().any(|field| field.name == "BOARD");
+        assert_eq!(
+            all.contains("placement: 'node.hostname == pi-1'"),
+            is_pinned,
+            "{all}"
+        );
+        assert_eq!(all.contains("placement:"), is_pinned, "{all}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn a_confined_loader_reads_no_file_of_the_machine() {
+    let folder = tempfile::tempdir().unwrap();
+    let outside = folder.path().join("outside.env");
+    std::fs::write(&outside, "A=1").unwrap();
+    let loader = Loader::confined(folder.path()).with_program(lab::packages::compose().unwrap());
+    let check = apps::preview(&loader, "", shop(SHOP)).await.unwrap();
+    assert!(check.is_ready(), "{:?}", check.problems);
+    assert_eq!(check.plan, preview("", shop(SHOP)).await.plan);
+    let file = source(
+        &format!(
+            "services: {{web: {{image: nginx, env_file: {}}}}}",
+            outside.display()
+        ),
+        &[],
+    );
+    assert!(preview("a", file.clone()).await.is_ready());
+    let check = apps::preview(&loader, "a", file).await.unwrap();
+    assert!(
+        errors(&check)[0].contains("can't be read"),
+        "{:?}",
+        check.problems
+    );
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1);
+}

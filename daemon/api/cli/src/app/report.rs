@@ -1,0 +1,226 @@
+//! Apps, plans and the catalog as lines of text. Pure, but for [`print`].
+
+use crate::terminal::{ago, table};
+use apps::ready::{self, Ready};
+use apps::{
+    Action, App, AppKind, Change, Check, Content, Field, Problem, Severity, Source, Value, Version, Waiting,
+};
+use model::{Timestamp, first_names};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The longest value in a plan, in characters.
+const MAX_VALUE: usize = 200;
+
+/// Prints lines that have other users' text.
+pub(super) fn print(lines: Vec<String>) {
+    for line in lines {
+        println!("{}", line.replace(char::is_control, " "));
+    }
+}
+
+pub(super) fn plan(check: &Check) -> Vec<String> {
+    let mut lines = Vec::new();
+    for step in &check.plan {
+        let folder = check.folders.iter().find(|folder| folder.volume == step.name);
+        let folder = folder
+            .map(|folder| format!(", for the folder {}", folder.path))
+            .unwrap_or_default();
+        lines.push(format!("{:9} {} {}{folder}", step.action, step.kind, step.name));
+        for Change { what, old, new } in &step.changes {
+            let short = |text: &Option<String>| match text {
+                Some(text) if text.chars().count() > MAX_VALUE => {
+                    text.chars().take(MAX_VALUE).chain(['…']).collect()
+                }
+                Some(text) => text.clone(),
+                None => "(none)".to_owned(),
+            };
+            lines.push(match step.action {
+                Action::Create => format!("            {what}: {}", short(new)),
+                _ => format!("            {what}: {} → {}", short(old), short(new)),
+            });
+        }
+    }
+    lines
+}
+
+pub(super) fn problems(problems: &[Problem]) -> Vec<String> {
+    let line = |problem: &Problem| match (problem.severity, &problem.field) {
+        (Severity::Error, Field::Variable(name)) => {
+            format!("error: {problem} Use --env {name}=VALUE, or the file .env.")
+        }
+        (Severity::Error, _) => format!("error: {problem}"),
+        (Severity::Warning, _) => format!("warning: {problem}"),
+        (Severity::Note, _) => format!("note: {problem}"),
+    };
+    problems.iter().map(line).collect()
+}
+
+pub(super) fn all(apps: &[App]) -> Vec<String> {
+    if apps.is_empty() {
+        return vec!["The cluster has no apps. See bramble app --help.".to_owned()];
+    }
+    let row = |app: &App| {
+        let from = match app.kind {
+            AppKind::Managed if app.origin.is_some() => "the catalog",
+            AppKind::Managed => "a compose file",
+            AppKind::Stack => "docker stack",
+            AppKind::Project => "docker compose",
+            AppKind::Service => "docker service",
+        };
+        let (running, desired) = app
+            .members
+            .iter()
+            .fold((0, 0), |sums, one| (sums.0 + one.running, sums.1 + one.desired));
+        let running = if app.members.is_empty() {
+            "removed".to_owned()
+        } else {
+            format!("{running}/{desired}")
+        };
+        [
+            app.name.clone(),
+            running,
+            app.version.map_or("-".to_owned(), |number| number.to_string()),
+            from.to_owned(),
+        ]
+    };
+    table(
+        ["APP", "RUNNING", "VERSION", "FROM"],
+        apps.iter().map(row).collect(),
+    )
+}
+
+pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> Vec<String> {
+    let rows = app.members.iter().map(|member| {
+        let reason = waiting
+            .iter()
+            .find(|one| one.service == member.name)
+            .map(|one| one.reason.clone());
+        [
+            member.name.clone(),
+            format!("{}/{}", member.running, member.desired),
+            member.image.clone(),
+            reason.unwrap_or_default(),
+        ]
+    });
+    let mut lines = table(["SERVICE", "RUNNING", "IMAGE", ""], rows.collect());
+    let Some(Version {
+        number,
+        created_at,
+        source,
+    }) = version
+    else {
+        return lines;
+    };
+    lines.extend([
+        String::new(),
+        format!(
+            "Version {number}, deployed {}",
+            ago(*created_at, Timestamp::now())
+        ),
+    ]);
+    lines.extend(
+        source
+            .profiles
+            .iter()
+            .map(|profile| format!("  profile {profile}")),
+    );
+    lines.extend(source.variables.iter().map(|(name, value)| match value {
+        Value::Plain(text) => format!("  variable {name}={text}"),
+        _ => format!("  variable {name} (secret)"),
+    }));
+    lines.extend(source.files.iter().map(|(path, file)| match &file.content {
+        Content::Plain(bytes) => format!("  file {path} ({} bytes)", bytes.len()),
+        _ => format!("  file {path} (secret)"),
+    }));
+    lines
+}
+
+/// The keys whose values differ.
+fn changed_keys<'a, T: PartialEq>(
+    old: &'a BTreeMap<String, T>,
+    new: &'a BTreeMap<String, T>,
+) -> BTreeSet<&'a String> {
+    old.keys()
+        .chain(new.keys())
+        .filter(|key| old.get(*key) != new.get(*key))
+        .collect()
+}
+
+fn changed(old: &Source, new: &Source) -> String {
+    let whole = [
+        ("the compose file", old.file != new.file),
+        ("profiles", old.profiles != new.profiles),
+    ];
+    let mut names: Vec<String> = whole
+        .iter()
+        .filter(|(_, differs)| *differs)
+        .map(|(name, _)| (*name).to_owned())
+        .collect();
+    names.extend(
+        changed_keys(&old.variables, &new.variables)
+            .into_iter()
+            .chain(changed_keys(&old.files, &new.files))
+            .cloned(),
+    );
+    first_names(&names)
+}
+
+pub(super) fn versions(all: &[Version]) -> Vec<String> {
+    let rows = all.iter().enumerate().map(|(at, version)| {
+        let changed = all
+            .get(at + 1)
+            .map(|before| changed(&before.source, &version.source));
+        [
+            version.number.to_string(),
+            ago(version.created_at, Timestamp::now()),
+            changed.unwrap_or_default(),
+        ]
+    });
+    table(["VERSION", "DEPLOYED", "CHANGED"], rows.collect())
+}
+
+pub(super) fn catalog(found: &[Ready]) -> Vec<String> {
+    if found.is_empty() {
+        return vec![
+            "No ready app has these words. Any compose file runs with bramble app deploy.".to_owned(),
+        ];
+    }
+    let rows = found.iter().map(|app| {
+        [
+            app.name.clone(),
+            format!("{} MB", app.memory_mb),
+            app.summary.clone(),
+        ]
+    });
+    table(["APP", "MEMORY", "PURPOSE"], rows.collect())
+}
+
+pub(super) fn ready(app: &Ready) -> Vec<String> {
+    let mut lines = vec![
+        format!("{}: {}", app.title, app.summary),
+        format!(
+            "Needs {} MB of memory. Documentation: {}",
+            app.memory_mb, app.docs
+        ),
+    ];
+    lines.extend(app.needs.iter().map(|other| format!("Install {other} first.")));
+    let rows = app
+        .fields
+        .iter()
+        .filter(|field| field.kind != ready::Kind::Generated)
+        .map(|field| {
+            let otherwise = if field.kind == ready::Kind::Board {
+                "(any with room)"
+            } else {
+                "(generated)"
+            };
+            [
+                field.name.clone(),
+                field.default.as_deref().unwrap_or(otherwise).to_owned(),
+                field.label.clone(),
+            ]
+        });
+    lines.push(String::new());
+    lines.extend(table(["SETTING", "DEFAULT", "MEANING"], rows.collect()));
+    lines
+}
