@@ -229,7 +229,12 @@ impl Board {
         if !clock.is_empty() {
             self.sh(&NO_SHARED_MEMORY).ok()?;
         }
-        let mut words: Vec<&OsStr> = Vec::new();
+        // Bramble's image has Docker Compose, which reads the compose files of the web page.
+        let plugins = format!(
+            "DOCKER_CONFIG={}",
+            crate::packages::docker_config_with_compose().display()
+        );
+        let mut words = vec![OsStr::new(&plugins)];
         words.extend(clock.iter().map(OsStr::new));
         words.push(daemon.as_os_str());
         words.extend(args);

@@ -43,6 +43,7 @@ mod paths;
 mod postgres;
 mod prerequisites;
 mod ready;
+pub mod ready_images;
 mod registry;
 mod sandbox;
 pub mod setup;

@@ -1,0 +1,247 @@
+//! An app's life by `bramble app`: a folder with a compose file is deployed, changed, rolled back, removed and deployed again.
+
+use anyhow::{Result, ensure};
+use bramble_e2e::{contains, docker, part, script, until};
+use lab::{Board, CommandOutput, Lab, patience};
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const PASSWORD: &str = "pa$s w\"ord";
+const FILE: &str = r#"name: shop
+x-common: &common
+  image: alpine
+  stop_signal: SIGKILL
+services:
+  web:
+    <<: *common
+    command: [sh, -c, 'echo "$$0" >/tmp/argument; cp /data/migrated /tmp/seen; exec sleep 100000', "${DB_PASSWORD}"]
+    env_file: web.env
+    environment:
+      URL: db://shop:${DB_PASSWORD}@db
+      GREETING: ${GREETING:-hello}
+    volumes:
+      - ./data:/data
+      - ./conf:/etc/shop:ro
+    secrets: [key]
+    healthcheck:
+      test: [CMD, test, "${DB_PASSWORD}", =, 'pa$$s w"ord']
+      interval: 200ms
+    depends_on:
+      migrate: {condition: service_completed_successfully}
+  migrate:
+    <<: *common
+    entrypoint: /migrate.sh
+    volumes:
+      - ./migrate.sh:/migrate.sh:ro
+      - ./data:/data
+    depends_on:
+      db: {condition: service_healthy}
+  db:
+    <<: *common
+    container_name: shop-database
+    command: httpd -f -p 5432 -h /etc
+    mem_limit: 64m
+    ports: ["5432"]
+    healthcheck:
+      test: wget -qO /dev/null http://127.0.0.1:5432/passwd
+      interval: 200ms
+secrets:
+  key:
+    file: key.txt
+"#;
+const MIGRATE: &str =
+    "#!/bin/sh\nset -e\nwget -qO /dev/null http://shop-database:5432/passwd\necho run >>/data/migrated\n";
+
+/// Runs `bramble app` in a folder, with Docker Compose among the docker command's plugins.
+pub fn app(board: &Board, folder: &Path, words: &str) -> CommandOutput {
+    let (limit, plugins) = (
+        patience(Duration::from_secs(60)).as_secs(),
+        lab::packages::docker_config_with_compose(),
+    );
+    let line = format!("cd \"$1\" && DOCKER_CONFIG=$2 exec timeout {limit} \"$0\" app {words}");
+    let places = [&board.daemon(), folder, &plugins].map(|path| path.to_string_lossy().into_owned());
+    board.sh(&["sh", "-c", &line, &places[0], &places[1], &places[2]])
+}
+
+struct Shop<'a> {
+    lab: &'a Lab,
+    board: &'a Board,
+    folder: PathBuf,
+}
+
+impl Shop<'_> {
+    fn app(&self, words: &str) -> CommandOutput {
+        app(self.board, &self.folder, words)
+    }
+
+    fn write(&self, name: &str, text: &str) -> Result<()> {
+        Ok(fs::write(self.folder.join(name), text)?)
+    }
+
+    /// Runs a script in the container of `web`.
+    fn inside(&self, lines: &str) -> Result<String> {
+        let id = until(self.lab, self.board, "ps -qf name=shop_web", |ids| {
+            ids.lines().count() == 1
+        })?;
+        self.board.docker(&["exec", &id, "sh", "-c", lines]).ok()
+    }
+
+    fn tasks(&self, service: &str) -> Result<String> {
+        docker(self.board, &format!("service ps -q shop_{service}"))
+    }
+}
+
+#[test]
+fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
+    lab::packages::compose()?;
+    let lab = &Lab::up("compose-apps", 2)?;
+    let shop = &Shop {
+        lab,
+        board: lab.board(2),
+        folder: lab.name().dir().join("project"),
+    };
+    fs::create_dir_all(shop.folder.join("conf"))?;
+    part("what is missing", || missing_inputs_are_named(shop))?;
+    part("the first version", || it_runs_with_its_files_and_secrets(shop))?;
+    part("changes", || only_changed_services_restart(shop))?;
+    part("refusals", || conflicts_and_failures_are_explained(shop))?;
+    part("removal", || data_and_secrets_outlast_the_app(shop))?;
+    part("ready apps", || a_ready_app_keeps_its_password(shop))
+}
+
+fn missing_inputs_are_named(shop: &Shop<'_>) -> Result<()> {
+    shop.write("compose.yaml", FILE)?;
+    let refused = shop.app("deploy").fails()?;
+    for part in [
+        "line 8: DB_PASSWORD needs a value",
+        "line 9: The file ./web.env is missing",
+        "./migrate.sh is missing",
+    ] {
+        contains(&refused, part)?;
+    }
+    shop.write(".env", &format!("DB_PASSWORD='{PASSWORD}'\n"))?;
+    shop.write("web.env", "MODE=live\nAPI_TOKEN=token-of-file\n")?;
+    shop.write("key.txt", "key-of-file")?;
+    shop.write("conf/site.conf", "first")?;
+    shop.write("migrate.sh", MIGRATE)?;
+    fs::set_permissions(shop.folder.join("migrate.sh"), fs::Permissions::from_mode(0o755))?;
+    contains(
+        &shop.app("deploy --dry-run").ok()?,
+        "volume shop_data, for the folder data",
+    )?;
+    contains(&shop.app("show").ok()?, "no apps")
+}
+
+fn it_runs_with_its_files_and_secrets(shop: &Shop<'_>) -> Result<()> {
+    let said = shop.app("deploy").ok()?;
+    contains(&said, "shop is running")?;
+    let seen = shop.inside(
+        "echo $URL $MODE $API_TOKEN $(cat /tmp/argument /tmp/seen /etc/shop/site.conf /run/secrets/key)",
+    )?;
+    let expected = format!("db://shop:{PASSWORD}@db live token-of-file {PASSWORD} run firstkey-of-file");
+    ensure!(seen == expected, "{seen}");
+    let everything = "docker service inspect shop_web; docker inspect $(docker ps -qf name=shop_web) $(docker service ps -q shop_web); \
+                      docker ps --no-trunc; docker config inspect --pretty $(docker config ls -q)";
+    let shown = [said, script(shop.board, everything)?, shop.app("show shop").ok()?].concat();
+    contains(&shown, "variable DB_PASSWORD (secret)")?;
+    for secret in ["pa$s w", "token-of-file", "key-of-file"] {
+        // The health check compares the password with its own text.
+        let is_shown = |line: &&str| line.contains(secret) && line.trim() != r#""pa$s w\"ord""#;
+        ensure!(!shown.lines().any(|line| is_shown(&line)), "{secret} in {shown}");
+    }
+    ensure!(shop.app("show shop --file").ok()? == FILE.trim());
+    Ok(())
+}
+
+fn only_changed_services_restart(shop: &Shop<'_>) -> Result<()> {
+    let (web, db) = (shop.tasks("web")?, shop.tasks("db")?);
+    contains(&shop.app("deploy").ok()?, "Version 1 of shop is deployed already")?;
+    ensure!(shop.tasks("web")? == web);
+    shop.write("conf/site.conf", "second")?;
+    shop.write("web.env", "MODE=live\nAPI_TOKEN=next-token\n")?;
+    let said = shop.app("deploy --env GREETING=moin").ok()?;
+    for part in [
+        "variable GREETING: hello → moin",
+        "unchanged service shop_db",
+        "Deployed version 2",
+    ] {
+        contains(&said, part)?;
+    }
+    let state = "echo $GREETING $API_TOKEN $(cat /etc/shop/site.conf)";
+    contains(&shop.inside(state)?, "moin next-token second")?;
+    contains(&shop.app("versions shop").ok()?, "GREETING")?;
+    contains(&shop.app("rollback shop").ok()?, "Deployed version 3")?;
+    contains(&shop.inside(state)?, "hello token-of-file first")?;
+    ensure!(shop.tasks("db")? == db);
+    Ok(())
+}
+
+fn conflicts_and_failures_are_explained(shop: &Shop<'_>) -> Result<()> {
+    let port = docker(
+        shop.board,
+        "service inspect --format {{range.Endpoint.Ports}}{{.PublishedPort}}{{end}} shop_db",
+    )?;
+    shop.write(
+        "other.yaml",
+        &format!("services:\n  a:\n    image: alpine\n    ports: ['{port}:80']\n"),
+    )?;
+    contains(
+        &shop.app("deploy other --file other.yaml").fails()?,
+        &format!("line 4: a: port {port} is already in use by the service shop_db"),
+    )?;
+    contains(
+        &shop.app("deploy shop --file other.yaml").fails()?,
+        "This removes shop_",
+    )?;
+    shop.write(
+        "other.yaml",
+        "services:\n  a:\n    image: alpine\n    command: sh -c 'exit 3'\n    restart: 'no'\n",
+    )?;
+    contains(
+        &shop.app("deploy other --file other.yaml").fails()?,
+        "other_a does not start: task: non-zero exit (3)",
+    )?;
+    shop.app("rm other --yes").ok()?;
+    contains(&shop.app("versions other").fails()?, "no compose file of other")
+}
+
+fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
+    contains(&shop.app("rm shop --yes").ok()?, "docker volume rm shop_data")?;
+    contains(&shop.app("show").ok()?, "removed")?;
+    ensure!(!docker(shop.board, "network ls")?.contains("shop_"));
+    until(shop.lab, shop.board, "ps -q", str::is_empty)?;
+    // Only the compose file is left, as after `bramble app show --file` on another computer.
+    fs::remove_dir_all(&shop.folder)?;
+    fs::create_dir(&shop.folder)?;
+    shop.write("compose.yaml", FILE)?;
+    shop.app("deploy").ok()?;
+    contains(
+        &shop.inside("echo $URL $(cat /tmp/seen /etc/shop/site.conf)")?,
+        &format!("{PASSWORD}@db run run first"),
+    )?;
+    shop.app("rm shop --forget --yes").ok()?;
+    let left = script(
+        shop.board,
+        "docker secret ls -q; docker config ls -q; docker service ls -q",
+    )?;
+    ensure!(left.is_empty(), "{left}");
+    Ok(())
+}
+
+fn a_ready_app_keeps_its_password(shop: &Shop<'_>) -> Result<()> {
+    contains(&shop.app("catalog mqtt").ok()?, "mosquitto")?;
+    contains(
+        &shop.app("install mosquitto --env PORT=x").fails()?,
+        "use a number",
+    )?;
+    contains(&shop.app("install mosquitto --detach").ok()?, "Password: ")?;
+    let again = shop.app("install mosquitto --detach --env PORT=1884").ok()?;
+    contains(&again, "port 1883/tcp: 1883 on every board → 1884 on every board")?;
+    ensure!(
+        again.contains("unchanged secret mosquitto.PASSWORD-1") && !again.contains("Password: "),
+        "{again}"
+    );
+    contains(&shop.app("show").ok()?, "the catalog")
+}

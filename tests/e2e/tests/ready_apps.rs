@@ -1,0 +1,113 @@
+//! Ready apps with their real programs: each becomes healthy, asks for its password, and gets through a backup.
+
+use crate::compose_apps::app;
+use anyhow::{Result, ensure};
+use bramble_e2e::{bramble, contains, part, script};
+use lab::{Board, Lab, Repository};
+use std::fs;
+
+const PASSWORD: &str = "pa$s w\"ord{{x}}";
+/// Each app, and a command that works only with the password in `$P`. A command for `curl` goes to the app's route; any other runs in the
+/// app's container, against the port that the board at `$BOARD` publishes.
+const APPS: [(&str, &str); 9] = [
+    (
+        "postgres",
+        r#"PGPASSWORD="$P" psql -h $BOARD -U postgres -c 'SELECT 1'"#,
+    ),
+    (
+        "mariadb",
+        r#"mariadb -h $BOARD -u root --password="$P" -e 'SELECT 1'"#,
+    ),
+    (
+        "mosquitto",
+        r#"mosquitto_pub -h $BOARD -u admin -P "$P" -t lamp -m on --retain"#,
+    ),
+    (
+        "samba",
+        r#"smbclient //$BOARD/Files -U "pi%$P" -c 'put /etc/group note'"#,
+    ),
+    ("ntfy", r#"curl -u "admin:$P" -d hello http://ntfy.local/topic"#),
+    ("miniflux", r#"curl -u "admin:$P" http://feeds.local/v1/me"#),
+    (
+        "radicale",
+        r#"curl -u "admin:$P" -X PROPFIND http://calendar.local/admin/"#,
+    ),
+    ("gitea", r#"curl -u "admin:$P" http://git.local/api/v1/user"#),
+    ("syncthing", r#"curl -u "admin:$P" http://sync.local/meta.js"#),
+];
+
+#[test]
+#[ignore = "takes minutes: cargo test --test clusters ready_apps -- --ignored"]
+fn child_ready_apps_run_their_real_programs() -> Result<()> {
+    let lab = &Lab::up("ready-apps", 1)?;
+    let board = lab.board(1);
+    lab::ready_images::install(lab)?;
+    let folder = lab.name().dir();
+    // The lab's registry stands only for Docker Hub.
+    let samba = fs::read_to_string(lab::repository().join("daemon/api/apps/ready/samba.yaml"))?;
+    fs::write(folder.join("samba.yaml"), samba.replace("ghcr.io/", ""))?;
+    let start = |name: &str, option: &str| {
+        let verb = if name == "samba" {
+            "deploy --file samba.yaml"
+        } else {
+            "install"
+        };
+        app(
+            board,
+            &folder,
+            &format!("{verb} {name} --env 'PASSWORD={PASSWORD}' {option}"),
+        )
+        .ok()
+    };
+    for (name, _) in APPS {
+        start(name, "--detach")?;
+    }
+    let mut failures = Vec::new();
+    for (name, command) in APPS {
+        let tried = part(name, || {
+            contains(&start(name, "")?, "is deployed already")?;
+            lab.wait_for("its answer", bramble_e2e::TIMEOUT / 6, || {
+                ask(board, name, command, PASSWORD).map(Some)
+            })?;
+            ensure!(
+                ask(board, name, command, "a wrong one").is_err(),
+                "it takes any password"
+            );
+            Ok(())
+        });
+        let log = || {
+            script(
+                board,
+                &format!("docker service logs --tail 15 {name}_{name} 2>&1"),
+            )
+            .unwrap_or_default()
+        };
+        failures.extend(tried.err().map(|error| format!("{error:#}\n{}", log())));
+    }
+    let saved = part("backup hooks", || {
+        let repository = Repository::init(lab, board)?;
+        bramble(board, &["backup"]).ok()?;
+        for (file, copies) in [("dump.sql", 3), ("mosquitto.db", 1), ("note", 1)] {
+            let found = repository.restic(&["find", file])?;
+            ensure!(
+                found.lines().filter(|line| line.ends_with(file)).count() == copies,
+                "{file}: {found}"
+            );
+        }
+        Ok(())
+    });
+    failures.extend(saved.err().map(|error| format!("{error:#}")));
+    ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
+    Ok(())
+}
+
+fn ask(board: &Board, name: &str, command: &str, password: &str) -> Result<String> {
+    let line = match command.strip_prefix("curl ") {
+        Some(rest) => format!("curl -qfsS --max-time 20 --noproxy '*' --connect-to ::$BOARD: {rest}"),
+        None => format!("docker exec -e P -e BOARD $(docker ps -qf name={name}_{name}) sh -c \"$0\""),
+    };
+    let (password, address) = (format!("P={password}"), format!("BOARD={}", board.address()));
+    board
+        .sh(&["env", &password, &address, "sh", "-c", &line, command])
+        .ok()
+}

@@ -1,0 +1,197 @@
+//! Images with the real programs of ready apps, from Debian and conda-forge, under the names of their makers' images.
+//!
+//! The makers' own start scripts are out of reach. Those in `programs/ready` read the same variables.
+
+use std::{fs, os::unix::fs::symlink, path::Path};
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+
+use crate::{Lab, images, packages, registry};
+
+const ENTRYPOINT: &str = "bin/entrypoint.sh";
+const RUN_COMMAND: &str = "#!/bin/sh\nexec \"$@\"\n";
+const USERS: &str = "root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\npostgres:x:70:70::/:/bin/sh\nmysql:x:71:71::/:/bin/sh\n\
+                     mosquitto:x:72:72::/:/bin/sh\ngit:x:73:73::/var/lib/gitea/git:/bin/sh\n";
+const GROUPS: &str = "root:x:0:\nnogroup:x:65534:\npostgres:x:70:\nmysql:x:71:\nmosquitto:x:72:\ngit:x:73:\n";
+const UNNEEDED: [&str; 5] = [
+    "usr/lib/postgresql/17/lib/bitcode",
+    "usr/lib/git-core",
+    "usr/share/doc",
+    "usr/share/locale",
+    "usr/share/man",
+];
+
+struct Recipe {
+    repository: &'static str,
+    tag: &'static str,
+    debian: &'static [&'static str],
+    /// A program of conda-forge.
+    conda: Option<&'static str>,
+    script: &'static str,
+    user: &'static str,
+    env: &'static [&'static str],
+    command: &'static [&'static str],
+    /// Folders that become volumes, to which every user may write.
+    folders: &'static [&'static str],
+    /// Links, and their targets.
+    links: &'static [(&'static str, &'static str)],
+}
+
+const PLAIN: Recipe = Recipe {
+    repository: "",
+    tag: "latest",
+    debian: &[],
+    conda: None,
+    script: RUN_COMMAND,
+    user: "",
+    env: &[],
+    command: &[],
+    folders: &[],
+    links: &[],
+};
+
+const RECIPES: [Recipe; 9] = [
+    Recipe {
+        repository: "library/postgres",
+        tag: "17",
+        debian: &["postgresql-17", "postgresql-client-17", "tzdata"],
+        script: include_str!("../programs/ready/postgres.sh"),
+        env: &["PGDATA=/var/lib/postgresql/data", "TZ=UTC"],
+        ..PLAIN
+    },
+    Recipe {
+        repository: "library/mariadb",
+        tag: "11.8",
+        debian: &["mariadb-server-core", "mariadb-client-core", "mariadb-client"],
+        script: include_str!("../programs/ready/mariadb.sh"),
+        ..PLAIN
+    },
+    Recipe {
+        repository: "library/eclipse-mosquitto",
+        tag: "2",
+        debian: &["mosquitto", "mosquitto-clients"],
+        ..PLAIN
+    },
+    Recipe {
+        repository: "servercontainers/samba",
+        debian: &["samba", "samba-libs", "samba-common-bin", "smbclient"],
+        script: include_str!("../programs/ready/samba.sh"),
+        ..PLAIN
+    },
+    Recipe {
+        repository: "binwiederhier/ntfy",
+        tag: "v2",
+        debian: &["ntfy"],
+        ..PLAIN
+    },
+    Recipe {
+        repository: "miniflux/miniflux",
+        debian: &["miniflux"],
+        user: "nobody",
+        env: &["LISTEN_ADDR=0.0.0.0:8080"],
+        command: &["miniflux"],
+        ..PLAIN
+    },
+    Recipe {
+        repository: "kozea/radicale",
+        tag: "3",
+        debian: &["radicale", "tzdata"],
+        links: &[
+            ("app/bin/python", "/usr/bin/python3"),
+            ("app/bin/radicale", "/usr/bin/radicale"),
+        ],
+        ..PLAIN
+    },
+    Recipe {
+        repository: "gitea/gitea",
+        tag: "1-rootless",
+        debian: &["git"],
+        conda: Some("gitea"),
+        script: include_str!("../programs/ready/gitea.sh"),
+        user: "git",
+        env: &[
+            "GITEA_WORK_DIR=/var/lib/gitea",
+            "GITEA_CUSTOM=/etc/gitea",
+            "HOME=/var/lib/gitea/git",
+        ],
+        folders: &["var/lib/gitea", "etc/gitea"],
+        ..PLAIN
+    },
+    Recipe {
+        repository: "syncthing/syncthing",
+        tag: "2",
+        debian: &["libc6"],
+        conda: Some("syncthing"),
+        script: include_str!("../programs/ready/syncthing.sh"),
+        env: &[
+            "HOME=/var/syncthing",
+            "STHOMEDIR=/var/syncthing/config",
+            "STGUIADDRESS=0.0.0.0:8384",
+            "STNOUPGRADE=1",
+        ],
+        ..PLAIN
+    },
+];
+
+/// Puts the images into a lab's registry, which stands for Docker Hub.
+///
+/// # Errors
+/// When a package cannot be had, or the registry does not take an image.
+pub fn install(lab: &Lab) -> Result<()> {
+    ensure!(
+        std::env::consts::ARCH == "x86_64",
+        "the images of ready apps are only made on amd64"
+    );
+    for recipe in &RECIPES {
+        let files = packages::debian_with_libraries(recipe.debian)?;
+        let program = recipe
+            .conda
+            .map(|name| packages::program(name, &format!("micromamba install {name}")))
+            .transpose()?;
+        let env = [
+            &["PATH=/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin:/bin"],
+            recipe.env,
+        ]
+        .concat();
+        let defaults = json!({ "Entrypoint": [format!("/{ENTRYPOINT}")], "Cmd": recipe.command, "User": recipe.user, "Env": env });
+        let image = images::with_layer(recipe.repository, recipe.tag, &defaults, |root| {
+            fill(root, recipe, &files, program.as_deref())
+        })?;
+        registry::add(lab.name(), &image)?;
+    }
+    Ok(())
+}
+
+fn fill(root: &Path, recipe: &Recipe, files: &Path, program: Option<&Path>) -> Result<()> {
+    // Debian's settings in /etc are not those of the makers' images.
+    registry::copy(&files.join("usr"), &root.join("usr"))?;
+    for unneeded in UNNEEDED
+        .map(|path| root.join(path))
+        .iter()
+        .filter(|path| path.exists())
+    {
+        fs::remove_dir_all(unneeded)?;
+    }
+    images::files(
+        root,
+        &[
+            (ENTRYPOINT, 0o755, recipe.script),
+            ("etc/passwd", 0o644, USERS),
+            ("etc/group", 0o644, GROUPS),
+        ],
+    )?;
+    if let (Some(program), Some(name)) = (program, recipe.conda) {
+        fs::copy(program, root.join("bin").join(name))?;
+    }
+    for (link, target) in recipe.links.iter().chain(&[("lib64", "usr/lib64")]) {
+        let link = root.join(link);
+        link.parent().map_or(Ok(()), fs::create_dir_all)?;
+        symlink(target, link)?;
+    }
+    for folder in recipe.folders.iter().map(|folder| root.join(folder)) {
+        folder.parent().map_or(Ok(()), fs::create_dir_all)?;
+        images::folder(&folder, 0o777)?;
+    }
+    Ok(())
+}
