@@ -33,7 +33,7 @@ fn doctor_finds_faults_and_leaves_nothing() -> Result<()> {
         for expected in [
             "PROBLEM  path",
             "== Board board-3",
-            "model: Raspberry Pi 5",
+            "system: ",
             "a task failed",
             "/missing [removed] https://10.9.0.1/[removed]",
             " INFO ",
@@ -219,6 +219,7 @@ fn faults_are_named(lab: &Lab) -> Result<()> {
         "to do: open 4789/udp",
         &format!("PROBLEM  registry  board-2 can't look up {IMAGE}"),
         "ok       registry  board-3",
+        "note     service   board-1 is not tried",
         "ok       service   board-2",
     ] {
         contains(&said, expected)?;

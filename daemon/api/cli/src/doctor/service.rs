@@ -49,10 +49,12 @@ pub fn choose(boards: &[Board]) -> (Vec<Place<'_>>, Vec<Finding>) {
             continue;
         };
         let (name, program_mounts) = (board.name.as_str(), hardware.program_mounts.as_slice());
-        if board.is_unfit || node.spec.availability != Availability::Active {
+        // The condition that follows from under-voltage may not have reached the leader yet.
+        let is_weak = hardware.power.is_some_and(|trial| trial.under_voltage);
+        if board.is_unfit || is_weak || node.spec.availability != Availability::Active {
             notes.push(Finding::note(
                 "service",
-                format!("{name} is not tried: it gets no new tasks"),
+                format!("{name} is not tried: it is drained, paused, or unfit for new tasks"),
             ));
         } else if program_mounts.is_empty() {
             notes.push(Finding::problem(
@@ -237,7 +239,9 @@ pub async fn watch(api_client: &ApiClient, mut trials: Vec<Trial<'_>>, tries_tra
             ));
         } else {
             let text = format!("{board} does not run a task: {}", trial.explain(api_client).await);
-            found.push(Finding::problem("service", text).advise("see the board's log in the report"));
+            found.push(
+                Finding::problem("service", text).advise("see journalctl --unit bramble on that board"),
+            );
         }
     }
     found.extend(of_volumes);
