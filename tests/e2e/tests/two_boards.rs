@@ -309,12 +309,27 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
         assert_eq!(notes(lab, second)?, "one two three");
         Ok(())
     })?;
+    part("a takeover from a manager that is cut off, and writes", || {
+        second.cut()?;
+        lab.wait_for("a note behind the cut", TIMEOUT, || {
+            second
+                .get((second.address(), 8080).into(), "/notes/cut-off")?
+                .ok()
+                .map(Some)
+        })?;
+        take_over(lab, first)?;
+        note(lab, first, "four")?;
+        second.heal()?;
+        stands_by(lab, second, first)?;
+        has_condition(lab, second, "kept-copy", true)?;
+        in_step(lab, first)
+    })?;
     part("with a witness, the failover needs no command", || {
-        add_witness(lab, second)?;
-        in_step(lab, second)?;
-        note(lab, second, "four")?;
-        lose(second)?;
-        assert_eq!(notes(lab, first)?, "one two three four");
-        note(lab, first, "five")
+        add_witness(lab, first)?;
+        in_step(lab, first)?;
+        note(lab, first, "five")?;
+        lose(first)?;
+        assert_eq!(notes(lab, second)?, "one two three four five");
+        note(lab, second, "six")
     })
 }
