@@ -1,7 +1,7 @@
 //! An app's life by `bramble app`: a folder with a compose file is deployed, changed, rolled back, removed and deployed again.
 
-use anyhow::{Result, ensure};
-use bramble_e2e::{contains, docker, part, script, until};
+use anyhow::{Context as _, Result, ensure};
+use bramble_e2e::{TIMEOUT, contains, docker, part, script, until};
 use lab::{Board, CommandOutput, Lab, patience};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,7 +16,7 @@ x-common: &common
 services:
   web:
     <<: *common
-    command: [sh, -c, 'echo "$$0" >/tmp/argument; cp /data/migrated /tmp/seen; exec sleep 100000', "${DB_PASSWORD}"]
+    command: [sh, -c, 'cp /data/migrated /tmp/seen; echo "$$0" >/tmp/argument; exec sleep 100000', "${DB_PASSWORD}"]
     env_file: web.env
     environment:
       URL: db://shop:${DB_PASSWORD}@db
@@ -26,7 +26,7 @@ services:
       - ./conf:/etc/shop:ro
     secrets: [key]
     healthcheck:
-      test: [CMD, test, "${DB_PASSWORD}", =, 'pa$$s w"ord']
+      test: [CMD, grep, -qxF, "${DB_PASSWORD}", /tmp/argument]
       interval: 200ms
     depends_on:
       migrate: {condition: service_completed_successfully}
@@ -80,12 +80,28 @@ impl Shop<'_> {
         Ok(fs::write(self.folder.join(name), text)?)
     }
 
-    /// Runs a script in the container of `web`.
+    /// The container of `web`, and its board.
+    fn container(&self) -> Result<(&Board, String)> {
+        let mut found = Vec::new();
+        for board in self.lab.boards() {
+            found.extend(
+                docker(board, "ps -qf name=shop_web")?
+                    .lines()
+                    .map(|id| (board, id.to_owned())),
+            );
+        }
+        found
+            .pop()
+            .filter(|_| found.is_empty())
+            .context("shop_web has not exactly one container")
+    }
+
+    /// Runs a script in that container.
     fn inside(&self, lines: &str) -> Result<String> {
-        let id = until(self.lab, self.board, "ps -qf name=shop_web", |ids| {
-            ids.lines().count() == 1
-        })?;
-        self.board.docker(&["exec", &id, "sh", "-c", lines]).ok()
+        let (board, id) = self
+            .lab
+            .wait_for("the container", TIMEOUT, || self.container().map(Some))?;
+        board.docker(&["exec", &id, "sh", "-c", lines]).ok()
     }
 
     fn tasks(&self, service: &str) -> Result<String> {
@@ -144,12 +160,15 @@ fn it_runs_with_its_files_and_secrets(shop: &Shop<'_>) -> Result<()> {
     ensure!(seen == expected, "{seen}");
     let everything = "docker service inspect shop_web; docker inspect $(docker ps -qf name=shop_web) $(docker service ps -q shop_web); \
                       docker ps --no-trunc; docker config inspect --pretty $(docker config ls -q)";
-    let shown = [said, script(shop.board, everything)?, shop.app("show shop").ok()?].concat();
+    let shown = [
+        said,
+        script(shop.container()?.0, &format!("set -e; {everything}"))?,
+        shop.app("show shop").ok()?,
+    ]
+    .concat();
     contains(&shown, "variable DB_PASSWORD (secret)")?;
     for secret in ["pa$s w", "token-of-file", "key-of-file"] {
-        // The health check compares the password with its own text.
-        let is_shown = |line: &&str| line.contains(secret) && line.trim() != r#""pa$s w\"ord""#;
-        ensure!(!shown.lines().any(|line| is_shown(&line)), "{secret} in {shown}");
+        ensure!(!shown.contains(secret), "{secret} in {shown}");
     }
     ensure!(shop.app("show shop --file").ok()? == FILE.trim());
     Ok(())
@@ -211,7 +230,9 @@ fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
     contains(&shop.app("rm shop --yes").ok()?, "docker volume rm shop_data")?;
     contains(&shop.app("show").ok()?, "removed")?;
     ensure!(!docker(shop.board, "network ls")?.contains("shop_"));
-    until(shop.lab, shop.board, "ps -q", str::is_empty)?;
+    for board in shop.lab.boards() {
+        until(shop.lab, board, "ps -q", str::is_empty)?;
+    }
     // Only the compose file is left, as after `bramble app show --file` on another computer.
     fs::remove_dir_all(&shop.folder)?;
     fs::create_dir(&shop.folder)?;
@@ -231,6 +252,11 @@ fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
 }
 
 fn a_ready_app_keeps_its_password(shop: &Shop<'_>) -> Result<()> {
+    // `ready_apps` has the real program.
+    script(
+        shop.board,
+        "docker pull alpine && docker tag alpine eclipse-mosquitto:2",
+    )?;
     contains(&shop.app("catalog mqtt").ok()?, "mosquitto")?;
     contains(
         &shop.app("install mosquitto --env PORT=x").fails()?,

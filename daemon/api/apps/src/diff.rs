@@ -7,21 +7,25 @@ use model::{PortConfig, STACK_LABEL, ServiceSpec};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-const CONTAINER: &str = "TaskTemplate.ContainerSpec";
-/// Names of the fields that no table of the translation has.
-const NAMES: [(&str, &str); 9] = [
-    ("TaskTemplate.ContainerSpec.Args", "command"),
-    ("TaskTemplate.ContainerSpec.Command", "entrypoint"),
-    ("TaskTemplate.ContainerSpec.Healthcheck.Test", "healthcheck.test"),
-    ("TaskTemplate.ContainerSpec.Hosts", "extra_hosts"),
-    ("TaskTemplate.ContainerSpec.Ulimits", "ulimits"),
-    ("TaskTemplate.Placement.Constraints", "placement"),
-    ("TaskTemplate.RestartPolicy.Condition", "restart"),
+/// Names for the beginnings of fields that no table of the translation has.
+const NAMES: [(&str, &str); 13] = [
+    ("Args", "command"),
+    ("Command", "entrypoint"),
+    ("Healthcheck.Test", "healthcheck.test"),
+    ("Hosts", "extra_hosts"),
+    ("LogDriver.Options.", "log option "),
     ("Mode.Replicated.Replicas", "replicas"),
+    ("Mode.ReplicatedJob.MaxConcurrent", "runs at once"),
     ("Mode.ReplicatedJob.TotalCompletions", "runs of the job"),
+    ("Placement.Constraints", "placement"),
+    ("Privileges.NoNewPrivileges", "no-new-privileges"),
+    ("RestartPolicy.Condition", "restart"),
+    ("Sysctls.", "sysctl "),
+    ("Ulimits", "ulimits"),
 ];
-/// Values that the API shows where a client has sent none.
-const DEFAULTS: [(&str, &str); 3] = [
+/// Values that the API or the translation sets where a file has none.
+const DEFAULTS: [(&str, &str); 4] = [
+    ("Healthcheck.StartPeriod", "10m"),
     ("EndpointSpec.Mode", "vip"),
     ("Config.FailureAction", "pause"),
     ("Config.Order", "stop-first"),
@@ -191,7 +195,8 @@ fn with_options(mount: &str, rest: &Json) -> String {
     let option =
         |(path, value): (String, String)| match (path.rsplit('.').next().unwrap_or_default(), value.as_str())
         {
-            ("ReadOnly", _) => ", read-only".to_owned(),
+            ("read_only", _) => ", read-only".to_owned(),
+            ("Name", "local") => ", local".to_owned(),
             ("CreateMountpoint", _) => ", created if missing".to_owned(),
             ("NoCopy", _) => ", without the image's files".to_owned(),
             (name, value) => format!(", {name}={value}"),
@@ -222,20 +227,16 @@ fn walk(path: String, value: &Json, all: &mut Settings) {
         _ if shown(value).is_empty()
             || DEFAULTS
                 .iter()
-                .any(|(end, usual)| path.ends_with(end) && value == usual) => {}
+                .any(|(end, usual)| path.ends_with(end) && with_unit(&path, value) == *usual) => {}
         _ => {
+            let field = path
+                .trim_start_matches("TaskTemplate.")
+                .trim_start_matches("ContainerSpec.");
             let known = NAMES
                 .iter()
-                .find(|(known, _)| *known == path)
-                .map(|(_, name)| *name);
-            let in_container = path
-                .strip_prefix(CONTAINER)
-                .and_then(|rest| rest.strip_prefix('.'));
-            let field = in_container
-                .or(path.strip_prefix("TaskTemplate."))
-                .unwrap_or(&path);
+                .find_map(|(start, name)| Some([*name, field.strip_prefix(start)?].concat()));
             all.insert(
-                known.or(keys::of_field(field)).unwrap_or(field).to_owned(),
+                known.unwrap_or_else(|| keys::of_field(field).unwrap_or(field).to_owned()),
                 with_unit(field, value),
             );
         }

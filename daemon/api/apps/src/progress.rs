@@ -1,8 +1,9 @@
 //! The services of an app that don't run yet.
 
 use crate::api::{self, Api};
+use crate::versions::versions;
 use model::errdefs::Error;
-use model::{RestartCondition, STACK_LABEL, Service, Task, TaskState, UpdateState};
+use model::{RestartCondition, STACK_LABEL, Service, Task, TaskState, Timestamp, UpdateState};
 use spec::LabelOptions;
 
 /// The number of failed tasks after which a service is unlikely to start.
@@ -25,6 +26,11 @@ pub struct Waiting {
 /// The API's error.
 pub async fn waiting(api: &dyn Api, name: &str) -> Result<Vec<Waiting>, Error> {
     let query = api::filter("label", &format!("{STACK_LABEL}={name}"));
+    let since = versions(api, name)
+        .await?
+        .first()
+        .map(|newest| newest.created_at)
+        .unwrap_or_default();
     let mut all = Vec::new();
     for service in api::get::<Vec<Service>>(api, &format!("/services?status=true&{query}")).await? {
         let tasks: Vec<Task> = api::get(
@@ -32,67 +38,109 @@ pub async fn waiting(api: &dyn Api, name: &str) -> Result<Vec<Waiting>, Error> {
             &format!("/tasks?{}", api::filter("service", service.id.as_str())),
         )
         .await?;
-        all.extend(of_service(&service, &tasks));
+        all.extend(of_service(&service, &tasks, since));
     }
     Ok(all)
 }
 
-fn of_service(service: &Service, tasks: &[Task]) -> Option<Waiting> {
+/// `since`: the time of the deployment. Earlier failures don't count.
+fn of_service(service: &Service, tasks: &[Task], since: Timestamp) -> Option<Waiting> {
     let (spec, template) = (&service.spec, &service.spec.task_template);
-    let is_current = |task: &&Task| {
-        task.spec.container_spec == template.container_spec && task.spec.resources == template.resources
+    let waiting = |reason, has_failed| {
+        Some(Waiting {
+            service: spec.name.clone(),
+            reason,
+            has_failed,
+        })
     };
-    let current: Vec<&Task> = tasks.iter().filter(is_current).collect();
-    let is_failed = |task: &&Task| matches!(task.status.state, TaskState::Failed | TaskState::Rejected);
+    let mut tasks: Vec<&Task> = tasks.iter().collect();
+    tasks.sort_by_key(|task| std::cmp::Reverse(task.meta.created_at));
+    let is_failed = |task: &&Task| {
+        task.meta.created_at >= since && matches!(task.status.state, TaskState::Failed | TaskState::Rejected)
+    };
+    let errors: Vec<String> = tasks.iter().copied().filter(is_failed).map(reason).collect();
+    let update = service
+        .update_status
+        .as_ref()
+        .filter(|update| update.started_at >= Some(since));
+    if let Some(update) =
+        update.filter(|update| !matches!(update.state, UpdateState::Updating | UpdateState::Completed))
+    {
+        return waiting(errors.first().unwrap_or(&update.message).clone(), true);
+    }
+    tasks.retain(|task| {
+        task.spec.container_spec == template.container_spec && task.spec.resources == template.resources
+    });
     let condition = template
         .restart_policy
         .as_ref()
         .and_then(|policy| policy.condition)
         .unwrap_or_default();
-    let is_done = |task: &&&Task| match task.status.state {
-        TaskState::Running => !spec.is_job() && task.desired_state == TaskState::Running,
-        state => state == TaskState::Complete && (spec.is_job() || condition != RestartCondition::Any),
+    let is_up = |task: &&&Task| match task.status.state {
+        TaskState::Running => task.desired_state == TaskState::Running,
+        state => state == TaskState::Complete && condition != RestartCondition::Any,
     };
-    let desired = match spec.is_global() {
-        true => service
-            .service_status
-            .map_or(0, |status| status.desired_tasks)
-            .max(1),
-        false => spec
-            .replicas()
-            .or(spec.mode.replicated_job.and_then(|job| job.total_completions))
-            .unwrap_or(1),
+    let status = service.service_status.unwrap_or_default();
+    let is_done = match (spec.mode.replicated_job, spec.is_job()) {
+        _ if LabelOptions::checked(&spec.labels).schedule.is_some() => true,
+        (Some(job), _) => status.completed_tasks >= job.total_completions.unwrap_or(1),
+        (None, true) => status.completed_tasks > 0 && status.desired_tasks == 0,
+        (None, false) => {
+            tasks.iter().filter(is_up).count() as u64
+                >= spec.replicas().unwrap_or(status.desired_tasks.max(1))
+        }
     };
-    let update = service.update_status.as_ref();
-    let gave_up =
-        update.filter(|update| !matches!(update.state, UpdateState::Updating | UpdateState::Completed));
-    let is_timed = LabelOptions::checked(&spec.labels).schedule.is_some();
-    // A rollback may be that of an earlier deployment.
-    let is_paused = gave_up
-        .is_some_and(|update| matches!(update.state, UpdateState::Paused | UpdateState::RollbackPaused));
-    if is_timed || !is_paused && current.iter().filter(is_done).count() as u64 >= desired {
+    if is_done {
         return None;
     }
-    let failed: Vec<&Task> = current.iter().copied().filter(is_failed).collect();
-    let newest = |tasks: &[&Task]| {
-        tasks
-            .iter()
-            .max_by_key(|task| task.meta.created_at)
-            .map(|task| task.status.clone())
-    };
-    let status = newest(&failed).or_else(|| newest(&current));
-    let reason = status.map(|status| status.err.unwrap_or(status.message));
-    Some(Waiting {
-        service: spec.name.clone(),
-        reason: reason
-            .or(gave_up.map(|update| update.message.clone()))
-            .unwrap_or_else(|| "no task yet".to_owned()),
-        has_failed: is_paused
-            || failed.len()
-                >= if condition == RestartCondition::None {
-                    1
-                } else {
-                    MAX_FAILURES
-                },
-    })
+    let has_failed =
+        errors.len() >= MAX_FAILURES || condition == RestartCondition::None && !errors.is_empty();
+    let reason = errors.into_iter().next().or(tasks.first().copied().map(reason));
+    waiting(reason.unwrap_or_else(|| "no task yet".to_owned()), has_failed)
+}
+
+fn reason(task: &Task) -> String {
+    task.status.err.as_ref().unwrap_or(&task.status.message).clone()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::UpdateStatus;
+
+    fn task(second: i64, state: TaskState) -> Task {
+        let mut task = Task {
+            desired_state: TaskState::Running,
+            ..Task::default()
+        };
+        task.meta.created_at = Timestamp::from_second(second).unwrap();
+        (task.status.state, task.status.message) = (state, format!("{state} at {second}"));
+        task
+    }
+
+    #[test]
+    fn only_failures_since_the_deployment_count() {
+        let (mut service, since) = (Service::default(), Timestamp::from_second(10).unwrap());
+        let seen = |service: &Service, tasks: &[Task]| {
+            of_service(service, tasks, since).map(|one| (one.reason, one.has_failed))
+        };
+        let failed = |first: i64| [first, first + 1, first + 2].map(|second| task(second, TaskState::Failed));
+        let starting = [&failed(1)[..], &[task(11, TaskState::Starting)]].concat();
+        assert_eq!(
+            seen(&service, &starting),
+            Some(("starting at 11".to_owned(), false))
+        );
+        assert_eq!(
+            seen(&service, &failed(11)),
+            Some(("failed at 13".to_owned(), true))
+        );
+        let running = [task(1, TaskState::Running), task(11, TaskState::Failed)];
+        assert_eq!(seen(&service, &running), None);
+        service.update_status = Some(UpdateStatus {
+            state: UpdateState::RollbackCompleted,
+            started_at: Some(since),
+            ..UpdateStatus::default()
+        });
+        assert_eq!(seen(&service, &running), Some(("failed at 11".to_owned(), true)));
+    }
 }

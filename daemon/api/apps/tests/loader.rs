@@ -8,7 +8,12 @@ const SHOP: &str = include_str!("shop.yaml");
 
 async fn preview(name: &str, source: Source) -> Check {
     let loader = Loader::unconfined().with_program(lab::packages::compose().unwrap());
-    apps::preview(&loader, name, source).await.unwrap()
+    let name = name.to_owned();
+    // As in a request to the web page.
+    tokio::spawn(async move { apps::preview(&loader, &name, source).await })
+        .await
+        .unwrap()
+        .unwrap()
 }
 
 fn source(file: &str, files: &[(&str, &str)]) -> Source {
@@ -81,7 +86,7 @@ async fn a_file_of_the_whole_specification_gets_its_plan() {
         "shop_migrate runs of the job: 1",
         "shop_migrate restart: on-failure",
         "shop_radio network host: joined",
-        "shop_radio label bramble.devices: /dev/ttyUSB0:/dev/radio",
+        "shop_radio label bramble.devices: /dev/ttyUSB0:/dev/radio:rwm",
         "shop_radio label bramble.privileged: true",
     ];
     let missing: Vec<&str> = missing
@@ -177,7 +182,10 @@ async fn mistakes_are_named_at_their_lines() {
             "    port: [80]",
             "line 4: Compose has no key port in services.web",
         ),
-        ("    ports: ['80:80', '80:81']", "80"),
+        (
+            "    ports: ['80:80', '80:81']",
+            "line 4: web: port 80 is published twice",
+        ),
         (
             "    network_mode: container:vpn",
             "line 4: web: network_mode: container:vpn is not possible",

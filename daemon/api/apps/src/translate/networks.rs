@@ -179,6 +179,10 @@ impl Translator<'_> {
                 .as_u64()
                 .or_else(|| text(&numbers).split('-').next()?.parse().ok());
             let address = text(&address).trim_matches(['[', ']']);
+            let this = (number, target.as_u64(), protocol.to_string());
+            let is_other_target = |other: &(Option<u64>, Option<u64>, String)| {
+                number.is_some() && (other.0, &other.2) == (number, &this.2) && *other != this
+            };
             match address.parse::<IpAddr>() {
                 Ok(ip) if ip.is_loopback() => private.push((address.to_owned(), target)),
                 Ok(ip) if !ip.is_unspecified() => {
@@ -187,7 +191,16 @@ impl Translator<'_> {
                     );
                     self.report(Severity::Error, draft, ("ports", address), &text);
                 }
-                _ if seen.insert((number, target.as_u64(), protocol.to_string())) => {
+                _ if seen.iter().any(is_other_target) => {
+                    let number = number.unwrap_or_default().to_string();
+                    self.report(
+                        Severity::Error,
+                        draft,
+                        ("ports", &number),
+                        &format!("port {number} is published twice."),
+                    );
+                }
+                _ if seen.insert(this.clone()) => {
                     let port = json!({ "TargetPort": target, "PublishedPort": number, "Protocol": protocol, "PublishMode": mode, "Name": name });
                     published.push(port);
                 }

@@ -13,6 +13,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of polls in a row at which all services must run: a program that crashes at its start also runs for a moment.
+const STABLE_POLLS: usize = 3;
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -221,7 +223,7 @@ async fn wait(api: &ApiClient, name: &str, how: &How) -> anyhow::Result<()> {
     if how.detach {
         return Ok(());
     }
-    let mut told = BTreeMap::new();
+    let (mut told, mut stable) = (BTreeMap::new(), 0);
     loop {
         let waiting = apps::waiting(api, name).await?;
         if let Some(failed) = waiting.iter().find(|one| one.has_failed) {
@@ -230,7 +232,8 @@ async fn wait(api: &ApiClient, name: &str, how: &How) -> anyhow::Result<()> {
                 "{service} does not start: {reason}. See docker service logs {service}; bramble app rollback {name} goes back"
             );
         }
-        if waiting.is_empty() {
+        stable = if waiting.is_empty() { stable + 1 } else { 0 };
+        if stable == STABLE_POLLS {
             println!("{name} is running.");
             return Ok(());
         }

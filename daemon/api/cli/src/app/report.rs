@@ -3,7 +3,8 @@
 use crate::terminal::{ago, table};
 use apps::ready::{self, Ready};
 use apps::{
-    Action, App, AppKind, Change, Check, Content, Field, Problem, Severity, Source, Value, Version, Waiting,
+    Action, App, AppKind, Change, Check, Content, Field, Kind, Problem, Severity, Source, Value, Version,
+    Waiting,
 };
 use model::{Timestamp, first_names};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,7 +22,10 @@ pub(super) fn print(lines: Vec<String>) {
 pub(super) fn plan(check: &Check) -> Vec<String> {
     let mut lines = Vec::new();
     for step in &check.plan {
-        let folder = check.folders.iter().find(|folder| folder.volume == step.name);
+        let folder = check
+            .folders
+            .iter()
+            .find(|folder| step.kind == Kind::Volume && folder.volume == step.name);
         let folder = folder
             .map(|folder| format!(", for the folder {}", folder.path))
             .unwrap_or_default();
