@@ -158,7 +158,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
     }
 }
 
-fn open(output: &Path) -> anyhow::Result<Box<dyn std::io::Write>> {
+fn open(output: &Path) -> anyhow::Result<Box<dyn std::io::Write + Send>> {
     if output == Path::new("-") {
         return Ok(Box::new(std::io::stdout()));
     }
@@ -176,12 +176,28 @@ fn open(output: &Path) -> anyhow::Result<Box<dyn std::io::Write>> {
     Ok(Box::new(file))
 }
 
+/// Requests a certificate, and returns the name and the content of a file for `docker context import`.
+///
+/// # Errors
+/// The API's error.
+pub async fn issue_context(
+    api_client: &ApiClient,
+    name: &str,
+    role: AccessRole,
+    days: u64,
+) -> anyhow::Result<(String, Vec<u8>)> {
+    let mut file = Vec::new();
+    let wanted = json!({ "Name": name, "Role": role, "Days": days });
+    create(api_client, wanted, None, &mut file).await?;
+    Ok((format!("{}.dockercontext", plain(name)), file))
+}
+
 /// Requests a certificate, and writes a bundle with it to `into`.
 async fn create(
     api_client: &ApiClient,
     wanted: Value,
     host: Option<&str>,
-    into: &mut dyn std::io::Write,
+    into: &mut (dyn std::io::Write + Send),
 ) -> anyhow::Result<Grant> {
     let host = match host {
         Some(host) => url(host)?,

@@ -24,7 +24,10 @@ mod volume;
 
 pub use change::change;
 pub use console::{AskPassword, PagePassword};
+pub use context::issue_context;
+pub use https::LETS_ENCRYPT;
 pub use question::ask;
+pub use volume::outdated_consequence;
 
 use clap::Subcommand;
 use client::ApiClient;

@@ -70,6 +70,13 @@ pub enum Work {
         /// The file's path.
         path: String,
     },
+    /// Lists one folder.
+    Folder {
+        /// The snapshot's id.
+        snapshot: String,
+        /// The folder's path.
+        path: String,
+    },
 }
 
 /// Does the job that standard input has.
@@ -146,6 +153,7 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
                 .content(snapshot)?
                 .restore(path, folder, *alone, &report)?
         ),
+        Work::Folder { snapshot, path } => open_with(Report::default())?.content(snapshot)?.folder(path)?,
         Work::File { snapshot, path } => {
             open_with(Report::default())?
                 .content(snapshot)?

@@ -33,6 +33,8 @@ const CHECK_INTERVAL: u64 = 16 << 20;
 
 /// Lost files that a restore lists by name.
 const MAX_LOST: usize = 200;
+/// Entries of a folder that are listed.
+const MAX_LISTED: usize = 1000;
 
 /// A snapshot that is open.
 pub struct Content {
@@ -96,6 +98,25 @@ impl Content {
         self.repository
             .dump(&node, out)
             .map_err(|error| self.storage.failed(&error))
+    }
+
+    /// The first `Entries` of a folder, with `Name`, `Kind` and `Size`, and the number of the others as `More`.
+    ///
+    /// # Errors
+    /// If the snapshot has no such folder, or it can't be read.
+    pub fn folder(&self, path: &str) -> Result<serde_json::Value, Error> {
+        let nodes = self.children(&self.node(path)?)?;
+        let nodes = nodes.ok_or_else(|| Error::Failed(format!("the backup of {path} is damaged")))?;
+        let entry = |node: &Node| {
+            let kind = match node.node_type {
+                NodeType::Dir => "folder",
+                NodeType::File => "file",
+                _ => "other",
+            };
+            serde_json::json!({ "Name": node.name().to_string_lossy(), "Kind": kind, "Size": node.meta.size })
+        };
+        let entries: Vec<_> = nodes.iter().take(MAX_LISTED).map(entry).collect();
+        Ok(serde_json::json!({ "More": nodes.len() - entries.len(), "Entries": entries }))
     }
 
     /// Writes all that is below a path of the snapshot into an empty folder, except for damaged files. Everything is on its disk when this

@@ -111,6 +111,9 @@ impl Backups for Backend {
             BackupAction::File => {
                 return process::output(&repository.job(Work::File { snapshot, path })).await;
             }
+            BackupAction::Folder => {
+                return process::output(&repository.job(Work::Folder { snapshot, path })).await;
+            }
             _ => {}
         }
         let turn = match request.queue {

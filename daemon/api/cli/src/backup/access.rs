@@ -51,9 +51,9 @@ impl S3Options {
 /// The result of the first contact with a server.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Introduction {
-    access: Value,
-    fingerprint: String,
+pub(super) struct Introduction {
+    pub access: Value,
+    pub fingerprint: String,
 }
 
 /// Prompts for the credentials that a repository's server needs. A disk and a REST server need none.

@@ -10,12 +10,12 @@ use serde_json::Value;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Made {
-    created: bool,
-    opens: bool,
+pub(super) struct Made {
+    pub created: bool,
+    pub opens: bool,
     /// True if the folder is on the board's system disk.
     #[serde(default)]
-    on_system_disk: bool,
+    pub on_system_disk: bool,
 }
 
 /// Sets the cluster's backup repository.

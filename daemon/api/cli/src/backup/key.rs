@@ -45,7 +45,7 @@ pub fn ask_key(question: &str) -> anyhow::Result<String> {
 }
 
 /// Normalizes a typed key. Bramble's keys are accepted in any case, with or without dashes; other keys are left unchanged.
-fn typed(text: &str) -> String {
+pub(super) fn typed(text: &str) -> String {
     let text = text.trim();
     let letters: Vec<char> = text
         .chars()

@@ -1,6 +1,7 @@
 //! `bramble backup`, and restores from its repositories.
 
 mod access;
+pub mod calls;
 mod choice;
 mod init;
 mod key;
@@ -16,7 +17,7 @@ mod settings;
 
 pub use access::{S3Options, ask_access};
 pub use key::ask_key;
-pub use restore::{RestoreVolume, restore};
+pub use restore::{RestoreVolume, plan_restore, restore};
 pub use restore_all::{replicated_steps, restore_all};
 
 use crate::terminal::size;
@@ -135,23 +136,29 @@ struct Answer<T> {
 }
 
 /// A snapshot of a volume.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize, serde::Serialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Snapshot {
-    id: String,
-    time: String,
-    host: String,
-    path: String,
-    size: u64,
+pub struct Snapshot {
+    /// Its ID.
+    pub id: String,
+    /// Its time, as in RFC 3339.
+    pub time: String,
+    /// The board that made it.
+    pub host: String,
+    /// `/cluster`, or `/volumes/NAME`.
+    pub path: String,
+    /// The size of its files, in bytes.
+    pub size: u64,
     incomplete: bool,
     damaged: bool,
-    twin: bool,
+    /// True if another board had the volume's primary copy.
+    pub twin: bool,
     unreadable: bool,
 }
 
 impl Snapshot {
     /// What the backup lacks, if anything.
-    fn defect(&self) -> Option<&'static str> {
+    pub fn defect(&self) -> Option<&'static str> {
         let damaged = self.damaged.then_some("damaged: some files are lost");
         damaged.or(self
             .incomplete

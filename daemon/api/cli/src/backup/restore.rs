@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Options of `bramble restore` for volumes.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub struct RestoreVolume {
     /// Volume to restore from a backup.
     #[arg(long, value_name = "VOLUME", value_parser = volume_name, group = "from-backup")]
@@ -96,18 +96,69 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
         );
         return write_file(&api_client, &request, arguments.output.as_deref()).await;
     }
+    let (spec, node) = locate(&api_client, arguments, (snapshot, copy), &volumes, &nodes).await?;
+    let is_whole = perform(&api_client, &settings, spec).await?;
+    println!(
+        "{name} is on {}, as it was at {} on {}",
+        node.description.hostname, snapshot.time, snapshot.host
+    );
+    ensure!(
+        is_whole,
+        "{name} lacks the files listed above: see bramble backup ls for other backups"
+    );
+    Ok(())
+}
+
+/// The operation that restores the snapshot with this ID as the volume `name`, as `bramble restore` would start it.
+///
+/// # Errors
+/// If there is no such snapshot, or no board to restore it on.
+pub async fn plan_restore(
+    api_client: &ApiClient,
+    (snapshot, volume): (&str, &str),
+    name: &str,
+    replace: bool,
+    board: Option<&str>,
+) -> anyhow::Result<Restore> {
+    let arguments = RestoreVolume {
+        volume: Some(volume.to_owned()),
+        snapshot: Some(snapshot.to_owned()),
+        new_name: Some(name.to_owned()),
+        replace,
+        board: board.map(str::to_owned),
+        ..RestoreVolume::default()
+    };
+    let all = snapshots(api_client, &Settings::read(api_client).await?).await?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let volumes: Vec<LocalVolume> = api_client.get("/bramble/local-volumes").await?;
+    let local = volumes.iter().find(|local| local.name == volume);
+    let chosen = choose(&arguments, &all, local, &nodes)?;
+    Ok(locate(api_client, &arguments, chosen, &volumes, &nodes).await?.0)
+}
+
+/// The restore of the chosen backup, and its board.
+async fn locate<'a>(
+    api_client: &ApiClient,
+    arguments: &RestoreVolume,
+    (snapshot, copy): (&Snapshot, Option<&LocalCopy>),
+    volumes: &[LocalVolume],
+    nodes: &'a [Node],
+) -> anyhow::Result<(Restore, &'a Node)> {
+    let source = arguments.volume.as_deref().unwrap_or_default();
+    let name = arguments.new_name.as_deref().unwrap_or(source);
+    let local = |name: &str| volumes.iter().find(|volume| volume.name == name);
     let replaced = match name == source {
         true => copy,
         false => local(name).and_then(LocalVolume::primary),
     };
     let home = replaced.or(copy).map_or(&snapshot.host, |copy| &copy.board);
-    let node = board(&api_client, arguments, name, home, &nodes).await?;
+    let node = board(api_client, arguments, name, home, nodes).await?;
     if let Some(copy) =
-        replaced.filter(|copy| !arguments.replace && copy.node != node.id && !is_lost(copy, &nodes))
+        replaced.filter(|copy| !arguments.replace && copy.node != node.id && !is_lost(copy, nodes))
     {
         // The store may still list a volume that was just removed.
         ensure!(
-            show(&api_client, name).await?.is_none(),
+            show(api_client, name).await?.is_none(),
             "volume {name} already exists on {}: restore the backup under another name (--as NAME), or in \
              its place (--replace)",
             copy.board
@@ -122,16 +173,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
         replace: arguments.replace,
         partial: arguments.partial,
     };
-    let is_whole = perform(&api_client, &settings, spec).await?;
-    println!(
-        "{name} is on {}, as it was at {} on {}",
-        node.description.hostname, snapshot.time, snapshot.host
-    );
-    ensure!(
-        is_whole,
-        "{name} lacks the files listed above: see bramble backup ls for other backups"
-    );
-    Ok(())
+    Ok((spec, node))
 }
 
 /// Returns false if files are lost.

@@ -31,7 +31,7 @@ pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<usize>)
 /// Sets or removes the schedule. The time of the last backup is cleared, so the leader counts from this change.
 ///
 /// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
-fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
+pub(super) fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
     for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED] {
         labels.remove(label);
     }
@@ -60,7 +60,7 @@ fn zone(link: &Path) -> Option<String> {
 }
 
 /// Converts `HH:MM` to a cron expression.
-fn cron(time: &str, zone: Option<&str>) -> anyhow::Result<String> {
+pub(super) fn cron(time: &str, zone: Option<&str>) -> anyhow::Result<String> {
     let wrong = || format!("--schedule {time}: expected a time such as 03:00, or off");
     let (hour, minute) = time.split_once(':').with_context(wrong)?;
     let (hour, minute): (u8, u8) = (

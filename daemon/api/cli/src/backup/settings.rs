@@ -93,14 +93,13 @@ pub(super) async fn keep(api_client: &ApiClient, settings: &Settings) -> anyhow:
     }
     labels.insert(REPOSITORY.to_owned(), settings.repository.clone());
     let old = before.as_ref().map(|before| spec(before, &before.labels));
-    let remove = async || match &before {
-        Some(before) => {
-            let path = format!("/secrets/{}", before.secret.id);
-            api_client.ask(Method::DELETE, &path, None).await.map(drop)
-        }
-        None => Ok(()),
+    let remove = async {
+        let Some(before) = &before else { return Ok(()) };
+        let path = format!("/secrets/{}", before.secret.id);
+        api_client.ask(Method::DELETE, &path, None).await.map(drop)
     };
-    let create = async |spec: Value| {
+    // The compiler cannot prove the future of an async closure Send, which the web page needs.
+    let create = |spec: Value| async move {
         let created = api_client.ask(Method::POST, "/secrets/create", Some(spec)).await;
         created.map(drop)
     };
@@ -131,13 +130,13 @@ struct Failed {
 }
 
 /// Replaces a secret. Both secrets have the same name, so the old secret is removed first, and recreated if creating the new one fails.
-async fn replace(
+async fn replace<Created: Future<Output = anyhow::Result<()>>>(
     old: Option<Value>,
     new: Value,
-    remove: impl AsyncFn() -> anyhow::Result<()>,
-    create: impl AsyncFn(Value) -> anyhow::Result<()>,
+    remove: impl Future<Output = anyhow::Result<()>>,
+    create: impl Fn(Value) -> Created,
 ) -> Result<(), Failed> {
-    let replaced = match remove().await {
+    let replaced = match remove.await {
         Ok(()) => create(new).await,
         Err(error) if status(&error).is_some_and(|status| status < 500) => {
             return Err(Failed {
@@ -181,22 +180,22 @@ mod tests {
 
     #[tokio::test]
     async fn a_key_that_can_not_be_replaced_stays() {
-        let kept = RefCell::new(Some(json!("old")));
+        let kept = &RefCell::new(Some(json!("old")));
         let remove = async || {
             *kept.borrow_mut() = None;
             anyhow::Ok(())
         };
-        let create = async |spec: Value| {
+        let create = |spec: Value| async move {
             if spec == "new" {
                 bail!("the swarm does not have a leader");
             }
             *kept.borrow_mut() = Some(spec);
             anyhow::Ok(())
         };
-        let failed = replace(Some(json!("old")), json!("new"), &remove, &create).await;
+        let failed = replace(Some(json!("old")), json!("new"), remove(), create).await;
         assert!(!failed.unwrap_err().is_lost);
         assert_eq!(kept.take(), Some(json!("old")));
-        replace(None, json!("first"), remove, create).await.unwrap();
+        replace(None, json!("first"), remove(), create).await.unwrap();
         assert_eq!(kept.take(), Some(json!("first")));
     }
 }

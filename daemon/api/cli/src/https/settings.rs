@@ -6,7 +6,8 @@ use model::Hidden;
 use model::https::{AcmeSettings, DnsProvider, DnsSettings};
 use std::path::PathBuf;
 
-const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
+/// The directory of the default ACME server.
+pub const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
 pub(super) const EXAMPLES: &str = "\
 Examples:

@@ -44,8 +44,11 @@ pub(super) async fn run(api_client: &ApiClient, asked: &AcceptOutdated) -> anyho
     Ok(())
 }
 
-/// Describes the data that will be lost.
-fn consequence(volume: &Volume, board: &str) -> anyhow::Result<String> {
+/// Describes the data that is lost if a replicated volume continues with a board's outdated copy.
+///
+/// # Errors
+/// If the board has no copy.
+pub fn consequence(volume: &Volume, board: &str) -> anyhow::Result<String> {
     let name = &volume.name;
     if volume.driver != REPLICATED {
         bail!("{name} is a {} volume: it has no other copy", volume.driver);

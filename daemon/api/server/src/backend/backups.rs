@@ -70,6 +70,8 @@ pub enum BackupAction {
     Restore,
     /// Reads one file.
     File,
+    /// Lists one folder.
+    Folder,
 }
 
 /// Backups of this board's volumes.
