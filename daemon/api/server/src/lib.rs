@@ -36,6 +36,7 @@ mod unconfirmed_images;
 pub use backend::Backend;
 pub use builds::Builds;
 pub use containers::volume_option;
+pub use controlapi::registry_logins;
 pub use headers::registry_auth;
 pub use in_process::Engine;
 pub use model::errdefs::Error;

@@ -175,6 +175,7 @@ const VIEW: &[&str] = &[
     "/bramble/history",
     "/bramble/https",
     "/bramble/nodes/*/board",
+    "/bramble/nodes/*/containers/*/stats",
     "/bramble/operations",
     "/bramble/operations/*",
     "/bramble/local-volumes",

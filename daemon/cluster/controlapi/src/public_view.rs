@@ -3,7 +3,7 @@
 //! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
 //! return secrets, and are for administrators' routes. No other method does.
 
-use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation};
+use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation, registry_logins};
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
@@ -160,6 +160,11 @@ impl PublicView {
     /// If the cluster is not founded yet.
     pub fn reveal_key_status(&self) -> Result<KeyStatus, Error> {
         key_rotation::status(&self.0.view, |node| self.0.node(node))
+    }
+
+    /// The cluster's login to a registry, as a value of `X-Registry-Auth`.
+    pub fn reveal_registry_login(&self, registry: &str) -> Option<model::Hidden<String>> {
+        registry_logins::stored(&self.0.view, registry)
     }
 
     /// The secret that holds the backup repository's key, with its data.

@@ -2,7 +2,8 @@
 
 use crate::name_conflict::name_conflict;
 use crate::{
-    networks, port_ranges, routes, secrets_configs, service_names, size_limits, standalone, validate, volumes,
+    networks, port_ranges, registry_logins, routes, secrets_configs, service_names, size_limits, standalone,
+    validate, volumes,
 };
 use model::errdefs::Error;
 use model::{
@@ -28,7 +29,7 @@ pub enum SpecSource {
 pub struct ServiceRequest {
     /// The service.
     pub spec: ServiceSpec,
-    /// Credentials for the registry of its image; absent: those that are known for that registry stay.
+    /// Credentials for the registry of its image; absent: the cluster's for that registry, or else the service keeps its own.
     pub registry_auth: Option<Hidden<String>>,
     /// Of a standalone container; not looked at in updates.
     pub standalone: Option<Standalone>,
@@ -59,7 +60,7 @@ pub fn create(
 ) -> Result<(Transaction, ServiceId), Error> {
     let ServiceRequest {
         mut spec,
-        registry_auth,
+        mut registry_auth,
         mut standalone,
         node,
         id,
@@ -93,6 +94,7 @@ pub fn create(
         standalone::stay(view, &mut spec, node);
     } else {
         networks::for_services(view, &spec)?;
+        registry_auth = registry_auth.or_else(|| registry_logins::stored(view, spec.registry()));
     }
     let service = Service {
         id: id.unwrap_or_else(|| ServiceId::generate(rng)),
@@ -153,12 +155,13 @@ pub fn update(
     keeps_identity(&old.spec, &spec)?;
     // With a rollback, the docker command sends the login for the image that is being replaced.
     let is_for_old = wanted == SpecSource::Previous && spec.registry() != old.spec.registry();
+    let stored = registry_logins::stored(view, spec.registry()).filter(|_| !is_for_old);
     let mut service = with_spec(view, old, spec, status, now);
     let login = match is_for_old {
         true => &mut service.previous_registry_auth,
         false => &mut service.registry_auth,
     };
-    *login = registry_auth.or(login.take());
+    *login = registry_auth.or(stored).or(login.take());
     // A large service can be changed, and not rolled back, rather than neither.
     if !size_limits::holds(&service) {
         service.previous_spec = None;

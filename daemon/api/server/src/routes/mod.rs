@@ -75,7 +75,7 @@ pub(crate) fn routes(state: ApiState) -> Router {
         .merge(operations::routes_of_leader(&state))
         .merge(floating::routes(&state))
         .merge(takeover::routes())
-        .merge(board())
+        .merge(board(&state))
         .fallback(no_such_page);
     let routes = routes
         .method_not_allowed_fallback(no_such_page)
@@ -121,7 +121,8 @@ async fn no_such_page() -> HttpError {
 }
 
 /// Routes that this board answers for itself.
-fn board() -> Router<ApiState> {
+fn board(state: &ApiState) -> Router<ApiState> {
+    let with_login = layer(state.clone(), registry::with_stored_login);
     Router::new()
         .route("/_ping", get(system::ping).head(system::ping))
         .route("/version", get(system::version))
@@ -135,7 +136,10 @@ fn board() -> Router<ApiState> {
         .route("/bramble/images/{*name}", get(images::on_this_board))
         .route("/metrics", get(system::metrics))
         .route("/auth", post(registry::auth))
-        .route("/distribution/{*name}", get(registry::distribution))
+        .route(
+            "/distribution/{*name}",
+            get(registry::distribution).route_layer(with_login),
+        )
         .merge(swarm::routes_of_board())
         .merge(images::routes())
         .merge(plugins::routes())

@@ -1,16 +1,25 @@
 //! Questions to registries: `POST /auth` and `GET /distribution/NAME/json`.
 
 use crate::backend::{Distribution, Fallback, RegistryAuth};
-use crate::http::{HttpError, body};
+use crate::headers::is_own_client;
+use crate::http::{HttpError, body, parse_uri};
+use crate::peers::proxy::forward_if_led;
+use crate::roles::Client;
 use crate::state::ApiState;
 use crate::{Error, registry_auth};
 use axum::Json;
-use axum::extract::{Path, Request, State};
-use axum::http::{HeaderMap, header};
+use axum::body::Body;
+use axum::extract::{Path, RawQuery, Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::Response;
 use base64::prelude::{BASE64_URL_SAFE, Engine as _};
-use model::Platform;
+use model::{AccessRole, Platform};
 use serde::Deserialize;
 use serde_json::{Value, json};
+
+/// The query by which a board asks the leader to use the cluster's login.
+const STORED_LOGIN: &str = "login=stored";
 
 /// The part of the body of `POST /auth` that the board has to know.
 #[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
@@ -29,14 +38,50 @@ pub(crate) async fn auth(State(state): State<ApiState>, request: Request) -> Res
     Ok(Json(json!({ "Status": "Login Succeeded", "IdentityToken": "" })))
 }
 
+/// Middleware that has the leader look an image up if the cluster has a login to its registry. Only for Bramble's own clients: others manage
+/// their logins themselves.
+pub(crate) async fn with_stored_login(
+    State(state): State<ApiState>,
+    client: Client,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.uri().query() == Some(STORED_LOGIN) {
+        return forward_if_led(State(state), request, next).await;
+    }
+    let is_meant = client.role >= AccessRole::Deploy
+        && is_own_client(request.headers())
+        && registry_auth(request.headers()).is_none();
+    let uri = parse_uri(&format!("{}?{STORED_LOGIN}", request.uri().path()));
+    let (head, body) = request.into_parts();
+    if let Some(uri) = uri.ok().filter(|_| is_meant) {
+        let mut asking = Request::from_parts(head.clone(), Body::empty());
+        *asking.uri_mut() = uri;
+        let answer = forward_if_led(State(state), asking, next.clone()).await;
+        if [StatusCode::OK, StatusCode::NOT_FOUND].contains(&answer.status()) {
+            return answer;
+        }
+    }
+    next.run(Request::from_parts(head, body)).await
+}
+
 /// `GET /distribution/NAME/json`
 pub(crate) async fn distribution(
     State(state): State<ApiState>,
+    client: Client,
     Path(rest): Path<String>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Json<Distribution>, HttpError> {
     let name = rest.strip_suffix("/json").ok_or_else(Error::unknown_route)?;
-    let found = state.backend.resolve_image(name, registry_auth(&headers)).await;
+    let mut login = registry_auth(&headers);
+    if query.as_deref() == Some(STORED_LOGIN) && client.role >= AccessRole::Deploy {
+        let registry = model::split_registry(name).0;
+        let stored = state.backend.view().await?.reveal_registry_login(registry);
+        let missing = || Error::Conflict(format!("the cluster has no login to {registry}"));
+        login = Some(stored.ok_or_else(missing)?);
+    }
+    let found = state.backend.resolve_image(name, login).await;
     let notes = &state.unconfirmed_images;
     match &found {
         Ok(image) => notes.note(name, Some(&image.digest), image.fallback.as_ref()),

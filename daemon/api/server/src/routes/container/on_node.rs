@@ -1,22 +1,23 @@
-//! `POST /bramble/nodes/{node}/containers/{id}/exec` and `/bramble/nodes/{node}/exec/{id}/start`: commands in a container of a task, which
-//! only its own board knows. Docker has no such routes.
+//! `POST /bramble/nodes/{node}/containers/{id}/exec` and `/bramble/nodes/{node}/exec/{id}/start`, and `GET …/containers/{id}/stats`: commands in a
+//! container of a task, and its use of resources, which only its own board knows. Docker has no such routes.
 
-use super::exec;
+use super::{exec, stats};
 use crate::http::body::JsonBody;
-use crate::http::{HttpError, parse_uri};
+use crate::http::{HttpError, Query, parse_uri};
 use crate::peers::proxy;
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::middleware::{Next, from_fn_with_state as layer};
 use axum::response::Response;
-use axum::routing::post;
+use axum::routing::{get, post};
 
 /// The routes; every board answers them for itself.
 pub(super) fn routes(state: &ApiState) -> Router<ApiState> {
     Router::new()
         .route("/bramble/nodes/{node}/containers/{id}/exec", post(create))
         .route("/bramble/nodes/{node}/exec/{id}/start", post(start))
+        .route("/bramble/nodes/{node}/containers/{id}/stats", get(sample))
         .layer(layer(state.clone(), to_node))
 }
 
@@ -36,6 +37,14 @@ async fn start(
     exec::start(state, Path(id), request).await
 }
 
+async fn sample(
+    state: State<ApiState>,
+    Path((_, id)): Path<(String, String)>,
+    query: Query,
+) -> Result<Response, HttpError> {
+    stats::stats(state, Path(id), query).await
+}
+
 /// Has the node's board answer by its own API: without `/bramble/nodes/{node}`.
 async fn to_node(
     State(state): State<ApiState>,
@@ -47,6 +56,7 @@ async fn to_node(
         return Ok(next.run(request).await);
     };
     let path = request.uri().path().splitn(5, '/').nth(4).unwrap_or_default();
-    *request.uri_mut() = parse_uri(&format!("/{path}"))?;
+    let query = request.uri().query().map(|query| format!("?{query}"));
+    *request.uri_mut() = parse_uri(&format!("/{path}{}", query.unwrap_or_default()))?;
     Ok(proxy::to_node(&state, &node, request).await?)
 }
