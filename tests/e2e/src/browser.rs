@@ -43,6 +43,8 @@ pub struct Browser {
     session: Option<String>,
     /// Complaints of scripts and of the page's policy.
     complaints: Vec<String>,
+    /// Clicks so far, without those into fields.
+    pub clicks: usize,
     _profile: TempDir,
 }
 
@@ -123,6 +125,7 @@ impl Browser {
             last: 0,
             session: None,
             complaints: Vec::new(),
+            clicks: 0,
             _profile: profile,
         };
         browser.attach()?;
@@ -197,6 +200,10 @@ impl Browser {
         &self.complaints
     }
 
+    pub(crate) fn complain(&mut self, complaint: String) {
+        self.complaints.push(complaint);
+    }
+
     /// Goes to an address.
     ///
     /// # Errors
@@ -262,6 +269,11 @@ impl Browser {
     /// # Errors
     /// If it is not there in time.
     pub fn click(&mut self, selector: &str) -> Result<()> {
+        self.clicks += 1;
+        self.press(selector)
+    }
+
+    fn press(&mut self, selector: &str) -> Result<()> {
         let selector = json!(selector);
         let aim = format!(
             "(() => {{ const one = document.querySelector({selector}); if (!one?.checkVisibility()) return null; \
@@ -292,7 +304,7 @@ impl Browser {
     /// # Errors
     /// If it is not there in time.
     pub fn fill(&mut self, selector: &str, text: &str) -> Result<()> {
-        self.click(selector)?;
+        self.press(selector)?;
         // The focus may have gone elsewhere since.
         let field = format!("document.querySelector({})", json!(selector));
         self.value(&format!("{field}.focus(), {field}.select()"))?;
@@ -322,18 +334,6 @@ impl Browser {
         Ok(())
     }
 
-    /// Presses the Escape key.
-    ///
-    /// # Errors
-    /// If the browser does not take it.
-    pub fn escape(&mut self) -> Result<()> {
-        for kind in ["rawKeyDown", "keyUp"] {
-            let key = json!({ "type": kind, "key": "Escape", "windowsVirtualKeyCode": 27 });
-            self.call("Input.dispatchKeyEvent", &key)?;
-        }
-        Ok(())
-    }
-
     /// Gives the window another size, in CSS's pixels.
     ///
     /// # Errors
@@ -353,37 +353,14 @@ impl Browser {
             .map(drop)
     }
 
-    /// Keeps pictures of the page on a phone, a tablet and a laptop, light and dark: `target/screenshots/NAME-360-dark.png` and others.
-    /// Does nothing without `LAB_PICTURES=1`, as each takes processor time.
-    ///
-    /// # Errors
-    /// If they can't be taken.
-    pub fn pictures(&mut self, name: &str) -> Result<()> {
-        if !are_pictures_wanted() {
-            return Ok(());
-        }
-        for (width, height, scheme) in [
-            (360, 740, "light"),
-            (360, 740, "dark"),
-            (768, 1024, "light"),
-            (1280, 900, "dark"),
-        ] {
-            self.resize(width, height)?;
-            self.prefers(scheme)?;
-            self.picture(&format!("{name}-{width}-{scheme}"))?;
-        }
-        self.prefers("light")?;
-        self.resize(1200, 900)
-    }
-
     /// Gives the window another size, and waits until the page has it. What is wider than a phone makes the page wider, too: the picture
     /// is to show that.
-    fn resize(&mut self, width: u32, height: u32) -> Result<()> {
+    pub(crate) fn resize(&mut self, width: u32, height: u32) -> Result<()> {
         self.size(width, height)?;
         self.until(&format!("Math.abs(innerWidth - {width}) < 50"))
     }
 
-    /// Keeps a picture of the whole page, `target/screenshots/NAME.png`. Does nothing without `LAB_PICTURES=1`.
+    /// Keeps a picture of the window, `target/screenshots/NAME.png`. Does nothing without `LAB_PICTURES=1`.
     ///
     /// # Errors
     /// If it can't be written.
@@ -393,10 +370,7 @@ impl Browser {
         }
         let folder: PathBuf = lab::repository().join("target/screenshots");
         fs::create_dir_all(&folder)?;
-        let taken = self.call(
-            "Page.captureScreenshot",
-            &json!({ "captureBeyondViewport": true }),
-        )?;
+        let taken = self.call("Page.captureScreenshot", &json!({}))?;
         let picture =
             BASE64_STANDARD.decode(taken["data"].as_str().context("the browser sent no picture")?)?;
         Ok(fs::write(folder.join(format!("{name}.png")), picture)?)

@@ -2,8 +2,12 @@
 
 use crate::TIMEOUT;
 use crate::browser::Browser;
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use lab::{Board, CommandOutput, Lab};
+use serde_json::json;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
 
 /// The command that shows or changes the password, on a board.
 ///
@@ -51,7 +55,7 @@ pub fn open_with(lab: &Lab, board: &Board, password: &str) -> Result<Browser> {
     Ok(browser)
 }
 
-/// Signs in, and waits for the overview.
+/// Signs in, and waits for the page.
 ///
 /// # Errors
 /// If the page does not take the password in time.
@@ -61,5 +65,122 @@ pub fn enter(lab: &Lab, browser: &mut Browser, password: &str) -> Result<()> {
         sign_in(browser, password)?;
         Ok((browser.value("localStorage.getItem('session') !== null")? == true).then_some(()))
     })?;
-    browser.sees("Services")
+    browser.sees("Sign out")
+}
+
+/// Waits until the page shows the place that the address names.
+fn arrive(browser: &mut Browser) -> Result<()> {
+    browser.until("document.querySelector('#page').dataset.at === location.hash.slice(1)")
+}
+
+/// Goes to a place, such as `/apps/blog`, as by a bookmark.
+///
+/// # Errors
+/// If the page does not show it.
+pub fn go(browser: &mut Browser, place: &str) -> Result<()> {
+    browser.value(&format!("location.hash = {}", json!(place)))?;
+    arrive(browser)
+}
+
+/// Clicks the first link whose address begins with `place`, and waits for its place.
+///
+/// # Errors
+/// If there is no such link.
+pub fn follow(browser: &mut Browser, place: &str) -> Result<()> {
+    browser.click(&format!(":is(main, .places) a[href^='#{place}']"))?;
+    browser.until(&format!(
+        "location.hash.startsWith({})",
+        json!(format!("#{place}"))
+    ))?;
+    arrive(browser)
+}
+
+/// Types into the fields of a form.
+///
+/// # Errors
+/// If a field is missing.
+pub fn fill(browser: &mut Browser, form: &str, fields: &[(&str, &str)]) -> Result<()> {
+    let mut fields = fields.iter();
+    fields.try_for_each(|(name, text)| browser.fill(&format!("{form} [name='{name}']"), text))
+}
+
+/// Waits for a message at a field.
+///
+/// # Errors
+/// If it does not appear there.
+pub fn mistake(browser: &mut Browser, field: &str, text: &str) -> Result<()> {
+    browser.until(&format!(
+        "document.querySelector(\"main [name='{field}'][aria-invalid]\")?.form.querySelector('[data-said]')?.innerText.includes({})",
+        json!(text)
+    ))
+}
+
+/// Clicks a button, and waits for a download that has a text.
+///
+/// # Errors
+/// If there is no such download.
+pub fn download(browser: &mut Browser, button: &str, text: &str) -> Result<()> {
+    browser.value("window.real ??= URL.createObjectURL; window.saved = null; URL.createObjectURL = (file) => real(saved = file); 0")?;
+    browser.click(button)?;
+    browser.until(&format!(
+        "saved?.text().then((text) => text.includes({}))",
+        json!(text)
+    ))
+}
+
+/// The folder `node_modules` with the tools in the page's `package.json`.
+///
+/// # Errors
+/// If npm cannot install them.
+pub fn tools() -> Result<PathBuf> {
+    let source = lab::repository().join("daemon/api/web");
+    let stamp = fs::read_to_string(source.join("package-lock.json"))?;
+    let folder = lab::packages::once("page-tools", &stamp, |folder| {
+        for name in ["package.json", "package-lock.json"] {
+            fs::copy(source.join(name), folder.join(name))?;
+        }
+        let mut install = Command::new("npm");
+        install.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+        lab::run(install.current_dir(folder))
+            .ok()
+            .context("the page's tests need Node.js 20 and npm")
+            .map(drop)
+    })?;
+    Ok(folder.join("node_modules"))
+}
+
+/// Checks the place on a phone (dark) and on a laptop (light): axe finds nothing, and nothing is wider than the window. With
+/// `LAB_PICTURES=1`, keeps a picture of each.
+///
+/// # Errors
+/// If the checks cannot run. Findings become complaints of the browser.
+pub fn audit(browser: &mut Browser, name: &str) -> Result<()> {
+    const FINDINGS: &str = "axe.run({ resultTypes: ['violations'] }).then(({ violations }) => violations \
+        .flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html.slice(0, 200)}`)) \
+        .concat(document.documentElement.scrollWidth > WIDTH ? ['it is too wide'] : []))";
+    if browser.value("window.axe === undefined")? == true {
+        browser.value(&(fs::read_to_string(tools()?.join("axe-core/axe.min.js"))? + "\n;0"))?;
+    }
+    // A message covers the place.
+    browser.value("document.querySelector('#said').hidden = true")?;
+    for (width, height, scheme) in [(390, 844, "dark"), (1200, 800, "light")] {
+        browser.resize(width, height)?;
+        browser.prefers(scheme)?;
+        browser.value("scrollTo(0, 0)")?;
+        browser.picture(&format!("{name}-{width}"))?;
+        let found = browser.value(&FINDINGS.replace("WIDTH", &width.to_string()))?;
+        if found != json!([]) {
+            browser.complain(format!("{name} at {width} px: {found}"));
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a script has thrown, the page's policy was violated, or an audit has found something.
+///
+/// # Errors
+/// With all complaints.
+pub fn has_no_complaints(browser: &Browser) -> Result<()> {
+    ensure!(browser.complaints().is_empty(), "{:#?}", browser.complaints());
+    Ok(())
 }

@@ -174,8 +174,8 @@ fn the_page_follows_and_cancels_a_move(
     worker: &Board,
     browser: &mut Browser,
 ) -> Result<()> {
-    const OPEN: &str = "[data-open^='/panel/operations/']";
-    const PERCENT: &str = "Number(document.querySelector('#sheet meter')?.value)";
+    const OPEN: &str = "/activity/operation/";
+    const PERCENT: &str = "Number(document.querySelector('main meter')?.value)";
     let rows = worker.state_dir().join("volumes/rows/_data/rows");
     lab.wait_for("the rows", TIMEOUT, || Ok(rows.exists().then_some(())))?;
     let (admin, view) = (
@@ -194,7 +194,7 @@ fn the_page_follows_and_cancels_a_move(
         .command(&[&program, "volume", "move", "rows", &manager.name()])?
         .spawn()?;
 
-    browser.click(OPEN)?;
+    page::follow(browser, OPEN)?;
     browser.until(&format!("{PERCENT} > 0"))?;
     let first = browser.value(PERCENT)?;
     browser.until(&format!("{PERCENT} > {first}"))?;
@@ -204,16 +204,15 @@ fn the_page_follows_and_cancels_a_move(
         send(browser, &format!("/act/operations/{}", id.trim()), "act=cancel")?,
         403
     );
-    browser.escape()?;
-    browser.pictures("conditions-2-operations")?;
+    page::go(browser, "/apps")?;
 
     sign_in_anew(lab, browser, &admin)?;
-    browser.click(OPEN)?;
+    page::follow(browser, OPEN)?;
     browser.sees("Cancel this operation")?;
-    browser.picture("conditions-3-operation")?;
-    browser.click("#sheet [value=cancel]")?;
+    page::audit(browser, "operation")?;
+    browser.click("[value=cancel]")?;
     browser.sees("Cancelled")?;
-    browser.escape()?;
+    page::go(browser, "/apps")?;
     worker.sh(&words("tc qdisc del dev eth0 root")).ok()?;
     ensure!(
         !moving.wait()?.success(),
@@ -242,7 +241,8 @@ fn a_service_waits_for_its_lost_board(
         contains(&info, way_on)?;
         browser.sees(way_on)?;
     }
-    browser.pictures("conditions-4-lost-board")?;
+    page::audit(browser, "lost-board")?;
+    page::has_no_complaints(browser)?;
 
     bramble(manager, &["volume", "start-empty", "rows"]).ok()?;
     is_gone(lab, manager, "waits-for-data")?;
@@ -266,8 +266,8 @@ fn a_failing_service_names_its_error(lab: &Lab, board: &Board, browser: &mut Bro
         "service broken: it does not run: task: non-zero exit (1)",
     )?;
     assert_eq!(condition["Severity"], "critical");
-    browser.sees("docker service logs broken")?;
-    browser.pictures("conditions-1-service")?;
+    browser.sees("The program exited with code 1.")?;
+    browser.sees("Read the log")?;
     docker(board, "service rm broken")?;
     is_gone(lab, board, "tasks-failing")
 }

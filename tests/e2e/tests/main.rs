@@ -62,6 +62,7 @@ mod page_shell;
 mod page_size;
 mod page_slow;
 mod page_stacks;
+mod page_tasks;
 mod page_update;
 mod prune;
 mod quickstart;

@@ -2,14 +2,13 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::browser::Browser;
-use bramble_e2e::page::{password, sign_in};
+use bramble_e2e::page::{self, password, sign_in};
 use bramble_e2e::{TIMEOUT, docker, settled};
 use lab::{Board, Lab};
-use serde_json::json;
 use std::fs;
 
 /// Gives the board the files of a Pi 4.
-fn become_a_pi(board: &Board) -> Result<()> {
+pub fn become_a_pi(board: &Board) -> Result<()> {
     for (path, text) in [
         ("proc/device-tree/model", "Raspberry Pi 4 Model B Rev 1.4\0"),
         (
@@ -27,11 +26,6 @@ fn become_a_pi(board: &Board) -> Result<()> {
     Ok(())
 }
 
-/// Nothing is wider than a phone's window, once this one is as small.
-fn fits(browser: &mut Browser) -> Result<()> {
-    browser.until("innerWidth < 600 && document.documentElement.scrollWidth <= innerWidth")
-}
-
 #[test]
 fn the_cluster_at_a_glance() -> Result<()> {
     let lab = Lab::prepare("page", 2)?;
@@ -42,7 +36,7 @@ fn the_cluster_at_a_glance() -> Result<()> {
     let mut browser = Browser::open(&lab)?;
     browser.go(&format!("http://{}:2378/", board.address()))?;
     browser.sees("Sign in")?;
-    browser.pictures("page-1-first-visit")?;
+    page::audit(&mut browser, "sign-in")?;
     // A worker that has just started does not know yet who may come in.
     lab.wait_for("the refusal of a wrong password", TIMEOUT, || {
         sign_in(&mut browser, "let me in")?;
@@ -52,38 +46,33 @@ fn the_cluster_at_a_glance() -> Result<()> {
     sign_in(&mut browser, &password(board, &[])?)?;
     for text in [
         "2 boards, all healthy",
-        "Raspberry Pi 4 Model B",
-        "48 °C",
-        "board-2",
-        "No services yet",
+        "No apps yet",
+        "Back up every night",
+        "Get alerts",
     ] {
         browser.sees(text)?;
     }
-    start_a_service(&mut browser)?;
+    page::audit(&mut browser, "first-visit")?;
+    docker(board, "service create -d --name web -p 8080:80 nginx:1.10")?;
     settled(&lab, board, "web", 1)?;
     manage_it(&mut browser, &lab)?;
     what_people_write_is_text(&mut browser, board)?;
     browser.until(&format!(
-        "document.querySelector('.ports a').href === 'http://{}:8080/'",
+        "document.querySelector('#app-web .open')?.href === 'http://{}:8080/'",
         board.address()
     ))?;
     lab.wait_for("the service's page", TIMEOUT, || {
         let answer = lab.get((board.address(), 8080).into(), "/")?;
         Ok((answer.status == 200).then_some(()))
     })?;
-    browser.pictures("page-2-overview")?;
     find_a_board(&mut browser, &lab)?;
     change_the_password(&mut browser, board)?;
-    browser.size(375, 800)?;
-    fits(&mut browser)?;
-    browser.click("[data-open='/panel/new/service']")?;
-    browser.click("[data-open='/panel/new/stack']")?;
-    escape_asks_before_a_form_is_lost(&mut browser)?;
+    page::go(&mut browser, "/add/file")?;
+    browser.fill("#file", "services: {}")?;
     board.cut()?;
-    // Also in front of the page, where somebody is typing.
-    browser.until("!document.querySelector('#panel .lost').hidden")?;
     browser.sees("This board does not answer. Last updated")?;
     browser.sees("State unknown")?;
+    browser.sees("Try another board")?;
     board.heal()?;
     browser.until("document.querySelector('#lost').hidden")?;
     // Another password ends the sessions of the one before, on every board.
@@ -92,127 +81,71 @@ fn the_cluster_at_a_glance() -> Result<()> {
     })?;
     browser.sees("Your session has ended.")?;
     sign_in(&mut browser, &new)?;
-    browser.until(
-        "document.querySelector('#panel').open && document.querySelector('#sheet [name=file]').value === 'services: {}'",
-    )?;
-    ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
-    Ok(())
+    browser.until("document.querySelector('#file')?.value === 'services: {}'")?;
+    page::has_no_complaints(&browser)
 }
 
-/// Leaves the form open, with a text in it.
-fn escape_asks_before_a_form_is_lost(browser: &mut Browser) -> Result<()> {
-    browser.fill("#sheet [name=file]", "services: {}")?;
-    browser.value("window.asked = 0; window.confirm = () => { asked += 1; return false; }; 0")?;
-    browser.escape()?;
-    let found = browser.value("[asked, document.querySelector('#panel').open]")?;
-    ensure!(
-        found == json!([1, true]),
-        "questions, and if the form is open: {found}"
-    );
-    Ok(())
-}
-
-/// By the form, as whoever has no docker command.
-fn start_a_service(browser: &mut Browser) -> Result<()> {
-    browser.click("[data-open='/panel/new/service']")?;
-    browser.click("[data-open='/panel/new/image']")?;
-    for (field, text) in [
-        ("image", "nginx:1.10"),
-        ("name", "web"),
-        ("inside", "80"),
-        ("outside", "8080"),
-    ] {
-        browser.fill(&format!("#sheet [name={field}]"), text)?;
-    }
-    browser.click("#sheet button.first")?;
-    browser.sees("It starts")
-}
-
-/// Scales the service, has another one's log shown, and removes that.
+/// Stops and starts the service, and removes another.
 fn manage_it(browser: &mut Browser, lab: &Lab) -> Result<()> {
     let board = lab.board(1);
-    browser.click("[data-open^='/panel/services/']")?;
-    browser.fill("#sheet [type=number]", "2")?;
-    browser.click("#sheet [value=scale]")?;
-    browser.sees("web is set to 2 replicas.")?;
-    // A button that is pressed keeps the focus, also once it does the opposite: people go on by keyboard from there.
-    browser.until("document.activeElement.value === 'scale'")?;
-    settled(lab, board, "web", 2)?;
-    browser.sees("2 of 2 run")?;
-    for (said, next) in [
-        ("web is stopped.", "Start"),
-        ("web is set to 2 replicas.", "Stop"),
-    ] {
-        browser.click("#sheet .buttons [value=scale]")?;
+    page::follow(browser, "/apps/web")?;
+    for (said, next) in [("web is stopped.", "Start"), ("web is set to 1 replica.", "Stop")] {
+        browser.click("[value=scale]")?;
         browser.sees(said)?;
-        let button = "document.querySelector('#sheet .buttons [value=scale]')?.innerText";
-        browser.until(&format!("{button} === '{next}'"))?;
-        browser.until("document.activeElement.value === 'scale'")?;
-        browser.pictures(&format!("service-{}", next.to_lowercase()))?;
+        // A button that is pressed keeps the focus, also once it does the opposite: people go on by keyboard from there.
+        browser.until(&format!("document.activeElement.innerText === '{next}'"))?;
     }
-    settled(lab, board, "web", 2)?;
-    browser.click("#sheet [data-act=close]")?;
+    settled(lab, board, "web", 1)?;
+    browser.value("history.back()")?;
+    browser.until("document.activeElement.innerText === 'Apps'")?;
 
-    let script = "while true; do echo what a fine day; sleep 1; done";
-    let create = [
-        "service", "create", "-d", "--name", "a-diary", "busybox", "sh", "-c", script,
-    ];
-    board.docker(&create).ok()?;
-    browser.sees("a-diary")?;
-    browser.click("[data-open^='/panel/services/']")?;
-    browser.sees("what a fine day")?;
-    browser.pictures("page-3-service")?;
-    mark_beyond_the_panel(browser)?;
-    browser.click("#sheet summary")?;
-    browser.click("#sheet .danger")?;
-    browser.until(
-        "!document.querySelector('#panel').open && !document.querySelector('#page').innerText.includes('a-diary')",
+    docker(
+        board,
+        "service create -d --name typo --no-resolve-image ngnix:1.10",
     )?;
-    browser.sees("a-diary: The service is removed.")
-}
-
-/// Whoever marks text may let go beside the panel.
-fn mark_beyond_the_panel(browser: &mut Browser) -> Result<()> {
-    let log = "(() => { const log = document.querySelector('#sheet pre').getBoundingClientRect(); return [log.x + 9, log.y + 9]; })()";
-    let log = browser.value(log)?;
-    for (kind, x, y) in [
-        ("mousePressed", &log[0], &log[1]),
-        ("mouseReleased", &json!(2), &json!(2)),
-    ] {
-        let event = json!({ "type": kind, "x": x, "y": y, "button": "left", "clickCount": 1 });
-        browser.call("Input.dispatchMouseEvent", &event)?;
-    }
-    let is_open = browser.value("document.querySelector('#panel').open")?;
-    ensure!(is_open == true, "marking text has closed the panel");
-    Ok(())
+    browser.until("/Image not found: ngnix:1.10\\..* Next try in \\d+ s/.test(document.querySelector('#app-typo')?.innerText)")?;
+    page::audit(browser, "failure")?;
+    // The button of its next step.
+    page::follow(browser, "/apps/typo/settings")?;
+    browser.click("[id^=remove] summary")?;
+    browser.click(".danger")?;
+    browser.sees("The service is removed.")?;
+    browser
+        .until("document.querySelector('#app-web') !== null && document.querySelector('#app-typo') === null")
 }
 
 /// Lets its light blink.
 fn find_a_board(browser: &mut Browser, lab: &Lab) -> Result<()> {
-    browser.click("[data-open^='/panel/nodes/']")?;
-    browser.click("#sheet [value=blink]")?;
+    page::follow(browser, "/boards")?;
+    for text in ["Raspberry Pi 4 Model B", "48 °C", "board-2"] {
+        browser.sees(text)?;
+    }
+    page::audit(browser, "boards")?;
+    browser.click("#boards .name")?;
+    browser.click("[value=blink]")?;
     browser.sees("Its light blinks")?;
     let light = lab.board(1).hardware().join("sys/class/leds/ACT/delay_off");
     lab.wait_for("the light", TIMEOUT, || {
         Ok((fs::read_to_string(&light).unwrap_or_default() == "100").then_some(()))
     })?;
-    browser.pictures("page-4-board")?;
-    browser.click("#sheet [data-act=close]")
+    browser.sees("of 3.9 GB used")?;
+    page::audit(browser, "board")
 }
 
 /// Changes the administrators' password on the page, which ends this session too.
 fn change_the_password(browser: &mut Browser, board: &Board) -> Result<()> {
     let (old, new) = (password(board, &[])?, "correct horse");
-    browser.click("[data-open='/panel/password/all']")?;
-    for (field, text) in [("password", "let me in"), ("new", new), ("again", new)] {
-        browser.fill(&format!("#sheet [name={field}]"), text)?;
-    }
-    browser.click("#sheet button.first")?;
-    let said = "document.querySelector('#sheet [name=password] + .bad')?.innerText";
-    browser.until(&format!("{said} === 'Wrong password.'"))?;
-    browser.pictures("page-5-password")?;
-    browser.fill("#sheet [name=password]", &old)?;
-    browser.click("#sheet button.first")?;
+    page::go(browser, "/settings/access")?;
+    page::fill(
+        browser,
+        "#password",
+        &[("password", "let me in"), ("new", new), ("again", new)],
+    )?;
+    browser.click("#password button")?;
+    page::mistake(browser, "password", "Wrong password.")?;
+    page::audit(browser, "access")?;
+    page::fill(browser, "#password", &[("password", &old)])?;
+    browser.click("#password button")?;
     browser.until(
         "['Your session has ended.', 'The password is changed.'].every((text) => document.body.innerText.includes(text))",
     )?;
@@ -230,4 +163,18 @@ fn what_people_write_is_text(browser: &mut Browser, board: &Board) -> Result<()>
     browser.sees(evil)?;
     ensure!(browser.value("document.title")? != "1", "a script ran");
     docker(board, "service rm evil").map(drop)
+}
+
+#[test]
+fn the_scripts_pass_their_type_check_and_lints() -> Result<()> {
+    let (tools, web) = (page::tools()?, lab::repository().join("daemon/api/web"));
+    for (program, arguments) in [
+        ("tsc", ["--project", "."]),
+        ("oxlint", ["--deny-warnings", "src/assets"]),
+    ] {
+        let mut command = std::process::Command::new(tools.join(".bin").join(program));
+        let output = lab::run(command.args(arguments).current_dir(&web));
+        ensure!(output.success(), "{program}:\n{}{}", output.stdout, output.stderr);
+    }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! The panel "Addresses" of the web page, in a real browser.
+//! The addresses in the settings of the web page, in a real browser.
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{contains, docker, page};
@@ -17,15 +17,14 @@ pub fn the_floating_address_is_set_and_routes_are_listed(lab: &Lab) -> Result<()
     let mut browser = page::open(lab, board)?;
     for name in ["photos", "notes"] {
         browser.until(&format!(
-            "!!document.querySelector('.row a[href=\"https://{name}.local/\"]')"
+            "!!document.querySelector('#apps a[href=\"https://{name}.local/\"]')"
         ))?;
     }
-    browser.pictures("addresses-1-rows")?;
-    browser.click("[data-open='/panel/addresses/all']")?;
+    page::follow(&mut browser, "/settings")?;
     for text in ["None yet", "photos, port 80", "valid until", "HTTP only"] {
         browser.sees(text)?;
     }
-    let link = browser.value("document.querySelector('#sheet a[href$=\".crt\"]').pathname")?;
+    let link = browser.value("document.querySelector('main a[href$=\".crt\"]').pathname")?;
     let authority = lab.get((board.address(), 2378).into(), link.as_str().context("no link")?)?;
     ensure!(
         authority.status == 200,
@@ -49,20 +48,20 @@ pub fn the_floating_address_is_set_and_routes_are_listed(lab: &Lab) -> Result<()
             "document.querySelector('#set-address:has([aria-invalid]) .note')?.textContent.includes('{mistake}')"
         ))?;
     }
-    browser.pictures("addresses-2-mistake")?;
     browser.fill(FIELD, FLOATING)?;
     browser.enter()?;
     browser.until("/10\\.9\\.0\\.100.*board-1/s.test(document.querySelector('#floating').innerText)")?;
     lab.get(format!("{FLOATING}:2378").parse()?, "/")?;
     browser.click("#phones summary")?;
-    browser.pictures("addresses-3-held")?;
+    page::audit(&mut browser, "addresses")?;
 
     // The lab has no DHCP server.
-    browser.click("#sheet [value=dhcp]")?;
+    browser.click("main [value=dhcp]")?;
     browser.sees("waiting for DHCP")?;
     browser.click("#remove-address summary")?;
-    browser.click("#sheet [value=remove]")?;
+    browser.click("main [value=remove]")?;
     browser.sees("None yet")?;
+    page::has_no_complaints(&browser)?;
     docker(board, "rm -f notes")?;
     docker(board, "service rm photos").map(drop)
 }

@@ -20,7 +20,7 @@ pub fn a_page_without_its_board_is_not_green(lab: &Lab) -> Result<()> {
     refused?;
     is_current(&mut browser)?;
     hang::begin(board)?;
-    let hanging = is_stale(&mut browser).and_then(|()| browser.pictures("lost"));
+    let hanging = is_stale(&mut browser).and_then(|()| browser.picture("lost"));
     hang::end(board);
     hanging?;
     is_current(&mut browser)

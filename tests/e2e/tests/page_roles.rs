@@ -21,15 +21,6 @@ pub fn send(browser: &mut Browser, path: &str, form: &str) -> Result<u64> {
     Ok(browser.value(&request)?.as_u64().unwrap_or_default())
 }
 
-/// The path for what is done to the first service, or board.
-fn first(browser: &mut Browser, kind: &str) -> Result<String> {
-    let found = format!("document.querySelector(\"[data-open^='/panel/{kind}/']\")?.dataset.open");
-    lab::wait_for(&found, TIMEOUT, || {
-        let path = browser.value(&found)?;
-        Ok(path.as_str().map(|path| path.replace("/panel/", "/act/")))
-    })
-}
-
 pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> Result<()> {
     let (manager, worker) = manager_and_worker(lab);
     let (board, other) = (lab.board(manager), lab.board(worker));
@@ -49,14 +40,16 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     guest.size(360, 740)?;
     guest.until(
         "(({ scrollWidth, clientWidth, clientHeight }) => innerWidth < 600 && scrollWidth <= clientWidth && clientHeight < 50) \
-         (document.querySelector('.top h1'))",
+         (document.querySelector('.top b'))",
     )?;
     guest.size(1200, 900)?;
-    ensure!(!guest.text()?.contains("Start a service"), "{}", guest.text()?);
-    let (service, node) = (first(&mut guest, "services")?, first(&mut guest, "nodes")?);
-    guest.click("[data-open^='/panel/services/']")?;
+    ensure!(!guest.text()?.contains("Add an app"), "{}", guest.text()?);
+    let service = format!("/act/services/{}", docker(board, "service ls -q")?.trim());
+    let node = docker(board, "info --format {{.Swarm.NodeID}}")?;
+    let node = format!("/act/nodes/{}", node.trim());
+    page::follow(&mut guest, "/apps/web")?;
     guest.sees("Running")?;
-    let forms = guest.value("document.querySelectorAll('#sheet form, #sheet .small').length")?;
+    let forms = guest.value("document.querySelectorAll('main form, main a[href*=shell]').length")?;
     ensure!(forms == 0, "{forms} forms for somebody who only looks");
     for (path, form) in [
         (service.as_str(), "act=remove"),
@@ -66,14 +59,15 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     ] {
         ensure!(send(&mut guest, path, form)? == 403, "{path}");
     }
-    guest.pictures("roles-1-view")?;
 
     let mut friend = page::open_with(lab, board, &deploy)?;
-    friend.sees("Start a service")?;
-    friend.click("[data-open^='/panel/services/']")?;
-    friend.sees("Replicas")?;
+    friend.sees("Add an app")?;
+    page::follow(&mut friend, "/apps/web")?;
+    friend.sees("Restart")?;
     ensure!(
-        friend.value("document.querySelector('#sheet .small')")?.is_null(),
+        friend
+            .value("document.querySelector('main a[href*=shell]')")?
+            .is_null(),
         "a shell takes an administrator"
     );
     ensure!(send(&mut friend, &node, "act=drain")? == 403);
@@ -81,10 +75,10 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     // One updates it, the other sees that, and clients notice nothing.
     let targets = [board, other].map(|board| (board.address(), 8080).into());
     let load = lab.load(&targets, Style::connecting())?;
-    friend.fill("#sheet form.line [name=value]:not([type=number])", "nginx:1.11")?;
-    friend.click("#sheet [value=image]")?;
+    page::follow(&mut friend, "/apps/web/settings")?;
+    friend.fill("form[id^=image] input", "nginx:1.11")?;
+    friend.click("[value=image]")?;
     friend.sees("web is updated to nginx:1.11")?;
-    guest.click("#sheet [data-act=close]")?;
     guest.sees("nginx:1.11")?;
     lab.wait_for("the new version everywhere", TIMEOUT, || {
         let tasks = docker(
@@ -99,9 +93,10 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     notice_soon(board)?;
     other.cut()?;
     for window in [&mut guest, &mut friend] {
+        page::go(window, "/boards")?;
         window.sees("Offline")?;
     }
-    guest.pictures("roles-2-a-board-is-silent")?;
+    page::audit(&mut guest, "boards-offline")?;
     other.heal()?;
     guest.sees("2 boards, all healthy")?;
     ensure!(guest.complaints().is_empty(), "{:?}", guest.complaints());

@@ -19,8 +19,8 @@ pub fn a_shell_ends_with_its_window(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     docker(board, "run -d --name box busybox sleep 100000")?;
     let mut browser = page::open(lab, board)?;
-    browser.click("[data-open^='/panel/containers/']")?;
-    browser.click("#sheet [data-open^='/panel/shell/']")?;
+    page::follow(&mut browser, "/apps/box")?;
+    page::follow(&mut browser, "/apps/box/shell/")?;
     browser.until(PROMPT)?;
     // What is typed is seen too: words that are waited for are written with quotes in them.
     type_line(
@@ -44,14 +44,14 @@ pub fn a_shell_ends_with_its_window(lab: &Lab) -> Result<()> {
     browser.value("document.querySelector('.shell [data-key=c]').click()")?;
     type_line(&mut browser, "echo fr''ee")?;
     browser.sees("free")?;
-    browser.pictures("shell")?;
+    page::audit(&mut browser, "shell")?;
     let pastes = browser.value(
         "document.querySelector('.shell textarea').dispatchEvent(new KeyboardEvent('keydown', { key: 'v', ctrlKey: true, cancelable: true }))",
     )?;
     ensure!(pastes == true, "the browser can't paste");
     let processes = || docker(board, "top box");
     ensure!(processes()?.lines().count() == 3, "{}", processes()?);
-    browser.click("#sheet [data-act=close]")?;
+    page::go(&mut browser, "/apps")?;
     lab.wait_for("the shell's end", TIMEOUT, || {
         Ok((processes()?.lines().count() == 2).then_some(()))
     })?;
@@ -62,8 +62,9 @@ pub fn a_shell_ends_with_its_window(lab: &Lab) -> Result<()> {
         "service create --name far --update-monitor 1s --constraint node.hostname=={far} busybox sleep 100000"
     );
     docker(board, &create)?;
-    browser.click("[data-open^='/panel/services/']")?;
-    browser.click("#sheet [data-open^='/panel/shell/']")?;
+    page::follow(&mut browser, "/apps/far")?;
+    page::follow(&mut browser, "/apps/far/shell/")?;
+    browser.sees(&format!("Shell in far on {far}"))?;
     // Somebody who types at once loses nothing.
     browser.until("document.activeElement.matches('.shell textarea')")?;
     type_line(&mut browser, "echo $((617 * 16))")?;

@@ -6,8 +6,8 @@ use bramble_e2e::page;
 use lab::ask::TIMEOUT;
 use lab::{Board, Lab};
 
-/// Bytes over the wire, with the heads of answers. The page has 49,000.
-const MAX_BYTES: u64 = 50_000;
+/// Bytes over the wire, with the heads of answers. The page may have 200,000; this limit notices growth sooner.
+const MAX_BYTES: u64 = 80_000;
 /// The most that the daemon's memory may grow by.
 const MAX_MEMORY_KB: u64 = 3_000;
 /// Windows that are opened one after the other.
@@ -42,7 +42,7 @@ pub fn the_page_is_small(lab: &Lab) -> Result<()> {
     )?;
     for _ in 0..WINDOWS {
         browser.go(&format!("http://{}:2378/", board.address()))?;
-        browser.sees("Services")?;
+        browser.sees("Sign out")?;
     }
     let more = memory(lab, board)?.saturating_sub(before);
     println!("{bytes} bytes, {more} KB more memory");

@@ -10,16 +10,15 @@ use serde_json::json;
 
 /// Answers to requests whose path begins like `slow` wait for `release` or `fail`. Once the page has dealt with one, `answered` counts it.
 /// `log` is the signal that ends the last request for a log.
-/// News disappear at once that would disappear after a while. Phones that get no newer system than iOS 15 have no `AbortSignal.timeout`, and
+/// Phones that get no newer system than iOS 15 have no `AbortSignal.timeout`, and
 /// their `FormData` knows nothing of buttons.
 const SLOW: &str = "(() => { \
     const [real, later] = [window.fetch, window.setTimeout]; \
-    Object.assign(window, { slow: '', waiting: [], asked: [], released: 0, answered: 0 }); \
-    window.setTimeout = (run, pause) => later(run, pause === 20000 ? 0 : pause); \
+    Object.assign(window, { slow: '', waiting: [], shown: [], released: 0, answered: 0 }); \
+    document.querySelector('#page').addEventListener('shown', ({ target }) => shown.push(target.dataset.at)); \
     delete AbortSignal.timeout; \
     window.FormData = class extends FormData { constructor(form) { super(form); } }; \
     window.fetch = async (path, options) => { \
-        asked.push(path); \
         if (path.startsWith('/logs/')) window.log = options.signal; \
         if (!slow || !path.startsWith(slow)) return real(path, options); \
         await new Promise((go, fail) => waiting.push({ go, fail })); \
@@ -34,9 +33,6 @@ const SLOW: &str = "(() => { \
     }; \
     window.fail = () => { for (const { fail } of waiting.splice(0)) fail(new TypeError('Failed to fetch')); }; \
 })()";
-
-const CONTAINER: &str = "[data-open^='/panel/containers/']";
-const SERVICE: &str = "[data-open^='/panel/services/']";
 
 /// Holds back the answers to requests whose path begins so.
 fn hold(browser: &mut Browser, path: &str) -> Result<()> {
@@ -56,93 +52,63 @@ pub fn a_slow_board_does_what_was_chosen_last(lab: &Lab) -> Result<()> {
     docker(board, "service create -d --name web nginx:1.10")?;
     let mut browser = page::open(lab, board)?;
     browser.value(SLOW)?;
-    what_was_closed_stays_closed(&mut browser)?;
-    what_is_opened_after_that_stays_open(&mut browser)?;
-    a_double_click_is_one(&mut browser)?;
-    a_log_ends_when_something_else_takes_its_place(&mut browser)?;
-    what_was_done_is_told_elsewhere(&mut browser)?;
-    what_fails_or_goes_is_told(&mut browser, board)?;
+    the_last_place_wins(&mut browser)?;
+    a_log_ends_with_its_place(&mut browser)?;
+    a_result_is_told_elsewhere(&mut browser)?;
+    typed_text_is_never_lost(&mut browser, board)?;
     a_phone_that_slept_is_not_alarmed(&mut browser)?;
     somebody_signs_in(&mut browser, board)?;
-    the_panel_comes_back_with_its_page(&mut browser, lab)?;
+    the_place_comes_back_with_its_page(&mut browser, lab)?;
     ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
     Ok(())
 }
 
-fn what_was_closed_stays_closed(browser: &mut Browser) -> Result<()> {
-    browser.click(CONTAINER)?;
-    hold(browser, "/panel/")?;
-    browser.click("#sheet [data-open^='/panel/shell/']")?;
+fn the_last_place_wins(browser: &mut Browser) -> Result<()> {
+    hold(browser, "/view?at=%2Fboards")?;
+    browser.click(".places [href='#/boards']")?;
     browser.until("waiting.length > 0")?;
-    browser.click("#sheet [data-act=close]")?;
+    browser.click(".places [href='#/storage']")?;
     release(browser)?;
-    let is_open = browser.value("document.querySelector('#panel').open")?;
-    ensure!(is_open == false, "the panel has opened again");
-    Ok(())
-}
-
-/// Browsers tell the page that its panel was closed only after the next click.
-fn what_is_opened_after_that_stays_open(browser: &mut Browser) -> Result<()> {
-    browser.click(CONTAINER)?;
-    browser.until("document.querySelector('#panel-name')?.innerText === 'box'")?;
-    browser.value(&format!(
-        "document.querySelector('#sheet [data-act=close]').click(); document.querySelector({}).click()",
-        json!(SERVICE)
-    ))?;
-    browser.until("document.querySelector('#panel-name')?.innerText === 'web'")?;
-    browser.click("#sheet [data-act=close]")
-}
-
-fn a_double_click_is_one(browser: &mut Browser) -> Result<()> {
-    hold(browser, "/panel/")?;
-    browser.value(&format!(
-        "asked.length = 0; for (let clicks = 0; clicks < 2; clicks += 1) document.querySelector({}).click()",
-        json!(CONTAINER)
-    ))?;
-    release(browser)?;
-    let logs = browser.value("asked.filter((path) => path.startsWith('/logs/')).length")?;
-    ensure!(logs == 1, "the log is shown {logs} times");
-    // On a fast board, the second click is beside the panel that the first one has opened.
-    for (clicks, is_open) in [(2, true), (1, false)] {
-        for kind in ["mousePressed", "mouseReleased"] {
-            let event = json!({ "type": kind, "x": 2, "y": 2, "button": "left", "clickCount": clicks });
-            browser.call("Input.dispatchMouseEvent", &event)?;
-        }
-        let found = browser.value("document.querySelector('#panel').open")?;
-        ensure!(found == is_open, "after click {clicks} beside the panel: {found}");
-    }
+    browser.until("document.querySelector('#page h1').innerText === 'Storage'")?;
+    let was_shown = browser.value("shown.includes('/boards')")?;
+    ensure!(was_shown == false, "a late answer was shown");
     Ok(())
 }
 
 /// Browsers have six connections to a board at a time.
-fn a_log_ends_when_something_else_takes_its_place(browser: &mut Browser) -> Result<()> {
-    browser.click(CONTAINER)?;
-    browser.click("#sheet [data-open^='/panel/shell/']")?;
-    browser.until("window.log?.aborted === true")?;
-    browser.click("#sheet [data-act=close]")
+fn a_log_ends_with_its_place(browser: &mut Browser) -> Result<()> {
+    page::go(browser, "/apps/box/log")?;
+    browser.until("window.log?.aborted === false")?;
+    page::go(browser, "/apps/box")?;
+    browser.until("window.log.aborted")
 }
 
-fn what_was_done_is_told_elsewhere(browser: &mut Browser) -> Result<()> {
-    browser.click(CONTAINER)?;
+fn a_result_is_told_elsewhere(browser: &mut Browser) -> Result<()> {
     hold(browser, "/act/")?;
-    browser.click("#sheet [value=stop]")?;
-    browser.click("#sheet [data-act=close]")?;
-    browser.click(SERVICE)?;
-    browser.until("document.querySelector('#panel-name')?.innerText === 'web'")?;
+    browser.click("[value=stop]")?;
+    page::go(browser, "/apps/web")?;
     release(browser)?;
-    browser.sees("box: The container is stopped.")?;
-    browser.until("document.querySelector('#panel').open")
+    browser.sees("box: The container is stopped.")
 }
 
-fn what_fails_or_goes_is_told(browser: &mut Browser, board: &Board) -> Result<()> {
+/// Neither by leaving the place, nor by a change of the app, nor by its removal.
+fn typed_text_is_never_lost(browser: &mut Browser, board: &Board) -> Result<()> {
+    const IS_KEPT: &str = "document.querySelector('form[id^=environment] textarea')?.value === 'A=1'";
+    page::go(browser, "/apps/web/settings")?;
+    browser.fill("form[id^=environment] textarea", "A=1")?;
+    page::go(browser, "/apps")?;
+    docker(board, "service scale -d web=2")?;
+    page::go(browser, "/apps/web/settings")?;
+    browser.until(&format!(
+        "document.querySelector('[type=number]').value === '2' && {IS_KEPT}"
+    ))?;
     docker(board, "service rm web")?;
-    browser.sees("web is gone.")?;
-    hold(browser, "/panel/")?;
-    browser.click(CONTAINER)?;
-    browser.until("waiting.length > 0")?;
-    browser.value("slow = '', fail()")?;
-    browser.sees("This board does not answer.")?;
-    browser.until("!document.querySelector('#panel').open")
+    page::go(browser, "/apps")?;
+    browser.until("document.querySelector('#app-web') === null")?;
+    page::go(browser, "/apps/web/settings")?;
+    browser.until(IS_KEPT)?;
+    page::go(browser, "/apps/web")?;
+    browser.sees("does not exist any more")
 }
 
 /// Its connection breaks off while nobody looks.
@@ -174,10 +140,10 @@ fn somebody_signs_in(browser: &mut Browser, board: &Board) -> Result<()> {
 }
 
 /// The board has another page after an update, which the browser loads by itself, but not while somebody types.
-fn the_panel_comes_back_with_its_page(browser: &mut Browser, lab: &Lab) -> Result<()> {
-    browser.click(CONTAINER)?;
-    browser.click("#another-image summary")?;
-    browser.fill("#another-image input", "nginx:1.11")?;
+fn the_place_comes_back_with_its_page(browser: &mut Browser, lab: &Lab) -> Result<()> {
+    page::go(browser, "/apps/box/settings")?;
+    browser.click("[id^=another] summary")?;
+    browser.fill("[id^=another] input", "nginx:1.11")?;
     browser.value("document.documentElement.dataset.edition = 'the last one'")?;
     // The second one is asked for by the same page.
     for _ in 0..2 {
@@ -185,16 +151,11 @@ fn the_panel_comes_back_with_its_page(browser: &mut Browser, lab: &Lab) -> Resul
         browser.value("dispatchEvent(new Event('online'))")?;
         release(browser)?;
     }
-    browser.value("document.activeElement.blur()")?;
-    let mut comes = |expression: &str| {
-        lab.wait_for(expression, TIMEOUT, || {
-            // There may be no page at this moment.
-            let value = browser.value(expression).ok();
-            Ok(value.filter(|value| *value == true).map(drop))
-        })
-    };
-    comes("window.slow === undefined && document.querySelector('#panel-name')?.innerText === 'box'")?;
-    // Of what is gone meanwhile, it is said once.
-    comes("history.replaceState('/panel/containers/gone', ''), location.reload(), true")?;
-    comes("history.state === null && document.querySelector('#begun').innerText.includes('does not exist')")
+    browser.value("document.querySelector('[data-edited]').removeAttribute('data-edited'), dispatchEvent(new Event('online'))")?;
+    lab.wait_for("the same place on a new page", TIMEOUT, || {
+        // There may be no page at this moment.
+        let value = browser
+            .value("window.slow === undefined && document.querySelector('#page h1')?.innerText === 'box'");
+        Ok(value.ok().filter(|value| *value == true).map(drop))
+    })
 }

@@ -1,158 +1,98 @@
-//! Stack files and ready services on the web page, in a real browser.
+//! Compose files, ready apps and images on the web page, in a real browser.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
-use bramble_e2e::{docker, manager_and_worker, notice_soon, page, settled};
+use bramble_e2e::{contains, docker, manager_and_worker, notice_soon, page, settled};
 use lab::{Board, Lab};
 use serde_json::json;
 
-/// Puts a text into the form for stack files, and has it checked.
+const SELECTED: &str = "(({ value, selectionStart, selectionEnd }) => value.slice(selectionStart, selectionEnd))(document.querySelector('#file'))";
+/// As it is copied from a web page: in a Markdown fence, with a no-break space.
+const SHOP: &str = "```yaml\nservices:\n  web:\n    image:\u{a0}nginx:1.10\n    ports: ['8082:80']\n    volumes: ['./data:/data']\n    \
+    env_file: web.env\n    environment: ['COLOUR=${COLOUR:?}', 'DB_PASSWORD=${DB_PASSWORD:?}']\n```\n";
+
+/// Puts a text into the editor, and has it checked.
 fn check(browser: &mut Browser, file: &str) -> Result<()> {
-    // As typing does: the page then hides the effects of the previous text.
-    browser.value(&format!(
-        "(() => {{ const file = document.querySelector('#sheet textarea'); file.value = {}; \
-         file.dispatchEvent(new Event('input', {{ bubbles: true }})); }})()",
-        json!(file)
-    ))?;
-    browser.click("#sheet [value=check]")
+    browser.fill("#file", file)?;
+    browser.click("[value=check]")
 }
 
-pub fn a_stack_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
+pub fn a_compose_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
+    lab::packages::compose()?;
     // A worker says for a moment that it is no manager, whenever the leader is slow to answer it.
     let (manager, worker) = manager_and_worker(lab);
     let board = lab.board(manager);
     docker(board, "service create -d --name blog -p 8081:80 nginx:1.10")?;
-    let mut browser = page::open(lab, board)?;
-    browser.click("[data-open='/panel/new/service']")?;
-    browser.sees("Blocks advertisements")?;
-    browser.pictures("stack-1-choice")?;
-    browser.click("[data-open='/panel/new/stack']")?;
-    browser.fill("#sheet [name=name]", "shop")?;
-
-    // The docker command's own words, and the line that they are about.
-    check(
-        &mut browser,
-        "services:\n  web:\n    image: nginx:1.10\n    prots: [80]\n",
-    )?;
-    browser.sees("Additional property prots is not allowed")?;
-    let selected = "(() => { const file = document.querySelector('#sheet textarea'); \
-                    return file.value.slice(file.selectionStart, file.selectionEnd); })()";
-    let line = browser.value(selected)?;
-    ensure!(line == "    prots: [80]", "{line}");
-    browser.pictures("stack-2-mistake")?;
-    check(
-        &mut browser,
-        "services:\n  web:\n    image: nginx:1.10\n    ports: ['8081:80']\n",
-    )?;
-    browser.sees("port '8081' is already in use by service 'blog'")?;
-    ensure!(browser.value(selected)? == "    ports: ['8081:80']");
-    // Files of the board are nobody's business.
-    check(
-        &mut browser,
-        "services:\n  web:\n    image: nginx:1.10\n    env_file: /etc/os-release\nconfigs:\n  zero:\n    file: /dev/zero\n",
-    )?;
-    browser.sees("can't name other files")?;
-
-    check(&mut browser, "services:\n  web:\n    image: nginx:none\n")?;
-    browser.sees("manifest for nginx:none not found")?;
-
-    let file = "services:\n  web:\n    image: nginx:1.10\n    ports: ['8082:80']\n    volumes: ['data:/data']\n    deploy: {replicas: 2}\n    \
-                environment: ['COLOUR=$COLOUR']\nvolumes: {data: {}}\n";
-    check(&mut browser, file)?;
-    for text in [
-        "Creates the network shop_default",
-        "Creates the service shop_web",
-        "2 replicas · port 8082",
-        "These variables have no value here: COLOUR.",
-    ] {
-        browser.sees(text)?;
+    let browser = &mut page::open(lab, board)?;
+    page::go(browser, "/add/file")?;
+    page::fill(browser, "#editor", &[("name", "shop")])?;
+    for (line, said) in [("    prots: [80]", "prots"), ("    ports: ['8081:80']", "blog")] {
+        check(
+            browser,
+            &format!("services:\n  web:\n    image: nginx:1.10\n{line}\n"),
+        )?;
+        page::mistake(browser, "file", said)?;
+        browser.until(&format!("{SELECTED} === {}", json!(line)))?;
     }
-    browser.pictures("stack-3-plan")?;
+    page::audit(browser, "editor-mistake")?;
+    variables_and_files_become_fields(browser)?;
     ensure!(
         !docker(board, "service ls")?.contains("shop"),
         "checking is not starting"
     );
-    browser.click("#sheet [data-plan] button")?;
-    browser.sees("It starts")?;
-    settled(lab, board, "shop_web", 2)?;
+    browser.click("[data-plan] button")?;
+    browser.sees("Version 1 of shop is applied")?;
+    settled(lab, board, "shop_web", 1)?;
+    let spec = docker(board, "service inspect shop_web")?;
+    ensure!(
+        spec.contains("COLOUR=<i>red") && spec.contains("SIZE=9") && !spec.contains("sesame"),
+        "{spec}"
+    );
+    page::follow(browser, "/apps/shop/file")?;
+    browser.sees("Kept as a secret")?;
+    ensure!(browser.value("document.documentElement.outerHTML.includes('sesame')")? == false);
 
-    remove(&mut browser, ".row:nth-child(2)", "shop")?;
-    let left = docker(board, "network ls -q --filter name=shop")?;
-    ensure!(left.trim().is_empty(), "its network is still there: {left}");
-    let volumes = docker(board, "volume ls -q")?;
-    ensure!(volumes.contains("shop_data"), "its volume is gone: {volumes}");
+    page::follow(browser, "/apps/shop/settings")?;
+    remove(browser, "shop")?;
+    contains(&docker(board, "volume ls -q")?, "shop_data")?;
+    page::follow(browser, "/add")?;
+    page::follow(browser, "/apps/shop/file")?;
+    browser.until("document.querySelector('#file')?.value.includes('./data')")?;
 
     // For the cluster, a board that has left is one that is off.
     notice_soon(board)?;
     docker(lab.board(worker), "swarm leave")?;
-    remove(&mut browser, ".board:has(.state.bad)", &format!("board-{worker}"))?;
+    page::go(browser, "/boards")?;
+    browser.click(".board:has(.state.bad) .name")?;
+    remove(browser, &format!("board-{worker}"))?;
     browser.sees("1 board, all healthy")?;
-    ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
-    Ok(())
+    page::has_no_complaints(browser)
 }
 
-pub fn relative_folders_are_refused_with_a_remedy(lab: &Lab) -> Result<()> {
-    const FILE: &str = "services:\n  web:\n    image: nginx:1.10\n    volumes:\n      - .:/a\n      - ./etc:/b\n      - ../usr:/c\n      \
-        - ~/photos:/d\n      - ${PWD}:/e\n      - ${DATA}/etc:/f\n      - {type: bind, source: var, target: /g}\n      - disk:/h\n\
-        volumes:\n  disk:\n    driver_opts: {type: none, o: bind, device: '${PWD}/srv'}\n";
-    let board = lab.board(1);
-    let mut browser = page::open(lab, board)?;
-    browser.click("[data-open='/panel/new/service']")?;
-    browser.click("[data-open='/panel/new/stack']")?;
-    browser.fill("#sheet [name=name]", "folders")?;
-    check(&mut browser, FILE)?;
-    for remedy in [
-        ".:/a → files:/a",
-        "./etc:/b → etc:/b",
-        "../usr:/c → usr:/c",
-        "~/photos:/d → photos:/d",
-        ".:/e → files:/e",
-        "$DATA/etc:/f → data-etc:/f",
-        "./var:/g → var:/g",
-        "device: $PWD/srv",
+/// Leaves the plan of [`SHOP`] in the editor.
+fn variables_and_files_become_fields(browser: &mut Browser) -> Result<()> {
+    check(browser, SHOP)?;
+    page::fill(
+        browser,
+        "#editor",
+        &[("variable:COLOUR", "<i>red"), ("variable:DB_PASSWORD", "sesame")],
+    )?;
+    browser.click("[value=check]")?;
+    browser.until("document.querySelector('#editor :disabled') === null")?;
+    page::fill(browser, "#editor", &[("file:web.env", "SIZE=9\n")])?;
+    browser.click("[value=check]")?;
+    for text in [
+        "Creates the service shop_web",
+        "Keeps the folder data in the volume shop_data",
     ] {
-        browser.sees(remedy)?;
+        browser.sees(text)?;
     }
-    browser.pictures("stack-relative-folders")?;
-    // A client that skips the check.
-    let start = format!(
-        "fetch('/stack', {{ method: 'POST', headers: {{ Authorization: `Bearer ${{localStorage.session}}` }}, \
-         body: new URLSearchParams({{ act: 'start', name: 'folders', file: {} }}) }}).then(({{ status }}) => (window.started = status)); 0",
-        json!(FILE)
-    );
-    browser.value(&start)?;
-    browser.until("window.started === 400")?;
-    let made = docker(board, "service ls")? + &docker(board, "network ls")?;
-    ensure!(!made.contains("folders"), "{made}");
-    let service = "services:\n  web:\n    image: nginx:1.10\n";
-    for (rest, said) in [
-        (
-            "    env_file: ./usr/lib/os-release\n",
-            "open ./usr/lib/os-release: no such file",
-        ),
-        (
-            "secrets:\n  key:\n    file: ../docker\n",
-            "open ../docker: no such file",
-        ),
-        ("configs:\n  site:\n    file: .\n", "write external: true"),
-        ("    volumes: ['/etc:/b']\n", "the board's folder /etc"),
-    ] {
-        check(&mut browser, &format!("{service}{rest}"))?;
-        browser.sees(said)?;
-    }
-    Ok(())
+    page::audit(browser, "editor-plan")
 }
 
-/// Removes what is in a part of the overview, and waits until that shows its name no more.
-fn remove(browser: &mut Browser, part: &str, name: &str) -> Result<()> {
-    browser.click(&format!("{part} button.name"))?;
-    browser.click("#sheet summary")?;
-    browser.pictures(&format!("remove-{name}"))?;
-    browser.click("#sheet details .danger")?;
-    browser.until(&format!(
-        "!document.querySelector('#panel').open && !document.querySelector('#page').innerText.includes({})",
-        json!(name)
-    ))?;
+fn remove(browser: &mut Browser, name: &str) -> Result<()> {
+    browser.click("#remove summary")?;
+    browser.click("#remove .danger")?;
     browser.sees(&format!("{name} is removed."))
 }
 
@@ -160,10 +100,8 @@ pub fn a_mistake_is_shown_at_its_field(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
     docker(board, "service create -d --name blog -p 8081:80 nginx:1.10")?;
     let mut browser = page::open(lab, board)?;
-    let mistake = |name: &str| format!("document.querySelector('#sheet [name={name}] + .bad')?.innerText");
-    browser.click("[data-open='/panel/new/service']")?;
-    browser.click("[data-open='/panel/new/image']")?;
-    browser.fill("#sheet [name=inside]", "80")?;
+    page::go(&mut browser, "/add/image")?;
+    browser.fill("main [name=inside]", "80")?;
     for (field, wrong, said, right) in [
         (
             "image",
@@ -184,6 +122,7 @@ pub fn a_mistake_is_shown_at_its_field(lab: &Lab) -> Result<()> {
             "invalid environment variable: COLOUR",
             "COLOUR=red",
         ),
+        ("name", "My Photos", "Try my-photos.", "shop"),
         ("name", "blog", "service blog already exists", "shop"),
         (
             "outside",
@@ -192,17 +131,14 @@ pub fn a_mistake_is_shown_at_its_field(lab: &Lab) -> Result<()> {
             "8082",
         ),
     ] {
-        browser.fill(&format!("#sheet [name={field}]"), wrong)?;
-        browser.click("#sheet button.first")?;
-        browser.until(&format!("{}?.includes({})", mistake(field), json!(said)))?;
-        match field {
-            "environment" => browser.pictures("field-environment")?,
-            _ => browser.picture(&format!("field-{field}"))?,
-        }
-        browser.fill(&format!("#sheet [name={field}]"), right)?;
-        browser.until(&format!("{} === undefined", mistake(field)))?;
+        browser.fill(&format!("main [name={field}]"), wrong)?;
+        browser.click("#image button.first")?;
+        page::mistake(&mut browser, field, said)?;
+        browser.fill(&format!("main [name={field}]"), right)?;
+        browser.until("document.querySelector('[data-said]') === null")?;
     }
-    browser.click("#sheet button.first")?;
+    page::audit(&mut browser, "image")?;
+    browser.click("#image button.first")?;
     browser.sees("It starts")?;
     settled(lab, board, "shop", 1)?;
     let spec = docker(
@@ -211,20 +147,18 @@ pub fn a_mistake_is_shown_at_its_field(lab: &Lab) -> Result<()> {
     )?;
     ensure!(spec.contains("COLOUR=red") && spec.contains("/data"), "{spec}");
 
-    // The message stays while the panel is refreshed.
-    browser.click("[data-open^='/panel/services/']")?;
-    let image = "#sheet .line [name=value]:not([type=number])";
+    // The message stays while the place is refreshed.
+    page::go(&mut browser, "/apps/blog/settings")?;
+    let image = "form[id^=image] input";
     browser.fill(image, "nginx:none")?;
-    browser.click("#sheet [value=image]")?;
+    browser.click("main [value=image]")?;
     browser.sees("manifest for nginx:none not found")?;
     docker(board, "service scale -d blog=2")?;
     browser.sees("2 of 2 run")?;
     browser.sees("manifest for nginx:none not found")?;
-    browser.pictures("field-service")?;
     browser.fill(image, "nginx:1.10")?;
-    browser.click("#sheet [value=image]")?;
+    browser.click("main [value=image]")?;
     browser.sees("blog has the newest nginx:1.10 already.")?;
-    browser.click("#sheet [data-act=close]")?;
     a_container_gets_another_image(&mut browser, board)?;
     ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
     Ok(())
@@ -248,22 +182,20 @@ fn a_container_gets_another_image(browser: &mut Browser, board: &Board) -> Resul
         ),
         ("nginx:1.11", "box has the image nginx:1.11 now.", "nginx:1.11"),
     ] {
-        // The page may still show the container that was removed.
-        browser.until("document.querySelectorAll(\"[data-open^='/panel/containers/']\").length === 1")?;
-        browser.click("[data-open^='/panel/containers/']")?;
-        // Another image costs what was written: it is not in sight at first.
-        browser.click("#sheet summary")?;
-        browser.fill("#sheet .line [name=value]", image)?;
-        browser.click("#sheet [value=image]")?;
-        browser.sees(said)?;
-        // By then there is one container again, with its own name.
+        let id = docker(board, "inspect --format {{.Id}} box")?;
+        let form = format!("#another-{}", id.trim());
+        page::go(browser, "/apps")?;
         browser.until(
-            "document.querySelectorAll(\"[data-open^='/panel/containers/']\").length === 1 \
-             && !document.body.innerText.includes('box-old')",
+            "document.querySelector('#app-box') !== null && !document.body.innerText.includes('box-old')",
         )?;
-        browser.pictures(&format!("container-{}", image.replace(':', "-")))?;
-        // It closes by itself once the old container is gone.
-        browser.value("document.querySelector('#panel').close()")?;
+        page::go(browser, "/apps/box/settings")?;
+        // Another image costs what was written: it is not in sight at first.
+        if browser.value(&format!("document.querySelector('{form}')?.open"))? != true {
+            browser.click(&format!("{form} summary"))?;
+        }
+        browser.fill(&format!("{form} input"), image)?;
+        browser.click("[value=image]")?;
+        browser.sees(said)?;
         let shown = docker(
             board,
             "inspect --format {{.Config.Image}}/{{.State.Running}}/{{.Config.Env}} box",
@@ -275,42 +207,33 @@ fn a_container_gets_another_image(browser: &mut Browser, board: &Board) -> Resul
     Ok(())
 }
 
-/// Their images are not in the lab's registry, which the docker command only remarks on.
-pub fn each_ready_service_is_a_stack_file(lab: &Lab) -> Result<()> {
-    let mut browser = page::open(lab, lab.board(1))?;
-    browser.click("[data-open='/panel/new/service']")?;
-    browser.sees("Blocks advertisements")?;
-    let ready = "[...document.querySelectorAll('.ready [data-open]')].map((one) => one.dataset.open)";
-    let ready = browser.value(ready)?;
-    let ready = ready.as_array().context("there are no ready services")?;
-    ensure!(ready.len() == 11, "{ready:?}");
-    for path in ready {
-        let path = path.as_str().unwrap_or_default();
-        browser.click(&format!("[data-open='{path}']"))?;
-        browser.until(&format!(
-            "document.querySelector('[name=ready]')?.value === {}",
-            json!(path.rsplit('/').next())
-        ))?;
-        browser.value(
-            "for (const one of document.querySelectorAll('#sheet input')) one.value ||= 'correct horse'; 0",
-        )?;
-        // People start it at once.
-        browser.value("document.querySelector('#sheet button.first').value = 'check'; 0")?;
-        browser.click("#sheet button.first")?;
-        browser.until(
-            "document.querySelector('#sheet [data-plan] button, #sheet .bad, #said:not([hidden])') !== null",
-        )?;
-        let text = browser.text()?;
-        ensure!(text.contains("Creates the service"), "{path}: {text}");
-        browser.picture(&format!("ready-{}", path.rsplit('/').next().unwrap_or_default()))?;
-        browser.click("#sheet [data-act=close]")?;
-        browser.click("[data-open='/panel/new/service']")?;
-    }
-    browser.click("[data-open='/panel/new/heimdall']")?;
-    browser.fill("#sheet [name=TZ]", "Europe/Lodnon")?;
-    browser.click("#sheet button.first")?;
-    let said = "document.querySelector('#sheet [name=TZ] + .bad')?.innerText";
+/// The apps themselves are tested in `ready_apps`.
+pub fn a_ready_app_is_found_and_installed(lab: &Lab) -> Result<()> {
+    const VISIBLE: &str = "[...document.querySelectorAll('.ready h3')].filter((one) => one.checkVisibility()).map((one) => one.innerText)";
+    lab::packages::compose()?;
+    let board = lab.board(1);
+    let browser = &mut page::open(lab, board)?;
+    page::go(browser, "/add")?;
     browser.until(&format!(
-        "{said} === \"'Europe/Lodnon' is not a time zone such as Europe/London\""
-    ))
+        "{VISIBLE}.length >= 25 && [...document.images].every((image) => image.naturalWidth > 0)"
+    ))?;
+    page::audit(browser, "catalogue")?;
+    browser.fill("#search", "no such app")?;
+    browser.sees("No ready app matches")?;
+    browser.fill("#search", "iCloud photos")?;
+    browser.until(&format!("{VISIBLE}.join() === 'Immich'"))?;
+
+    page::go(browser, "/add/ready/pi-hole")?;
+    page::fill(browser, "#ready", &[("TZ", "Europe/Lodnon")])?;
+    browser.click("#ready button")?;
+    page::mistake(browser, "TZ", "such as Europe/")?;
+    page::audit(browser, "ready")?;
+    page::fill(browser, "#ready", &[("TZ", "Europe/London")])?;
+    browser.click("#ready button")?;
+    browser.sees("Write it down")?;
+    page::audit(browser, "installed")?;
+    contains(&docker(board, "service ls")?, "pi-hole_")?;
+    page::go(browser, "/apps/pi-hole/settings")?;
+    remove(browser, "pi-hole")?;
+    page::has_no_complaints(browser)
 }

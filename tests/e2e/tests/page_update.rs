@@ -17,24 +17,24 @@ fn a_bundle_chosen_on_the_page_updates_the_board_that_serves_it() -> Result<()> 
     let mut boards = appliances(&lab, "1")?;
     let board = lab.board(1);
     let mut browser = page::open(&lab, board)?;
-    browser.click("[data-open='/panel/update/all']")?;
-    browser.click("#sheet [value=check]")?;
+    page::follow(&mut browser, "/boards")?;
+    page::follow(&mut browser, "/boards/update")?;
+    browser.click("main [value=check]")?;
     browser.sees("Choose a bundle")?;
     let is_taken = browser.value(
         "(() => { const dragged = new DataTransfer(); dragged.items.add(new File(['x'], 'a.raucb')); \
          document.dispatchEvent(new DragEvent('drop', { dataTransfer: dragged, cancelable: true })); \
-         return document.querySelector('#sheet [type=file]').files[0]?.name === 'a.raucb'; })()",
+         return document.querySelector('main [type=file]').files[0]?.name === 'a.raucb'; })()",
     )?;
     ensure!(is_taken == true, "a bundle can't be dropped");
     progress_is_told_at_its_form_only(&mut browser)?;
-    browser.choose("#sheet [type=file]", &bundle(&board.state_dir(), "2")?)?;
+    browser.choose("main [type=file]", &bundle(&board.state_dir(), "2")?)?;
     ensure!(!browser.text()?.contains("too large"), "it is no stack file");
-    browser.click("#sheet [value=check]")?;
+    browser.click("main [value=check]")?;
     browser.sees("Version 2, one board after the other")?;
-    browser.pictures("update-1-plan")?;
-    browser.click("#sheet [data-plan] button")?;
+    page::audit(&mut browser, "update")?;
+    browser.click("main [data-plan] button")?;
     browser.sees("To version 2")?;
-    browser.picture("update-2-under-way")?;
     let mut restarts = 0;
     lab.wait_for("the update to end", LONG, || {
         restarts += usize::from(boards[0].firmware()?);
@@ -44,9 +44,7 @@ fn a_bundle_chosen_on_the_page_updates_the_board_that_serves_it() -> Result<()> 
             .then_some(()))
     })?;
     ensure!(restarts == 1, "{restarts} restarts");
-    // The rest of the page asks again as well, once the panel has had an answer.
     browser.until("document.querySelector('#lost').hidden")?;
-    browser.pictures("update-3-done")?;
     ensure!(browser.complaints().is_empty(), "{:?}", browser.complaints());
     Ok(())
 }
@@ -57,19 +55,17 @@ fn progress_is_told_at_its_form_only(browser: &mut Browser) -> Result<()> {
         "(() => { const real = XMLHttpRequest; window.XMLHttpRequest = class extends real { \
          send() { window.sending = this; window.XMLHttpRequest = real; } }; })()",
     )?;
-    browser.click("#sheet [value=check]")?;
+    browser.click("main [value=check]")?;
     browser.until("window.sending !== undefined")?;
-    browser.click("#sheet [data-act=close]")?;
-    browser.click("[data-open^='/panel/nodes/']")?;
-    browser.until("document.querySelector('#sheet .facts') !== null")?;
+    browser.click(".back")?;
+    browser.until("document.querySelector('#boards') !== null")?;
     let is_hidden = browser.value(
         "sending.upload.onprogress({ loaded: 1, total: 2 }), document.querySelector('#said').hidden",
     )?;
     ensure!(
         is_hidden == true,
-        "a board's panel tells how much of a bundle was sent"
+        "another place tells how much of a bundle was sent"
     );
-    browser.click("#sheet [data-act=close]")?;
-    browser.click("[data-open='/panel/update/all']")?;
-    browser.until("document.querySelector('#sheet [type=file]') !== null")
+    page::follow(browser, "/boards/update")?;
+    browser.value("sending.onerror()").map(drop)
 }

@@ -2,10 +2,37 @@
 
 use anyhow::{Context, Result};
 use bramble_e2e::{contains, docker, manager_and_worker, refused, running, settled, tasks, until};
-use lab::Lab;
+use lab::{Board, Lab};
 
 /// `sesame`, as the registry keeps it (bcrypt).
 const PASSWORDS: &str = "ali:$2y$05$abcdefghijklmnopqrstuuKcS.CYWVYVaLiiCKrrc0A5s3mGesJ9O\n";
+
+/// Starts a registry with the lab's images on a board. It admits `ali`, with the password `sesame`.
+pub fn start_private(board: &Board, server: &str) -> Result<()> {
+    let folder = board.state_dir().join("private");
+    std::fs::create_dir_all(&folder)?;
+    std::fs::write(folder.join("passwords"), PASSWORDS)?;
+    let storage = board
+        .state_dir()
+        .join("../../registry")
+        .canonicalize()
+        .context("the lab's registry")?;
+    let settings = serde_json::json!({
+        "version": 0.1,
+        "log": { "level": "warn", "accesslog": { "disabled": true } },
+        "storage": { "filesystem": { "rootdirectory": storage } },
+        "auth": { "htpasswd": { "realm": "lab", "path": folder.join("passwords") } },
+        "http": { "addr": server, "secret": "lab" },
+    });
+    let path = folder.join("settings.yml");
+    std::fs::write(&path, settings.to_string())?;
+    let start = format!(
+        "docker-registry serve {} >/dev/null 2>&1 & echo $!",
+        path.display()
+    );
+    board.sh(&["sh", "-c", &start]).ok()?;
+    Ok(())
+}
 
 pub fn a_registry_may_want_a_password_or_be_away(lab: &Lab) -> Result<()> {
     let (manager, _) = manager_and_worker(lab);
@@ -31,29 +58,7 @@ pub fn a_registry_may_want_a_password_or_be_away(lab: &Lab) -> Result<()> {
         said.contains("No such image: nosuch:1")
     })?;
 
-    // A registry of the same images that wants a name and a password.
-    let folder = board.state_dir().join("private");
-    std::fs::create_dir_all(&folder)?;
-    std::fs::write(folder.join("passwords"), PASSWORDS)?;
-    let storage = board
-        .state_dir()
-        .join("../../registry")
-        .canonicalize()
-        .context("the lab's registry")?;
-    let settings = serde_json::json!({
-        "version": 0.1,
-        "log": { "level": "warn", "accesslog": { "disabled": true } },
-        "storage": { "filesystem": { "rootdirectory": storage } },
-        "auth": { "htpasswd": { "realm": "lab", "path": folder.join("passwords") } },
-        "http": { "addr": server, "secret": "lab" },
-    });
-    let path = folder.join("settings.yml");
-    std::fs::write(&path, settings.to_string())?;
-    let start = format!(
-        "docker-registry serve {} >/dev/null 2>&1 & echo $!",
-        path.display()
-    );
-    board.sh(&["sh", "-c", &start]).ok()?;
+    start_private(board, &server)?;
     let image = format!("{server}/library/nginx:1.11");
     let create =
         format!("service create -d --restart-condition none --no-resolve-image --name denied {image}");

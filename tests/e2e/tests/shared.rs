@@ -78,8 +78,8 @@ fn one_board_serves_the_web_page() -> Result<()> {
     part("port 80", || {
         page_address::port_80_is_the_page_s_while_nobody_else_has_it(lab)
     })?;
-    part("ready services", || {
-        page_stacks::each_ready_service_is_a_stack_file(lab)
+    part("ready apps", || {
+        page_stacks::a_ready_app_is_found_and_installed(lab)
     })?;
     part("mistakes in a form", || {
         page_stacks::a_mistake_is_shown_at_its_field(lab)
@@ -89,9 +89,6 @@ fn one_board_serves_the_web_page() -> Result<()> {
         page_slow::a_slow_board_does_what_was_chosen_last(lab)
     })?;
     clear(lab)?;
-    part("relative folders", || {
-        page_stacks::relative_folders_are_refused_with_a_remedy(lab)
-    })?;
     part("addresses", || {
         page_addresses::the_floating_address_is_set_and_routes_are_listed(lab)
     })
@@ -106,8 +103,8 @@ fn two_boards_serve_the_web_page() -> Result<()> {
         page_roles::each_password_opens_its_role_and_all_windows_see_the_same(lab)
     })?;
     clear(lab)?;
-    part("a stack file", || {
-        page_stacks::a_stack_file_is_checked_before_it_starts(lab)
+    part("a compose file", || {
+        page_stacks::a_compose_file_is_checked_before_it_starts(lab)
     })
 }
 

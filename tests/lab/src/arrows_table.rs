@@ -154,7 +154,10 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "spec",
         ],
     ),
-    ("web", &["atomicfile", "cli", "client", "model", "server", "spec"]),
+    (
+        "web",
+        &["apps", "atomicfile", "cli", "client", "model", "server", "spec"],
+    ),
     ("bramble", EVERYTHING),
     // These install what the others need to build.
     ("verdict", &[]),

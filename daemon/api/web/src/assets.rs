@@ -1,6 +1,7 @@
 //! The page's files.
 
 use axum::Router;
+use axum::extract::Path;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -9,21 +10,24 @@ use ring::digest::{SHA256, digest};
 use std::sync::LazyLock;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
+const SVG: &str = "image/svg+xml";
 
-/// The paths of the page's files, their types and their texts. The page loads the last two scripts when somebody needs them.
-pub(crate) const FILES: [(&str, &str, &str); 9] = [
+/// The paths of the page's files, their types and their texts. The page loads the last script when a shell is opened.
+pub(crate) const FILES: [(&str, &str, &str); 11] = [
     (
         "/page.css",
         "text/css; charset=utf-8",
         include_str!("assets/page.css"),
     ),
-    ("/icon.svg", "image/svg+xml", include_str!("assets/icon.svg")),
+    ("/icon.svg", SVG, include_str!("assets/icon.svg")),
     ("/page.js", SCRIPT, include_str!("assets/page.js")),
-    ("/panel.js", SCRIPT, include_str!("assets/panel.js")),
+    ("/editor.js", SCRIPT, include_str!("assets/editor.js")),
+    ("/elements.js", SCRIPT, include_str!("assets/elements.js")),
     ("/forms.js", SCRIPT, include_str!("assets/forms.js")),
+    ("/log.js", SCRIPT, include_str!("assets/log.js")),
     ("/morph.js", SCRIPT, include_str!("assets/morph.js")),
+    ("/place.js", SCRIPT, include_str!("assets/place.js")),
     ("/requests.js", SCRIPT, include_str!("assets/requests.js")),
-    ("/mistakes.js", SCRIPT, include_str!("assets/mistakes.js")),
     ("/terminal.js", SCRIPT, include_str!("assets/terminal.js")),
 ];
 
@@ -37,6 +41,14 @@ pub(crate) fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     routes.fold(Router::new(), |router, (path, kind, text)| {
         router.route(path, get(file(kind, text)))
     })
+}
+
+/// The icon of a ready app.
+pub(crate) async fn icon(Path(name): Path<String>, headers: HeaderMap) -> Response {
+    match apps::ready::icon(&name) {
+        Some(icon) => file(SVG, icon)(headers).await,
+        None => StatusCode::NOT_FOUND.into_response(),
+    }
 }
 
 /// A file of the page. Its name says nothing of its version, so the browser asks again, and is told if it has it.
@@ -75,10 +87,13 @@ mod tests {
 
     #[test]
     fn each_script_that_another_one_imports_is_served() {
-        let is_script = |word: &&str| word.starts_with('/') && word.ends_with(".js");
+        let is_script = |word: &&str| word.starts_with("./") && word.ends_with(".js");
         for (path, _, text) in FILES {
             for name in text.split('"').filter(is_script) {
-                assert!(FILES.iter().any(|(known, ..)| *known == name), "{path}: {name}");
+                assert!(
+                    FILES.iter().any(|(known, ..)| *known == &name[1..]),
+                    "{path}: {name}"
+                );
             }
         }
     }

@@ -52,6 +52,8 @@ pub(crate) struct Gauge {
     pub high: f64,
     pub too_high: f64,
     pub most: f64,
+    /// Such as `23 GB of 32 GB`; empty for a temperature.
+    pub amount: String,
 }
 
 impl Board {
@@ -63,6 +65,7 @@ impl Board {
         let part = match manager {
             Some(manager) if manager.leader => "leader",
             Some(_) => "manager",
+            None if node.membership.standby => "standby",
             None => "worker",
         };
         let cut_off = manager.is_some_and(|manager| manager.reachability == Reachability::Unreachable);
@@ -82,6 +85,7 @@ impl Board {
             (NodeState::Unknown | NodeState::Disconnected, _) => (Level::Quiet, "Connecting"),
             (NodeState::Ready, _) if cut_off => (Level::Bad, "Offline"),
             (NodeState::Ready, _) if has_warning => (Level::Warm, "Needs attention"),
+            (NodeState::Ready, _) if node.description.witness => (Level::Well, "Witness"),
             (NodeState::Ready, Availability::Active) => (Level::Well, "Healthy"),
             (NodeState::Ready, Availability::Pause) => (Level::Quiet, "Paused"),
             (NodeState::Ready, Availability::Drain) => (Level::Quiet, "Drained"),
@@ -118,20 +122,35 @@ fn model_of(report: Option<&BoardReport>) -> Option<String> {
     Some(model.split(" Rev ").next().unwrap_or(model).to_owned())
 }
 
+/// A number of bytes in two or three digits.
+pub(crate) fn size(bytes: u64) -> String {
+    match bytes {
+        1_000_000_000..10_000_000_000 => format!("{}.{} GB", bytes / 1_000_000_000, bytes / 100_000_000 % 10),
+        _ => model::size_in_words(bytes),
+    }
+}
+
 /// A board's readings, as far as it has them.
 pub(crate) fn gauges(report: &BoardReport) -> Vec<Gauge> {
     let number = |name: &str| report.readings.get(name).and_then(serde_json::Value::as_f64);
     let used = |free: &str, total: &str| {
-        let total = number(total).filter(|total| *total > 0.0)?;
-        Some((100.0 * (1.0 - number(free)? / total)).clamp(0.0, 100.0))
+        let [free, total] =
+            [free, total].map(|name| report.readings.get(name).and_then(serde_json::Value::as_u64));
+        let (free, total) = (free?, total.filter(|total| *total > 0)?);
+        let used = total.saturating_sub(free);
+        Some((
+            100.0 * used as f64 / total as f64,
+            format!("{} of {}", size(used), size(total)),
+        ))
     };
-    let percent = |name, value| Gauge {
+    let percent = |name, (value, amount)| Gauge {
         name,
         value,
         unit: "%",
         high: 80.0,
         too_high: 92.0,
         most: 100.0,
+        amount,
     };
     let hot = number("HotFromCelsius").unwrap_or(80.0);
     let temperature = number("TemperatureCelsius").map(|value| Gauge {
@@ -141,6 +160,7 @@ pub(crate) fn gauges(report: &BoardReport) -> Vec<Gauge> {
         high: hot - 10.0,
         too_high: hot,
         most: hot + 10.0,
+        amount: String::new(),
     });
     let memory = used("MemoryAvailableBytes", "MemoryTotalBytes");
     let device = report

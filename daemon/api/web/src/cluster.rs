@@ -5,8 +5,8 @@ use crate::refusal::readable;
 use futures::future::join_all;
 use model::https::{HTTPS_ROUTE, HttpsStatus};
 use model::{
-    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, FLOATING_ROUTE, FloatingStatus, Node, NodeId,
-    NodeState, Operation, Service, Task, Timestamp,
+    AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, FLOATING_ROUTE, FloatingStatus, Labels, Node,
+    NodeId, NodeState, Operation, Service, Task, Timestamp,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -71,6 +71,26 @@ pub(crate) struct Container {
     #[serde(rename = "BrambleState")]
     pub details: StateDetails,
     pub ports: Vec<ContainerPort>,
+    pub labels: Option<Labels>,
+    pub mounts: Option<Vec<ContainerMount>>,
+}
+
+impl Container {
+    /// Its name, without its board's.
+    pub fn name(&self) -> &str {
+        let mut names = self.names.iter().map(|name| name.trim_start_matches('/'));
+        names.find(|name| !name.contains('/')).unwrap_or_default()
+    }
+}
+
+/// A volume or folder of a container.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(crate) struct ContainerMount {
+    /// Absent for a folder.
+    pub name: Option<String>,
+    pub source: String,
+    pub destination: String,
 }
 
 /// Details of a container's state.
@@ -150,10 +170,15 @@ impl Observer {
         self.changes.fetch_add(1, Relaxed);
     }
 
+    /// The number of changes made through the page.
+    pub fn changes(&self) -> usize {
+        self.changes.load(Relaxed)
+    }
+
     /// The cluster now, or a moment ago.
     pub async fn state(&self) -> Arc<ClusterState> {
         let mut last = self.last.lock().await;
-        let changes = self.changes.load(Relaxed);
+        let changes = self.changes();
         let (reported, reports) = match &*last {
             Some(look) if look.changes == changes && look.at.elapsed() < MAX_AGE => {
                 return look.state.clone();

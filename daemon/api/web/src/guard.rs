@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// Largest form, in bytes. The sender may be unauthenticated.
 const MAX_FORM: usize = 16 << 10;
-/// The path for stack files. They may be larger, so they are only read after authentication.
+/// The path for compose files. Like the forms below `/act/`, they may be larger, and are only read after authentication.
 pub(crate) const STACK: &str = "/stack";
 /// The path to which bundles are sent, which are too large to be read at once.
 pub(crate) const BUNDLE: &str = "/update/bundle";
@@ -33,8 +33,10 @@ const HEADERS: [(&str, &str); 4] = [
 /// Rejects cross-site requests, reads forms, and sets the security headers.
 pub(crate) async fn guard(request: Request, next: Next) -> Response {
     let reads = [Method::GET, Method::HEAD].contains(request.method());
+    let path = request.uri().path();
+    let is_read_later = [STACK, BUNDLE].contains(&path) || path.starts_with("/act/");
     let taken = match reads || is_own(request.headers()) {
-        true if [STACK, BUNDLE].contains(&request.uri().path()) => Ok(request),
+        true if is_read_later => Ok(request),
         true => with_body(request, MAX_FORM).await,
         false => Err(Error::Forbidden(
             "Cross-site requests are not allowed.".to_owned(),

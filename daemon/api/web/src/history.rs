@@ -9,7 +9,7 @@ use std::time::Duration;
 /// Between two samples.
 pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(300);
 /// Samples of a day.
-const DAY: usize = 288;
+pub(crate) const DAY: usize = 288;
 /// Readings of a board that are kept: its temperature, its memory, and its card or disk.
 const READINGS: usize = 3;
 /// Boards that are remembered.

@@ -1,31 +1,38 @@
-//! The web page of a cluster: its boards, services and containers.
+//! The web page of a cluster: its apps, boards, storage, backups, activity and settings.
 //!
 //! ```text
-//!  browser ──→ routes ──→ access (password, session) ──→ cluster (asks the Engine API) ──→ boards, rows ──→ html
+//!  browser ──→ routes ──→ access (password, session) ──┬─→ page ──→ cluster, lookups (ask the Engine API) ──→ view ──→ html
+//!                                                      └─→ actions (change the cluster)
 //! ```
-//! Every board serves it. It asks the Engine API in this process, with the role of the user who has signed in. `boards` and `rows` are pure:
-//! they turn the API's answers into what the page shows. This crate must not know more than any other client of the Engine API.
+//! Every board serves it. It asks the Engine API in this process, with the role of the user who has signed in. `html` is pure: it renders one
+//! place from a `View`. This crate must not know more than any other client of the Engine API.
 //!
-//! `daemon/docs/guide/access.md#passwords` describes passwords and sessions.
+//! `daemon/docs/guide/page.md` describes the places, and `daemon/docs/guide/access.md#passwords` passwords and sessions.
 
 mod access;
 mod actions;
 mod addresses;
+mod app;
 mod assets;
 mod boards;
 mod cluster;
 mod conditions;
 mod credentials;
+mod failure;
+mod form;
 mod guard;
 mod guesses;
 mod history;
 mod html;
 mod image;
 mod logs;
+mod lookups;
 mod object;
 mod operations;
 mod order;
+mod page;
 pub mod password;
+mod place;
 mod port_80;
 mod recreate;
 mod refusal;
@@ -34,10 +41,11 @@ mod routes;
 mod rows;
 mod sessions;
 mod shell;
-mod stack;
 mod start;
 mod tasks;
 mod update;
+mod usage;
+mod view;
 
 pub use access::Settings;
 pub use credentials::Credentials;

@@ -1,29 +1,14 @@
 //! Operations as a person reads them. Pure.
 
 use crate::boards::Level;
-use model::{Operation, OperationState, Timestamp};
+use model::{Operation, OperationState};
 use std::cmp::Reverse;
-
-/// Operations that have ended and are still on the overview, at most.
-const MAX_ENDED: usize = 3;
-/// The time for which they stay there, in seconds.
-const RECENT: i64 = 24 * 3600;
 
 /// All operations: those under way first, and the newest first.
 pub(crate) fn sorted(all: &[Operation]) -> Vec<&Operation> {
     let mut sorted: Vec<&Operation> = all.iter().collect();
     sorted.sort_by_key(|one| (one.status.state.has_ended(), Reverse(one.meta.created_at)));
     sorted
-}
-
-/// The operations of the overview: all that are under way, and the last few.
-pub(crate) fn current(all: &[Operation], now: Timestamp) -> Vec<&Operation> {
-    let (mut ended, mut shown): (Vec<_>, Vec<_>) = sorted(all)
-        .into_iter()
-        .partition(|one| one.status.state.has_ended());
-    ended.retain(|one| now.as_second() - one.meta.updated_at.as_second() < RECENT);
-    shown.extend(ended.into_iter().take(MAX_ENDED));
-    shown
 }
 
 /// The state of an operation in a word or two, and its colour.
@@ -47,7 +32,7 @@ pub(crate) fn can_be_cancelled(operation: &Operation) -> bool {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use model::{Move, OperationSpec};
+    use model::{Move, OperationSpec, Timestamp};
 
     /// An operation that began, and was last changed, at this hour.
     pub(crate) fn operation(id: &str, hour: i64, state: OperationState) -> Operation {
@@ -61,14 +46,10 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn the_overview_has_all_running_operations_and_the_last_few() {
+    fn running_operations_come_first_and_then_the_newest() {
         let mut all = vec![operation("slow", 0, OperationState::Running)];
-        all.extend((1..=5).map(|hour| operation(&hour.to_string(), hour, OperationState::Done)));
-        let ids = |hour: i64| -> Vec<&str> {
-            let shown = current(&all, Timestamp::from_second(hour * 3600).unwrap());
-            shown.into_iter().map(|one| one.id.as_str()).collect()
-        };
-        assert_eq!(ids(6), ["slow", "5", "4", "3"]);
-        assert_eq!(ids(28), ["slow", "5"]);
+        all.extend((1..=2).map(|hour| operation(&hour.to_string(), hour, OperationState::Done)));
+        let ids: Vec<&str> = sorted(&all).into_iter().map(|one| one.id.as_str()).collect();
+        assert_eq!(ids, ["slow", "2", "1"]);
     }
 }

@@ -30,6 +30,15 @@ pub(crate) fn mistake(error: Error, field: Option<&'static str>) -> Refusal {
     Refusal { error, field }
 }
 
+/// The error of code that the page shares with the command `bramble`.
+pub(crate) fn of_command(error: anyhow::Error) -> Error {
+    let text = format!("{error:#}");
+    match client::status(&error) {
+        Some(500..) => Error::Unavailable(text),
+        _ => Error::Invalid(text),
+    }
+}
+
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         Self { error, field: None }

@@ -1,48 +1,16 @@
-//! Removals that take several requests: a stack, and a lost board.
+//! The removal of a lost board, which takes several requests.
 
 use crate::object::change;
 use axum::http::Method;
-use model::{Node, NodeRole, NodeSpec, NodeState, STACK_LABEL};
-use serde::Deserialize;
-use serde_json::json;
+use model::{Node, NodeRole, NodeSpec, NodeState};
 use server::{Engine, Error};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The parts of a stack, as in the API's paths, in the order in which `docker stack rm` removes them: services use the others.
-const PARTS: [&str; 4] = ["services", "secrets", "configs", "networks"];
 /// Timeout for a demoted manager to leave the quorum.
 const DEMOTION_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often the demotion is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-/// Removes a stack as `docker stack rm` does: its volumes stay.
-///
-/// # Errors
-/// The API's errors for the parts that could not be removed. The other parts are removed.
-pub(crate) async fn stack(engine: &Engine, name: &str) -> Result<String, Error> {
-    #[derive(Deserialize)]
-    struct Part {
-        #[serde(rename = "ID", alias = "Id")]
-        id: String,
-    }
-    let filters = json!({ "label": [format!("{STACK_LABEL}={name}")] }).to_string();
-    let filters: String = form_urlencoded::byte_serialize(filters.as_bytes()).collect();
-    let mut errors = Vec::new();
-    for kind in PARTS {
-        let parts: Vec<Part> = engine.list(&format!("/{kind}?filters={filters}")).await?;
-        for Part { id } in parts {
-            match engine.ask(Method::DELETE, &format!("/{kind}/{id}"), None).await {
-                Ok(_) | Err(Error::NotFound(_)) => {}
-                Err(error) => errors.push(error.to_string()),
-            }
-        }
-    }
-    match errors.is_empty() {
-        true => Ok(format!("The stack {name} is removed.")),
-        false => Err(Error::Conflict(errors.join("\n"))),
-    }
-}
 
 /// Removes a board that is down from the cluster, as `docker node demote` and `docker node rm` do. `path`: its own in the API.
 ///
@@ -79,50 +47,12 @@ fn is_manager(node: &Node) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use axum::extract::{Path, Request};
-    use axum::http::StatusCode;
-    use axum::response::{IntoResponse as _, Response};
-    use axum::routing::{delete, get, post};
+    use axum::routing::{get, post};
     use axum::{Json, Router};
     use model::AccessRole;
-    use serde_json::Value;
+    use serde_json::{Value, json};
     use std::future::ready;
     use std::sync::{Arc, Mutex};
-
-    fn refused(text: &str) -> Response {
-        (StatusCode::CONFLICT, Json(json!({ "message": text }))).into_response()
-    }
-
-    /// A list with one thing of the stack.
-    async fn list(Path(kind): Path<String>, request: Request) -> Json<Value> {
-        // {"label":["com.docker.stack.namespace=my shop"]}
-        let filters = "filters=%7B%22label%22%3A%5B%22com.docker.stack.namespace%3Dmy+shop%22%5D%7D";
-        assert_eq!(request.uri().query(), Some(filters));
-        let id = if kind == "networks" { "Id" } else { "ID" };
-        Json(json!([{ (id): format!("{kind}1") }]))
-    }
-
-    #[tokio::test]
-    async fn a_stack_goes_as_far_as_it_can() {
-        let removed = Arc::new(Mutex::new(Vec::new()));
-        let noted = removed.clone();
-        let remove = move |Path((_, id)): Path<(String, String)>| {
-            let answer = match id.as_str() {
-                "secrets1" => refused("secret 'key' is in use"),
-                _ => ().into_response(),
-            };
-            noted.lock().unwrap().push(id);
-            ready(answer)
-        };
-        let router = Router::new()
-            .route("/{kind}", get(list))
-            .route("/{kind}/{id}", delete(remove));
-        let engine = Engine::new(router, AccessRole::Deploy);
-        let error = stack(&engine, "my shop").await.unwrap_err();
-        assert_eq!(error, Error::Conflict("secret 'key' is in use".to_owned()));
-        let removed = removed.lock().unwrap().clone();
-        assert_eq!(removed, ["services1", "secrets1", "configs1", "networks1"]);
-    }
 
     /// A cluster with one node. Once demoted, it is out of the quorum at the second look, and a worker at the third.
     fn cluster(state: &str) -> (Engine, Arc<Mutex<Vec<Value>>>) {

@@ -1,24 +1,22 @@
 //! The page's routes.
 
-use crate::access::{Access, NewPassword, Settings};
-use crate::actions;
+use crate::access::{NewPassword, Settings};
+use crate::actions::{self, Context};
 use crate::addresses;
-use crate::assets::{self, EDITION, tag, tagged};
-use crate::boards::gauges;
-use crate::cluster::{ClusterState, Observer};
+use crate::assets::{self, EDITION, tagged};
+use crate::form::{Fields, Reply};
 use crate::guard::{BUNDLE, STACK, guard, host, with_body};
-use crate::history::{self, Day, History};
 use crate::html;
 use crate::image;
 use crate::logs::{Frames, RAW};
+use crate::page::Page;
+use crate::place::link;
 use crate::refusal::{Refusal, at, mistake};
-use crate::shell::{Shells, Size};
-use crate::stack::{self, Stacks};
+use crate::shell::Size;
 use crate::start::Start;
 use crate::tasks;
-use crate::update::Updates;
 use axum::body::Body;
-use axum::extract::{ConnectInfo, FromRequest as _, Path, Request, State};
+use axum::extract::{ConnectInfo, Path, RawQuery, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{self, Next};
@@ -29,74 +27,44 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use maud::Markup;
 use model::https::{AUTHORITY_PATH, HTTPS_ROUTE, HttpsStatus};
-use model::{AccessRole, Hidden, Timestamp};
-use parking_lot::Mutex;
+use model::{AccessRole, Hidden};
 use serde::Deserialize;
+use server::Error;
 use server::http::body::announced;
 use server::http::{Admission, refusal_status};
-use server::{Engine, Error};
 use std::net::SocketAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// Timeout of a long poll. Soon after this time, the browser reports the board as unreachable.
 const LONG_POLL_TIMEOUT: Duration = Duration::from_secs(8);
-/// How often a long poll checks for a change.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long one request follows a log. The next request checks the session again.
 const LOG_TIMEOUT: Duration = Duration::from_secs(600);
-
 /// How often a shell's session is checked.
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// Largest stack file, as a form, in bytes.
-const MAX_FILE: usize = 256 << 10;
-
-/// The state that all routes share.
-struct Page {
-    name: String,
-    engine: Engine,
-    access: Access,
-    observer: Observer,
-    stacks: Stacks,
-    shells: Shells,
-    updates: Updates,
-    authority: watch::Receiver<Option<String>>,
-    history: Mutex<History>,
-}
+/// The largest form of an action, in bytes: an app's files, with every byte escaped.
+const MAX_ACTION: usize = 3 * apps::MAX_SOURCE;
 
 /// The page, as a client of `engine_api` ([`server::router`]). Requests must carry their source address ([`ConnectInfo`]).
 ///
 /// # Errors
 /// If the system cannot provide random numbers.
 pub fn router(settings: Settings, engine_api: Router) -> Result<Router, String> {
-    let engine = Engine::new(engine_api.clone(), AccessRole::View);
-    let name = settings.cluster.clone();
-    let page = Arc::new(Page {
-        name: name.unwrap_or_else(|| settings.hostname.clone()),
-        observer: Observer::new(&engine),
-        stacks: Stacks::new(engine_api, &settings.run_dir),
-        shells: Shells::default(),
-        updates: Updates::new(&settings.state_dir, &settings.socket),
-        authority: settings.authority.clone(),
-        history: Mutex::default(),
-        access: Access::new(settings, &engine)?,
-        engine,
-    });
-    tokio::spawn(keep_history(Arc::downgrade(&page)));
+    let page = Page::start(settings, engine_api)?;
     Ok(assets::routes()
         .route("/", get(shell))
+        .route("/icons/{name}", get(assets::icon))
         .route("/authority.crt", get(authority))
         .route(AUTHORITY_PATH, get(routes_authority))
         .route("/login", post(sign_in))
         .route("/password", post(change_password))
         .route("/view", get(view))
-        .route("/panel/{kind}/{id}", get(panel))
+        .route("/act/{kind}", post(act))
         .route("/act/{kind}/{id}", post(act))
         .route("/address", post(change_address))
         .route("/start", post(start))
-        .route(STACK, post(start_stack))
+        .route(STACK, post(act))
         .route("/update", post(update))
         .route(BUNDLE, post(receive_bundle))
         .route("/logs/{kind}/{id}", get(log))
@@ -194,17 +162,20 @@ async fn change_password(
     })
 }
 
-/// The overview, as soon as it differs from the browser's.
-async fn view(State(page): State<Arc<Page>>, headers: HeaderMap) -> Result<Response, Refusal> {
-    let host = host(&headers).map(|authority| authority.host().trim_matches(['[', ']']).to_owned());
-    let host = host.unwrap_or_default();
+/// A place, as soon as it differs from the browser's.
+async fn view(
+    State(page): State<Arc<Page>>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Result<Response, Refusal> {
+    let query = Fields::parse(query.unwrap_or_default().as_bytes());
     let until = Instant::now() + LONG_POLL_TIMEOUT;
-    let (tag, seen) = page.look(&headers, &host).await?;
+    let (tag, seen) = page.look(&headers, &query).await?;
     if headers.get(header::IF_NONE_MATCH) != Some(&tag) {
         return Ok(tagged(markup(seen), tag));
     }
     // The timeout also covers a slow cluster.
-    let changed = tokio::time::timeout_at(until, page.change(&headers, &host, &tag)).await;
+    let changed = tokio::time::timeout_at(until, page.change(&headers, &query, &tag)).await;
     match changed {
         Ok(changed) => {
             let (tag, seen) = changed?;
@@ -214,100 +185,26 @@ async fn view(State(page): State<Arc<Page>>, headers: HeaderMap) -> Result<Respo
     }
 }
 
-/// Records the boards' readings until the page is dropped.
-async fn keep_history(page: Weak<Page>) {
-    loop {
-        let Some(page) = page.upgrade() else { return };
-        let state = page.observer.state().await;
-        page.history.lock().note(&state);
-        drop(page);
-        tokio::time::sleep(history::SAMPLE_INTERVAL).await;
-    }
-}
-
-impl Page {
-    /// A board's last 24 hours; empty for other objects.
-    fn days(&self, state: &ClusterState, board: &str) -> Vec<Day> {
-        let report = state.reports.iter().find(|(id, _)| id.as_str() == board);
-        let now = report.map(|(_, report)| gauges(report)).unwrap_or_default();
-        self.history.lock().days(board, &now)
-    }
-
-    /// The overview now, and its tag. `host`: the name by which the browser reaches this board.
-    async fn look(&self, headers: &HeaderMap, host: &str) -> Result<(HeaderValue, Markup), Error> {
-        let role = self.access.role(headers).await?;
-        let state = self.observer.state().await;
-        let seen = html::overview(&state, role, host, Timestamp::now());
-        Ok((tag(&seen.0), seen))
-    }
-
-    /// The overview, as soon as its tag differs from `known`.
-    async fn change(
-        &self,
-        headers: &HeaderMap,
-        host: &str,
-        known: &HeaderValue,
-    ) -> Result<(HeaderValue, Markup), Error> {
-        loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            let (tag, seen) = self.look(headers, host).await?;
-            if tag != *known {
-                return Ok((tag, seen));
-            }
-        }
-    }
-
-    /// Returns when a container can write more output: at once, unless it has exited.
-    async fn log_goes_on(&self, id: &str) {
-        loop {
-            let state = self.observer.state().await;
-            let container = state.containers.iter().find(|container| container.id == id);
-            let has_ended = |state: &str| ["created", "exited", "dead"].contains(&state);
-            if !container.is_some_and(|container| has_ended(&container.state)) {
-                return;
-            }
-            tokio::time::sleep(CHECK_INTERVAL).await;
-        }
-    }
-}
-
-/// An object in detail.
-async fn panel(
-    State(page): State<Arc<Page>>,
-    Path((kind, id)): Path<(String, String)>,
-    headers: HeaderMap,
-) -> Result<Response, Refusal> {
-    let role = page.access.role(&headers).await?;
-    // Update errors contain the bundle's URL, which may include a password.
-    if kind == "update" && role == AccessRole::Admin {
-        return Ok(markup(html::update::panel(page.updates.progress().as_ref())));
-    }
-    let state = page.observer.state().await;
-    let days = page.days(&state, &id);
-    let panel = html::panel(&state, role, (&kind, &id), &days, Timestamp::now());
-    match (panel, &state.silence) {
-        (Some(panel), _) => Ok(markup(panel)),
-        // The object may still exist, so the browser keeps showing it.
-        (None, Some(silence)) => Err(Error::Unavailable(silence.clone()).into()),
-        (None, None) => Err(Error::NotFound("This item does not exist any more.".to_owned()).into()),
-    }
-}
-
 /// Performs a form's action with the session's role.
-async fn act(
-    State(page): State<Arc<Page>>,
-    Path((kind, id)): Path<(String, String)>,
-    headers: HeaderMap,
-    Form(form): Form<actions::Form>,
-) -> Result<String, Refusal> {
-    let engine = page.engine.with_role(page.access.role(&headers).await?);
-    let field = form.field();
+async fn act(State(page): State<Arc<Page>>, request: Request) -> Result<Reply, Refusal> {
+    // Authenticate before reading the body, which may have files.
+    let role = page.access.role(request.headers()).await?;
+    let path = request.uri().path().to_owned();
+    let body = with_body(request, MAX_ACTION).await?.into_body();
+    let form = Fields::parse(
+        &axum::body::to_bytes(body, MAX_ACTION)
+            .await
+            .map_err(Error::internal)?,
+    );
+    let context = Context::new(page, role);
     // Spawned, so that the action completes if the browser disconnects.
-    let done = tokio::spawn(async move { actions::act(&engine, &kind, &id, &form).await }).await;
-    // Also after an error, which may have rolled something back.
-    page.observer.note_change();
-    done.map_err(Error::internal)?
-        .map_err(|error| mistake(error, field))
+    let done = tokio::spawn(async move {
+        let done = actions::act(&context, &path, &form).await;
+        // Also after an error, which may have rolled something back.
+        context.page.observer.note_change();
+        done
+    });
+    done.await.map_err(Error::internal)?
 }
 
 /// Sets or removes the floating address.
@@ -322,40 +219,21 @@ async fn change_address(
     Ok(done)
 }
 
-/// Starts a service.
+/// Starts an app of one service.
 async fn start(
     State(page): State<Arc<Page>>,
     headers: HeaderMap,
     Form(form): Form<Start>,
-) -> Result<&'static str, Refusal> {
+) -> Result<Reply, Refusal> {
     let engine = page.engine.with_role(page.access.role(&headers).await?);
     let image = image::find(&engine, &form.image).await.map_err(at("image"))?;
     let created = engine
         .ask(Method::POST, "/services/create", Some(form.spec(&image)?))
         .await;
-    created.map_err(Start::refusal)?;
+    created.map_err(|error| form.refusal(error))?;
     page.observer.note_change();
-    Ok("It starts once the boards have pulled its image, which may take a few minutes.")
-}
-
-/// Shows the effects of a stack, or starts it.
-async fn start_stack(State(page): State<Arc<Page>>, request: Request) -> Result<Response, Refusal> {
-    // Authenticate before reading the body: files may be larger than forms.
-    let role = page.access.role(request.headers()).await?;
-    let form = Form::<stack::Form>::from_request(with_body(request, MAX_FILE).await?, &()).await;
-    let Form(mut form) = form.map_err(|error| Error::Invalid(error.to_string()))?;
-    if form.remove("act").as_deref() != Some("start") {
-        return Ok(markup(html::plan(&page.stacks.check(role, form).await?)));
-    }
-    let ready = form.get("ready").and_then(|id| stack::find(id));
-    let board = form.get("BOARD").map_or("BOARD", String::as_str);
-    let hints = ready.map(|ready| ready.hints_for(board));
-    page.stacks.start(role, form).await?;
-    page.observer.note_change();
-    let mut answer =
-        vec!["It starts once the boards have pulled its images, which may take a few minutes.".to_owned()];
-    answer.extend(hints.unwrap_or_default());
-    Ok(answer.join(" ").into_response())
+    let message = "It starts once the boards have pulled its image, which may take a few minutes.";
+    Ok(Reply::Go(message.to_owned(), link(&["apps"])))
 }
 
 /// The form for an update of all boards.
@@ -394,14 +272,24 @@ async fn receive_bundle(State(page): State<Arc<Page>>, request: Request) -> Resu
     Ok(page.updates.receive(role, size, request.into_body()).await?)
 }
 
-/// The last lines of a log, followed by new lines.
+/// The last lines of a log with their times, followed by new lines. With the query `download`: more lines, and no new ones.
 async fn log(
     State(page): State<Arc<Page>>,
     Path((kind, id)): Path<(String, String)>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
     let role = page.access.role(&headers).await?;
-    let path = actions::path(&kind, &id)? + "/logs?follow=1&stdout=1&stderr=1&tail=200";
+    let follows = query.as_deref() != Some("download");
+    let lines = if follows {
+        "follow=1&tail=1000"
+    } else {
+        "tail=100000"
+    };
+    // The details of a service's line name its board.
+    let details = u8::from(follows && kind == "services");
+    let path = actions::path(&kind, &id)?;
+    let path = format!("{path}/logs?stdout=1&stderr=1&timestamps=1&details={details}&{lines}");
     let answer = page.engine.with_role(role).open(Method::GET, &path, None).await?;
     let kind = answer.headers().get(header::CONTENT_TYPE);
     let mut frames = (kind != Some(&HeaderValue::from_static(RAW))).then(Frames::default);
@@ -412,7 +300,11 @@ async fn log(
         })
     });
     // When the stream ends, the browser reloads the log, which disturbs a user who is reading or selecting text.
-    let more = async move { page.log_goes_on(&id).await };
+    let more = async move {
+        if follows {
+            page.log_goes_on(&id).await;
+        }
+    };
     let pieces = pieces.chain(futures::stream::once(more).filter_map(|()| std::future::ready(None)));
     let body = Body::from_stream(pieces.take_until(tokio::time::sleep(LOG_TIMEOUT)));
     let text = HeaderValue::from_static("text/plain; charset=utf-8");

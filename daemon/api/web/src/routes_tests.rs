@@ -111,7 +111,7 @@ async fn whoever_has_signed_in_sees_the_cluster_and_waits_for_changes() {
     let session = ("authorization", bearer.as_str());
     let (status, headers, view) = ask(&page, "GET", "/view", &[session], "").await;
     assert_eq!(status, 200);
-    assert!(view.contains("kitchen") && view.contains("web"), "{view}");
+    assert!(view.contains("#/apps/web"), "{view}");
     // After an update of the board they differ, and the browser loads the page again.
     let edition = headers["page-edition"].to_str().unwrap().trim_matches('"');
     assert!(ask(&page, "GET", "/", &[], "").await.2.contains(edition));
@@ -146,12 +146,17 @@ async fn forms_are_refused_without_a_session() {
     }
     let bearer = sign_in(&page).await;
     let session = ("authorization", bearer.as_str());
-    let (status, _, panel) = ask(&page, "GET", "/panel/services/s1", &[session], "").await;
-    assert!(status == 200 && panel.contains("Remove web"), "{panel}");
-    assert_eq!(
-        ask(&page, "GET", "/panel/services/gone", &[session], "").await.0,
-        404
-    );
+    for (app, text) in [("web", "Remove web"), ("gone", "does not exist")] {
+        let (status, _, place) = ask(
+            &page,
+            "GET",
+            &format!("/view?at=/apps/{app}/settings"),
+            &[session],
+            "",
+        )
+        .await;
+        assert!(status == 200 && place.contains(text), "{place}");
+    }
     let (status, _, said) = ask(&page, "POST", "/start", &[session, FORM], "image=").await;
     assert!(status == 400 && said.contains("Enter an image"), "{said}");
 }
@@ -199,7 +204,7 @@ async fn files_are_sent_once_and_are_small() {
 }
 
 /// The least role of each request, or `anybody`; the route; and the path and form that are sent.
-const ROUTES: [[&str; 4]; 23] = [
+const ROUTES: &[[&str; 4]] = &[
     ["anybody", "GET /", "/", ""],
     ["anybody", "GET /authority.crt", "/authority.crt", ""],
     [
@@ -210,7 +215,29 @@ const ROUTES: [[&str; 4]; 23] = [
     ],
     ["anybody", "POST /login", "/login", ""],
     ["view", "GET /view", "/view", ""],
-    ["view", "GET /panel/{kind}/{id}", "/panel/services/s1", ""],
+    ["anybody", "GET /icons/{name}", "/icons/gitea", ""],
+    ["deploy", "POST /act/{kind}", "/act/apps", "act=forget&name=a"],
+    ["admin", "POST /act/{kind}", "/act/boards", "act=join-key"],
+    ["admin", "POST /act/{kind}", "/act/boards", "act=take-over"],
+    ["admin", "POST /act/{kind}", "/act/storage", "act=prune"],
+    ["admin", "POST /act/{kind}", "/act/backups", "act=run"],
+    ["admin", "POST /act/{kind}", "/act/backups", "act=download"],
+    ["admin", "POST /act/{kind}", "/act/alerts", "act=test&name=a"],
+    [
+        "deploy",
+        "POST /act/{kind}",
+        "/act/secrets",
+        "act=add&name=a&value=b",
+    ],
+    ["admin", "POST /act/{kind}", "/act/https", "act=off"],
+    ["admin", "POST /act/{kind}", "/act/contexts", "act=create"],
+    [
+        "admin",
+        "POST /act/{kind}/{id}",
+        "/act/disks/n1",
+        "act=eject&disk=sda",
+    ],
+    ["admin", "POST /act/{kind}/{id}", "/act/updates/s1", "act=dismiss"],
     ["view", "GET /logs/{kind}/{id}", "/logs/services/s1", ""],
     [
         "deploy",
@@ -278,7 +305,7 @@ async fn every_route_has_a_row_and_admits_exactly_its_roles() {
     let files = files
         .iter()
         .map(|(route, path)| ["anybody", route.as_str(), *path, ""]);
-    let rows: Vec<[&str; 4]> = files.chain(ROUTES).collect();
+    let rows: Vec<[&str; 4]> = files.chain(ROUTES.iter().copied()).collect();
     let listed: std::collections::BTreeSet<String> = rows.iter().map(|row| row[1].to_owned()).collect();
     assert_eq!(verdict::routes_of(&page), listed);
 

@@ -3,8 +3,8 @@
 use crate::addresses;
 use crate::boards::Level;
 use crate::cluster::{ClusterState, Container, ContainerPort};
+use crate::failure::{self, Remedy};
 use crate::order;
-use crate::refusal::readable;
 use model::https::RouteStatus;
 use model::{
     Node, PortConfig, PortProtocol, Service, ServiceSpec, ServiceStatus, Task, TaskState, Timestamp,
@@ -44,6 +44,8 @@ pub(crate) struct Row {
     pub ports: Vec<Port>,
     /// Errors, and updates in progress.
     pub notes: Vec<String>,
+    /// The next step, if it fails. The last note is the cause then.
+    pub remedy: Option<Remedy>,
 }
 
 /// A published port.
@@ -55,29 +57,8 @@ pub(crate) struct Port {
     pub text: String,
 }
 
-/// All services, by name. `host`: the name by which the browser reaches this board.
-pub(crate) fn services(state: &ClusterState, host: &str, now: Timestamp) -> Vec<Row> {
-    let mut rows: Vec<Row> = state
-        .services
-        .iter()
-        .map(|service| of_service(state, service, host, now))
-        .collect();
-    rows.sort_by_cached_key(|row| order::key(&row.name));
-    rows
-}
-
-/// All standalone containers, by name.
-pub(crate) fn containers(state: &ClusterState, host: &str, now: Timestamp) -> Vec<Row> {
-    let mut rows: Vec<Row> = state
-        .containers
-        .iter()
-        .map(|container| of_container(state, container, host, now))
-        .collect();
-    rows.sort_by_cached_key(|row| order::key(&row.name));
-    rows
-}
-
-fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestamp) -> Row {
+/// The row of a service. `host`: the name by which the browser reaches this board.
+pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestamp) -> Row {
     // For a job, only the tasks of its last run.
     let run = service.job_status.as_ref().map(|job| job.job_iteration);
     let mut tasks: Vec<&Task> = state
@@ -92,26 +73,16 @@ fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestam
         .iter()
         .filter_map(|task| Some(board_of(&state.nodes, task)?.description.hostname.as_str()))
         .collect();
-    let container = service.spec.task_template.container_spec.as_ref();
     let status = service.service_status.unwrap_or_default();
     let (mut level, mut text) = runs_of(service, status, &tasks);
     let update = update_of(service);
     let update_level = update.as_ref().map(|(level, _)| *level);
     let mut notes: Vec<String> = update.into_iter().map(|(_, text)| text).collect();
+    let mut remedy = None;
     if level == Level::Warm {
-        // The next run of a job may be a day away.
-        let recent = |task: &&&Task| {
-            let age = now.as_second() - task.status.timestamp.as_second();
-            task.is_wanted() || task.is_job() || age < RECENT
-        };
-        let error = |task: &&Task| {
-            let text = task.status.err.clone().filter(|error| !error.is_empty())?;
-            Some(readable(text, task.status.reason))
-        };
-        let error = tasks.iter().rev().filter(recent).find_map(error);
-        if let Some(error) = error {
-            level = Level::Bad;
-            notes.push(error);
+        if let Some((cause, step)) = last_failure(&tasks, now) {
+            (level, remedy) = (Level::Bad, Some(step));
+            notes.push(cause);
         } else if let Some(doing) = tasks.iter().rev().find_map(|task| starting(task)) {
             level = Level::Quiet;
             if running.is_empty() {
@@ -127,10 +98,7 @@ fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestam
     Row {
         id: service.id.to_string(),
         name: short_name(&service.spec),
-        image: container
-            .and_then(|container| container.image.as_deref())
-            .map(short_image)
-            .unwrap_or_default(),
+        image: short_image(service.spec.image()),
         level,
         state: text,
         place: named(&boards),
@@ -141,7 +109,26 @@ fn of_service(state: &ClusterState, service: &Service, host: &str, now: Timestam
         routes: routes(state, |route| route.service_id == service.id),
         ports: ports_of(state, service, &running, host),
         notes,
+        remedy,
     }
+}
+
+/// The cause of the newest recent failure, with the time of the next try. `tasks`: the oldest first.
+fn last_failure(tasks: &[&Task], now: Timestamp) -> Option<(String, Remedy)> {
+    // The next run of a job may be a day away.
+    let recent = |task: &&&Task| {
+        let age = now.as_second() - task.status.timestamp.as_second();
+        task.is_wanted() || task.is_job() || age < RECENT
+    };
+    let (mut cause, remedy) = tasks
+        .iter()
+        .rev()
+        .filter(recent)
+        .find_map(|task| failure::cause(task))?;
+    if let Some(next) = failure::next_try(tasks, now) {
+        cause = format!("{cause} {next}");
+    }
+    Some((cause, remedy))
 }
 
 fn routes(state: &ClusterState, is_own: impl Fn(&RouteStatus) -> bool) -> Vec<(String, String)> {
@@ -297,7 +284,7 @@ fn update_of(service: &Service) -> Option<(Level, String)> {
     Some((Level::Warm, text))
 }
 
-fn of_container(state: &ClusterState, container: &Container, host: &str, now: Timestamp) -> Row {
+pub(crate) fn of_container(state: &ClusterState, container: &Container, host: &str, now: Timestamp) -> Row {
     let names = || container.names.iter().map(|name| name.trim_start_matches('/'));
     let (level, text) = match container.state.as_str() {
         "running" if container.details.health.as_deref() == Some("unhealthy") => (Level::Warm, "unhealthy"),
@@ -316,10 +303,7 @@ fn of_container(state: &ClusterState, container: &Container, host: &str, now: Ti
     ports.dedup();
     Row {
         id: container.id.clone(),
-        name: names()
-            .find(|name| !name.contains('/'))
-            .unwrap_or_default()
-            .to_owned(),
+        name: container.name().to_owned(),
         image: short_image(&container.image),
         level,
         state: text.to_owned(),
@@ -331,6 +315,7 @@ fn of_container(state: &ClusterState, container: &Container, host: &str, now: Ti
         routes: routes(state, |route| names().any(|name| name == route.service)),
         ports,
         notes: Vec::new(),
+        remedy: None,
     }
 }
 
@@ -393,7 +378,7 @@ impl Port {
 }
 
 /// An IPv6 address has brackets in a URL.
-fn in_url(host: &str) -> String {
+pub(crate) fn in_url(host: &str) -> String {
     match host.parse::<Ipv6Addr>() {
         Ok(address) => format!("[{address}]"),
         Err(_) => host.to_owned(),
@@ -401,7 +386,7 @@ fn in_url(host: &str) -> String {
 }
 
 /// An image name without its digest and without the default registry.
-fn short_image(image: &str) -> String {
+pub(crate) fn short_image(image: &str) -> String {
     let name = image.split('@').next().unwrap_or(image);
     let name = name.strip_prefix("docker.io/").unwrap_or(name);
     name.strip_prefix("library/").unwrap_or(name).to_owned()

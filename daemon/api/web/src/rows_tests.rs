@@ -1,6 +1,11 @@
 use super::*;
 use serde_json::{Value, json};
 
+fn services(state: &ClusterState, host: &str, now: Timestamp) -> Vec<Row> {
+    let all = state.services.iter();
+    all.map(|service| of_service(state, service, host, now)).collect()
+}
+
 fn state(services: Value, tasks: Value) -> ClusterState {
     let node = |id: &str, name: &str| json!({ "ID": id, "Description": { "Hostname": name }, "Status": { "State": "ready", "Addr": "10.0.0.7" } });
     ClusterState {
@@ -111,12 +116,7 @@ fn a_service_may_name_its_page() {
 #[test]
 fn a_service_that_does_not_run_says_why() {
     for (state_of_task, error, reason, said) in [
-        (
-            "rejected",
-            "No such image: nginx:1.27",
-            None,
-            "No such image: nginx:1.27",
-        ),
+        ("rejected", "No such image: nginx:1.27", None, "Image not found"),
         (
             "pending",
             "any words",

@@ -62,9 +62,15 @@ impl Start {
     }
 
     /// Attributes the Engine API's error for the specification to a field.
-    pub fn refusal(error: Error) -> Refusal {
+    pub fn refusal(&self, error: Error) -> Refusal {
+        if error.is(Reason::InvalidName) {
+            let suggestion = apps::suggest_name(&self.name);
+            return at("name")(Error::Invalid(format!(
+                "A name has only letters, digits, dashes and underscores. Try {suggestion}."
+            )));
+        }
         let field = match (error.reason(), error.kind()) {
-            (Some(Reason::InvalidName), _) | (_, Error::Conflict(_)) => Some("name"),
+            (_, Error::Conflict(_)) => Some("name"),
             (Some(Reason::InvalidMount), _) => Some("volumes"),
             _ => None,
         };
@@ -98,7 +104,7 @@ fn mount(line: &str) -> Result<Mount, Error> {
 }
 
 /// A variable with its value.
-fn variable(line: &str) -> Result<&str, Error> {
+pub(crate) fn variable(line: &str) -> Result<&str, Error> {
     let name = line.split_once('=').map(|(name, _)| name);
     let is_name = |name: &str| !name.is_empty() && !name.contains(char::is_whitespace);
     match name.is_some_and(is_name) {
@@ -206,7 +212,7 @@ mod tests {
 
     #[test]
     fn the_field_follows_from_the_reason_whatever_the_message() {
-        let field = |error: Error| Start::refusal(error).field;
+        let field = |error: Error| Start::default().refusal(error).field;
         assert_eq!(field(Error::exists("any words")), Some("name"));
         assert_eq!(
             field(Error::invalid("any words").because(Reason::InvalidName)),

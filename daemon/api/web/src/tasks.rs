@@ -2,8 +2,9 @@
 
 use crate::boards::Level;
 use crate::cluster::ClusterState;
+use crate::failure;
 use crate::rows::{ago, board_of, lasting};
-use model::{Task, TaskState, Timestamp};
+use model::{NodeState, Task, TaskState, Timestamp};
 use std::cmp::Reverse;
 
 /// Tasks that are shown.
@@ -38,18 +39,22 @@ pub(crate) fn of_service(state: &ClusterState, service: &str, now: Timestamp) ->
 
 fn row(state: &ClusterState, task: &Task, now: Timestamp) -> TaskRow {
     let status = &task.status;
+    let node = board_of(&state.nodes, task);
+    let is_offline =
+        !status.state.is_final() && node.is_some_and(|node| node.status.state == NodeState::Down);
     let level = match status.state {
+        _ if is_offline => Level::Bad,
         TaskState::Running => Level::Well,
         TaskState::Failed | TaskState::Rejected | TaskState::Orphaned => Level::Bad,
         _ => Level::Quiet,
     };
-    let error = status.err.as_deref().filter(|error| !error.is_empty());
-    let board = board_of(&state.nodes, task).map(|node| node.description.hostname.clone());
+    let board = node.map(|node| node.description.hostname.clone());
     let container = status.container_status.as_ref().filter(|_| level == Level::Well);
     TaskRow {
         level,
-        state: match error {
-            Some(error) => format!("{}: {error}", status.state),
+        state: match failure::cause(task) {
+            _ if is_offline => "board offline".to_owned(),
+            Some((cause, _)) => cause,
             None => status.state.to_string(),
         },
         place: board.unwrap_or_default(),
@@ -103,7 +108,7 @@ mod tests {
             said.collect::<Vec<_>>(),
             [
                 (Level::Well, "running", "for 1 hour"),
-                (Level::Bad, "failed: task: non-zero exit (1)", "1 hour ago")
+                (Level::Bad, "The program exited with code 1.", "1 hour ago")
             ]
         );
         assert_eq!(more, 0);

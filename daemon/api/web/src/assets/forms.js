@@ -1,122 +1,157 @@
-// The panel's forms: authenticated submission, and filling them from files.
+// Submits forms, and shows each reply where it belongs. `form.rs` is the other end.
 
-import { complete, finish, openAnew, panel, refresh, said, sheet, shown, open, tell, title } from "/panel.js";
-import { Refusal, ask, authorization, reason } from "/requests.js";
+import { selectLine } from "./editor.js";
+import { all, closest, fieldsOf, save } from "./elements.js";
+import { page, refresh, tell } from "./place.js";
+import { Refusal, ask, authorization, reason } from "./requests.js";
 
-/** The largest stack file, in bytes. */
-const LARGEST_FILE = 100_000;
-
-/** Submits a form, and shows the result. */
+/**
+ * @param {HTMLFormElement} form
+ * @param {HTMLButtonElement} button
+ */
 async function send(form, button) {
-    // Read before the button is disabled: it names the action, and has the focus.
-    const body = new URLSearchParams(new FormData(form));
+    const body = new URLSearchParams();
+    for (const [name, value] of new FormData(form)) if (typeof value === "string") body.append(name, value);
     // Older phones omit the submitter.
-    if (button.name) body.append(button.name, button.value);
-    const focused = document.activeElement === button;
-    const [view, name] = [shown, title()];
-    let outcome = null;
-    const report = (text, well) => {
-        // If something else is shown by now, the message needs the object's name.
-        outcome = [text.includes(name) ? text : `${name}: ${text}`, well];
-        view.parting = /^(remove|image)/.test(button.value) ? outcome : null;
-        tell(form.isConnected && panel.open ? text : outcome[0], well);
-    };
+    body.append(button.name, button.value);
+    const [title, at, hadFocus] = [page.querySelector("h1")?.textContent ?? "", location.hash, document.activeElement === button];
+    // If another place is shown by now, a message needs the name of its own.
+    const named = (/** @type {string} */ text) => (location.hash === at || text.includes(title) ? text : `${title}: ${text}`);
+    forgetMistakes(form);
     button.disabled = true;
     try {
         const bundle = form.querySelector("[data-upload]");
-        if (bundle?.files[0] && button.value === "check") await upload(bundle);
-        const answer = await ask(form.getAttribute("action"), { method: "POST", body });
-        const text = await answer.text();
-        const field = answer.headers.get("Bramble-Field");
-        const isMarkup = answer.headers.get("Content-Type")?.startsWith("text/html");
-        // The user has opened something else, which stays open.
-        if (!form.isConnected) return isMarkup ? undefined : report(text, answer.ok);
-        const plan = form.querySelector("[data-plan]");
-        said.hidden = true;
-        if (answer.ok && panel.open && button.value === "start" && "again" in form.dataset) return openAnew();
-        if (answer.ok && form.classList.contains("fields") && !isMarkup) return complete(text);
-        if (plan) plan.replaceChildren();
-        if (plan && isMarkup) {
-            plan.innerHTML = text;
-            plan.scrollIntoView({ block: "nearest" });
-            // The button that had the focus is gone.
-            plan.firstElementChild.tabIndex = -1;
-            plan.firstElementChild.focus({ preventScroll: true });
-        } else if (answer.ok || !panel.open || !(await import("/mistakes.js")).pointOut(form, text, field)) {
-            report(text, answer.ok);
+        if (bundle instanceof HTMLInputElement && button.value === "check") await upload(bundle);
+        const answer = await ask(form.getAttribute("action") ?? "", { method: "POST", body });
+        const file = answer.headers.get("Bramble-File");
+        const content = file ? await answer.blob() : await answer.text();
+        if (typeof content !== "string") {
+            save(decodeURIComponent(file ?? ""), content);
+            finish(form);
+        } else if (!answer.ok) {
+            if (!pointOut(form, content, answer.headers.get("Bramble-Field"))) tell(named(content), false);
+        } else if (answer.headers.get("Content-Type")?.startsWith("text/html")) {
+            showResult(form, content);
+            if (!form.isConnected) tell(named("Go back there to see the result."), true);
+        } else {
+            finish(form);
+            tell(named(content), true);
+            if (location.hash === at) location.hash = answer.headers.get("Bramble-Go") ?? at;
         }
     } catch (error) {
-        report(reason(error), false);
+        tell(named(reason(error)), false);
     } finally {
         button.disabled = false;
-        if (focused && !panel.contains(document.activeElement)) button.focus();
+        if (hadFocus && document.activeElement === document.body) button.focus();
+        refresh();
     }
-    await refresh();
-    // The user may have closed the panel in the meantime.
-    if (outcome && !panel.open && !said.hidden) finish(...outcome);
-    return undefined;
 }
 
-/** Uploads a field's file with progress, which fetch cannot report. */
+/**
+ * Empties a form that has done its work.
+ * @param {HTMLFormElement} form
+ */
+function finish(form) {
+    form.reset();
+    form.removeAttribute("data-edited");
+    for (const plan of all(form, "[data-plan]")) plan.remove();
+    form.closest("details")?.removeAttribute("open");
+}
+
+/**
+ * Shows markup in a form, with each error at its field.
+ * @param {HTMLFormElement} form
+ * @param {string} markup
+ */
+function showResult(form, markup) {
+    const [result] = all(form, "[data-result]");
+    if (!result) return;
+    tell("", true);
+    result.innerHTML = markup;
+    if (result.querySelector("[data-done]")) finish(form);
+    const fields = fieldsOf(form);
+    // Backwards: the first error ends up first, and gets the focus.
+    for (const note of all(result, "[data-field]").reverse()) {
+        const field = fields.find(({ name }) => name === note.dataset.field);
+        if (!field) continue;
+        attach(field, note);
+        if (field instanceof HTMLTextAreaElement && note.dataset.line) selectLine(field, Number(note.dataset.line));
+    }
+    if (form.querySelector("[aria-invalid]")) return;
+    const [news = result] = all(result, "[data-plan]");
+    news.tabIndex = -1;
+    news.focus({ preventScroll: true });
+    news.scrollIntoView({ block: "nearest" });
+}
+
+/**
+ * Shows an error at the field that the reply names, or whose value it quotes; false if there is none.
+ * @param {HTMLFormElement} form
+ * @param {string} text
+ * @param {string | null} name
+ */
+function pointOut(form, text, name) {
+    const fields = fieldsOf(form).reverse();
+    const quoted = /['"]([^'"]+)['"]/.exec(text)?.[1];
+    const field = fields.find((one) => one.name === name) ?? fields.find((one) => one.value.trim() === quoted);
+    if (!field || !form.isConnected) return false;
+    attach(field, Object.assign(document.createElement("span"), { className: "note bad", textContent: text }));
+    return true;
+}
+
+/**
+ * @param {HTMLElement} field
+ * @param {HTMLElement} note
+ */
+function attach(field, note) {
+    note.role = "alert";
+    note.dataset.said = "";
+    // Beside a button there is no room for it.
+    (field.closest(".editor") ?? field.closest(".line")?.lastElementChild ?? field).after(note);
+    field.setAttribute("aria-invalid", "true");
+    field.focus();
+}
+
+/** @param {Element} root */
+function forgetMistakes(root) {
+    for (const note of all(root, "[data-said]")) note.remove();
+    for (const field of all(root, "[aria-invalid]")) field.removeAttribute("aria-invalid");
+}
+
+/**
+ * Uploads a field's file, if it has one, with progress, which fetch cannot report.
+ * @param {HTMLInputElement} field
+ * @returns {Promise<void> | undefined}
+ */
 function upload(field) {
+    const file = field.files?.[0];
+    if (!file) return undefined;
     return new Promise((done, fail) => {
         const request = new XMLHttpRequest();
-        request.open("POST", field.dataset.upload);
+        request.open("POST", field.dataset.upload ?? "");
         request.setRequestHeader("Authorization", authorization());
         request.upload.onprogress = ({ loaded, total }) => {
-            // Something else may be open by now.
             if (field.isConnected) tell(`Uploading: ${Math.floor((100 * loaded) / total)} %`, true);
         };
         request.onload = () => (request.status === 200 ? done() : fail(new Refusal(request.responseText)));
         request.onerror = fail;
-        request.send(field.files[0]);
+        request.send(file);
     });
 }
 
-/** Puts a stack file into its form. */
-async function take(file) {
-    const form = sheet.querySelector("form");
-    if (file.size > LARGEST_FILE) return tell(`${file.name} is too large for a stack file.`, false);
-    form.file.value = await file.text();
-    form.file.dispatchEvent(new Event("input", { bubbles: true }));
-    const name = file.name.replace(/\.ya?ml$/i, "").toLowerCase();
-    const usual = /^(docker-)?compose|^stack$/.test(name);
-    if (!form.name.value && !usual) form.name.value = name.replace(/[^a-z0-9_-]+/g, "-");
-    return undefined;
-}
-
-sheet.addEventListener("submit", (event) => {
+page.addEventListener("submit", (event) => {
     event.preventDefault();
-    send(event.target, event.submitter);
+    if (!(event.target instanceof HTMLFormElement)) return;
+    const button = event.submitter ?? event.target.querySelector("button");
+    if (button instanceof HTMLButtonElement) send(event.target, button);
 });
 
-// An edit invalidates the plan.
-sheet.addEventListener("input", (event) => event.target.form?.querySelector("[data-plan]")?.replaceChildren());
-
-sheet.addEventListener("change", ({ target }) => {
-    // Bundles are uploaded unchanged.
-    const isText = target.type === "file" && !target.dataset.upload;
-    if (isText && target.files[0]) take(target.files[0]);
-});
-
-/** True if files are being dragged. Dragged text is left to the browser. */
-const hasFiles = ({ dataTransfer }) => dataTransfer.types.includes("Files");
-
-document.addEventListener("dragover", (event) => hasFiles(event) && event.preventDefault());
-
-document.addEventListener("drop", async (event) => {
-    if (!hasFiles(event)) return;
-    event.preventDefault();
-    const file = event.dataTransfer.files[0];
-    if (!file || document.querySelector("#page").hidden) return;
-    const bundle = panel.open && sheet.querySelector("[data-upload]");
-    if (bundle) {
-        bundle.files = event.dataTransfer.files;
-        bundle.dispatchEvent(new Event("input", { bubbles: true }));
-        return;
-    }
-    const path = "/panel/new/stack";
-    // Keep a name that the user has already typed.
-    if (!panel.open || shown?.path !== path) await open(path);
-    if (shown?.path === path) take(file);
+page.addEventListener("input", (event) => {
+    const form = closest(event, "form");
+    if (!form) return;
+    form.setAttribute("data-edited", "");
+    for (const plan of all(form, "[data-plan]")) plan.remove();
+    // The errors of a compose file stay in sight while it is mended.
+    const own = closest(event, ".line") ?? closest(event, "label");
+    if (own) forgetMistakes(own);
 });

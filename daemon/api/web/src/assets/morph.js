@@ -1,54 +1,68 @@
 // Bringing elements up to date with what the board renders.
 
-/** Attributes that only the browser sets, and this page's scripts: the board knows nothing of them. */
-const OWN = ["open", "disabled", "aria-invalid"];
+/** Attributes that belong to the browser and the scripts once an element is shown. */
+const OWN = ["open", "hidden", "disabled", "aria-invalid", "data-edited"];
 
-/** True if one node may become like the other. A button that has the focus must not do something else all of a sudden. */
+/**
+ * An attribute, since the properties of a form are shadowed by fields of the same name.
+ * @param {Node} node
+ * @param {string} name
+ */
+function attribute(node, name) {
+    return node instanceof Element ? node.getAttribute(name) : null;
+}
+
+/**
+ * True if one node may become like the other. A button that has the focus must not suddenly do something else.
+ * @param {Node} one
+ * @param {Node} other
+ */
 function fits(one, other) {
-    const isSame = one.nodeName === other.nodeName && (one.id ?? "") === (other.id ?? "");
-    return isSame && (one.nodeName !== "BUTTON" || one.value === other.value);
+    const same = one.nodeName === "BUTTON" ? ["id", "value"] : ["id"];
+    return one.nodeName === other.nodeName && same.every((name) => attribute(one, name) === attribute(other, name));
 }
 
-/** Removes what the board shows no more. What was said at a field stays until somebody types there. */
+/**
+ * Removes a node, and returns the next. A message at a field stays until the user types there.
+ * @param {ChildNode} node
+ */
 function drop(node) {
-    if (!node.dataset?.said) node.remove();
+    const next = node.nextSibling;
+    if (attribute(node, "data-said") === null) node.remove();
+    return next;
 }
 
-/** Makes one element like another, and touches nothing else: focus, what is open and what was typed stay. */
+/**
+ * Makes one element like another, and touches nothing else: focus, open details and typed text stay. So does all within `data-own`.
+ * @param {Element} old
+ * @param {Element} fresh
+ */
 export function morph(old, fresh) {
-    for (const { name, value } of fresh.attributes) {
-        if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+    if (fresh.hasAttribute("data-own")) return;
+    for (const name of new Set([...old.getAttributeNames(), ...fresh.getAttributeNames()])) {
+        const value = fresh.getAttribute(name);
+        if (OWN.includes(name) || value === old.getAttribute(name)) continue;
+        if (value === null) old.removeAttribute(name);
+        else old.setAttribute(name, value);
     }
-    for (const { name } of [...old.attributes]) {
-        if (!fresh.hasAttribute(name) && !OWN.includes(name)) old.removeAttribute(name);
-    }
+    /** @type {ChildNode | null} */
     let at = old.firstChild;
     const children = [...fresh.childNodes];
     for (const [number, child] of children.entries()) {
-        // What is gone goes first: otherwise all behind it would be made anew, also a log that is being followed.
-        while (at && !children.slice(number).some((one) => fits(one, at))) {
-            const gone = at;
-            at = at.nextSibling;
-            drop(gone);
-        }
-        const known = child.id ? [...old.children].find((one) => one.id === child.id) : null;
-        if (known && known !== at) {
-            old.insertBefore(known, at);
-            at = known;
-        }
-        if (at && fits(at, child)) {
-            if (at.nodeType !== Node.ELEMENT_NODE) {
-                // Screen readers read out what is set, even if it is the same.
-                if (at.nodeValue !== child.nodeValue) at.nodeValue = child.nodeValue;
-            } else if (!at.dataset.log) morph(at, child);
-            at = at.nextSibling;
-        } else {
+        // Remove first: otherwise all later nodes would be replaced, even a log that is being followed.
+        const isWanted = (/** @type {Node} */ node) => children.some((one, index) => index >= number && fits(one, node));
+        while (at && !isWanted(at)) at = drop(at);
+        const id = attribute(child, "id");
+        const known = id ? [...old.children].find((one) => attribute(one, "id") === id) : null;
+        if (known && known !== at) at = old.insertBefore(known, at);
+        if (!at || !fits(at, child) || attribute(at, "data-said") !== null) {
             old.insertBefore(child, at);
+            continue;
         }
+        if (at instanceof Element && child instanceof Element) morph(at, child);
+        // Screen readers announce a text that is set, even if it is the same.
+        else if (at.nodeValue !== child.nodeValue) at.nodeValue = child.nodeValue;
+        at = at.nextSibling;
     }
-    while (at) {
-        const next = at.nextSibling;
-        drop(at);
-        at = next;
-    }
+    while (at) at = drop(at);
 }

@@ -1,78 +1,87 @@
-// Signs in, shows the overview that the board renders, and long-polls for changes.
+// Signs in, and long-polls the place that the board renders.
 
-import "/forms.js";
-import { morph } from "/morph.js";
-import { isBusy, leave, refresh, reopen } from "/panel.js";
-import { Refusal, SESSION, ask, limit, pause, reason, retry } from "/requests.js";
+import "./forms.js";
+import { closest, one } from "./elements.js";
+import { address, isBusy, leave, page, show } from "./place.js";
+import { Refusal, SESSION, ask, reason } from "./requests.js";
 
-const page = document.querySelector("#page");
-const entrance = document.querySelector("#entrance");
-const refusal = document.querySelector("#refusal");
-/** The connection warnings: on the page, and in the panel that may cover it. */
-const lost = document.querySelectorAll(".lost");
-/** Aborts the current long poll. */
-let hangUp = () => undefined;
+/** Longer than the board waits for a change, in milliseconds. */
+const TIMEOUT = 12_000;
+const ENDED = "Your session has ended.";
+
+const entrance = one(document, "#entrance", HTMLElement);
+const signIn = one(entrance, "form", HTMLFormElement);
+const password = one(entrance, "[type=password]", HTMLInputElement);
+const refusal = one(document, "#refusal", HTMLElement);
+const lost = one(document, "#lost", HTMLElement);
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
+/** The current poll. Aborting it starts the next at once. */
+let poll = new AbortController();
 /** Counts sign-ins, so that responses for an earlier session are ignored. */
 let turn = 0;
-/** The time of the board's last answer. */
+/** @type {Date | undefined} The time of the board's last answer. */
 let heard;
 
 /** Shows the cluster while the session is valid. */
 async function follow() {
     const own = (turn += 1);
-    const signedIn = () => own === turn && localStorage.getItem(SESSION);
-    let ended = "";
-    let seen = "";
-    let seconds = 1;
-    while (signedIn()) {
-        await visible();
-        const request = new AbortController();
-        let isGivenUp = false;
-        hangUp = () => {
-            isGivenUp = true;
-            request.abort();
-        };
+    const isSignedIn = () => own === turn && localStorage.getItem(SESSION) !== null;
+    let [seen, seconds] = ["", 1];
+    while (isSignedIn()) {
+        if (document.hidden) await new Promise((done) => document.addEventListener("visibilitychange", done, { once: true }));
+        if (poll.signal.aborted) seen = "";
+        const { signal } = (poll = new AbortController());
         try {
-            const answer = await ask("/view", { headers: { "If-None-Match": seen }, signal: limit(request) });
+            const at = address();
+            const answer = await ask(`/view?${new URLSearchParams({ at, zone })}`, { headers: { "If-None-Match": seen }, signal: limit(signal) });
             const text = await answer.text();
-            if (!signedIn()) break;
+            if (!isSignedIn() || signal.aborted) continue;
             if (answer.status === 401) {
                 localStorage.removeItem(SESSION);
-                ended = "Your session has ended.";
-            } else if (answer.status === 200) {
-                seen = answer.headers.get("ETag");
-                show(text);
-                refresh();
-            } else if (answer.status !== 304) {
-                throw new Refusal(text);
+                break;
             }
-            const edition = answer.headers.get("Page-Edition");
+            if (answer.status === 200) show(text, at);
+            else if (answer.status !== 304) throw new Refusal(text);
+            [seen, seconds, heard] = [answer.headers.get("ETag") ?? "", 1, new Date()];
             // The board was updated and serves new assets.
+            const edition = answer.headers.get("Page-Edition");
             if (edition && edition !== document.documentElement.dataset.edition && !isBusy()) location.reload();
-            disconnect();
-            heard = new Date();
-            seconds = 1;
+            disconnect("");
         } catch (error) {
-            if (!signedIn()) break;
             // With a known ETag, the board would not respond until something changes.
             seen = "";
-            // The page was hidden or shown again.
-            if (isGivenUp) continue;
+            if (!isSignedIn() || signal.aborted) continue;
             disconnect(`${reason(error)} ${outdate()}Trying again …`);
-            await pause(seconds);
+            await new Promise((done) => {
+                setTimeout(done, seconds * 1000);
+                signal.addEventListener("abort", done);
+            });
             seconds = Math.min(seconds * 2, 8);
         }
     }
-    if (own === turn) enter(ended);
+    if (own === turn) enter(ENDED);
 }
 
-/** Shows why the page is not being updated, or clears that warning. */
-function disconnect(why = "") {
+/**
+ * A signal that is also aborted after the timeout. Older phones have neither AbortSignal.timeout nor AbortSignal.any.
+ * @param {AbortSignal} signal
+ */
+function limit(signal) {
+    const request = new AbortController();
+    signal.addEventListener("abort", () => request.abort());
+    setTimeout(() => request.abort(), TIMEOUT);
+    return request.signal;
+}
+
+/**
+ * Shows why the page is not being updated, or clears that warning.
+ * @param {string} why
+ */
+function disconnect(why) {
     document.body.classList.toggle("stale", Boolean(why) && !page.hidden);
-    for (const one of lost) {
-        if (one.textContent !== why) one.textContent = why;
-        one.hidden = !why;
-    }
+    if (lost.textContent !== why) lost.textContent = why;
+    lost.hidden = !why;
 }
 
 /** Replaces the summary, and returns how old the rest of the page is. */
@@ -82,80 +91,56 @@ function outdate() {
     return `Last updated ${heard.toLocaleString([], { dateStyle: "medium", timeStyle: "short" })}. `;
 }
 
-/** Waits until the page is visible. */
-function visible() {
-    if (!document.hidden) return undefined;
-    return new Promise((done) => document.addEventListener("visibilitychange", done, { once: true }));
-}
-
-/** Asks for the password. `why`: why the previous session ended, unless the user signed out. */
-function enter(why = "") {
+/**
+ * Asks for the password.
+ * @param {string} why Why the previous session ended; empty if the user signed out.
+ */
+function enter(why) {
     turn += 1;
+    poll.abort();
     leave(Boolean(why));
-    page.hidden = true;
     disconnect(why);
-    page.replaceChildren();
     entrance.hidden = false;
-    entrance.password.focus();
+    password.focus();
 }
 
-function show(html) {
-    const fresh = page.cloneNode(false);
-    fresh.innerHTML = html;
-    fresh.hidden = false;
-    const first = page.hidden;
-    morph(page, fresh);
-    entrance.hidden = true;
-    if (!first) return;
-    page.focus({ preventScroll: true });
-    reopen();
-}
-
-entrance.addEventListener("submit", async (event) => {
+signIn.addEventListener("submit", async (event) => {
     event.preventDefault();
-    const button = entrance.querySelector("button");
+    const button = one(signIn, "button", HTMLButtonElement);
     button.disabled = true;
     try {
-        const answer = await fetch("/login", { method: "POST", body: new URLSearchParams(new FormData(entrance)) });
+        const answer = await fetch("/login", { method: "POST", body: new URLSearchParams({ password: password.value }) });
         const text = await answer.text();
         if (!answer.ok) throw new Refusal(text);
         localStorage.setItem(SESSION, text);
-        refusal.hidden = true;
-        entrance.reset();
-        // Loading the overview may take a while.
-        entrance.hidden = true;
+        signIn.reset();
+        refusal.hidden = entrance.hidden = true;
         follow();
     } catch (error) {
         refusal.textContent = reason(error);
         refusal.hidden = false;
-        entrance.password.select();
+        password.select();
     } finally {
         button.disabled = false;
     }
 });
 
-/** Reconnects. Phones lose their connections while they sleep, and don't always notice. */
-function wake() {
-    retry();
-    hangUp();
-}
+// Phones lose their connections while they sleep, and don't always notice.
+document.addEventListener("visibilitychange", () => poll.abort());
+for (const name of ["online", "hashchange", "refresh"]) addEventListener(name, () => poll.abort());
 
-document.addEventListener("visibilitychange", wake);
-addEventListener("online", wake);
-
-document.addEventListener("click", ({ target }) => {
-    if (!target.closest("[data-act=sign-out]")) return;
+page.addEventListener("click", (event) => {
+    if (!closest(event, "[data-act=sign-out]")) return;
     localStorage.removeItem(SESSION);
-    enter();
+    enter("");
 });
 
 // Another window has signed out, or was the first to learn that the session has ended.
 addEventListener("storage", ({ key, newValue }) => {
-    if (key === SESSION && !newValue && !page.hidden) enter("Your session has ended.");
+    if (key === SESSION && !newValue && !page.hidden) enter(ENDED);
 });
 
-const encrypt = document.querySelector("#encrypt");
-if (encrypt) encrypt.hidden = location.protocol === "https:" || location.hostname === "localhost";
+document.querySelector("#encrypt")?.toggleAttribute("hidden", location.protocol === "https:" || location.hostname === "localhost");
 
 if (localStorage.getItem(SESSION)) follow();
-else enter();
+else enter("");

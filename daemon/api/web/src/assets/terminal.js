@@ -1,13 +1,19 @@
 // A terminal for shells, editors and programs such as `top`: as much of a VT100 as they use. xterm.js would be larger than all of this
 // page, and wants a policy that lets styles in.
 
+import { closest, one } from "./elements.js";
+import { ask } from "./requests.js";
+
+/** @typedef {[letter: string, style: string][]} Line */
+/** @typedef {{ key: string, ctrlKey?: boolean, altKey?: boolean, metaKey?: boolean, shiftKey?: boolean }} Key */
+
 /** The longest text that is sent at once. */
 const PIECE = 4000;
 /** Lines that are kept above the screen. */
 const HISTORY = 500;
 /** A whole sequence: with parameters, a title, a character set, or one letter. */
 const SEQUENCE = /\x1b(?:\[([?>=!]?)([\d;:]*)[ -/]*([@-~])|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()*+#%].|([=>78DEMcHNOZ\\]))/y;
-/** What keys send. */
+/** @type {Record<string, string>} What keys send. */
 const KEYS = {
     Enter: "\r",
     Backspace: "\x7f",
@@ -17,14 +23,40 @@ const KEYS = {
     PageUp: "\x1b[5~",
     PageDown: "\x1b[6~",
 };
-/** Keys whose beginning programs choose. */
+/** @type {Record<string, string>} Keys whose beginning programs choose. */
 const CURSOR_KEYS = { ArrowUp: "A", ArrowDown: "B", ArrowRight: "C", ArrowLeft: "D", Home: "H", End: "F" };
 
-/** A terminal in an element, which gets a line for each row. `reply` takes what the terminal answers by itself. */
-export class Terminal {
+/** @type {WeakMap<Element, string>} The text and styles that each row shows. */
+const drawn = new WeakMap();
+
+/** A terminal in an element, which gets a line for each row. */
+class Terminal {
+    rest = "";
+    style = "";
+    row = 0;
+    column = 0;
+    top = 0;
+    bottom = 0;
+    application = false;
+    cursor = true;
+    /** @type {[number, number]} */
+    saved = [0, 0];
+    /** @type {Line[]} */
+    lines = [];
+    /** @type {{ lines: Line[], at: [number, number] } | null} The shell's screen, while a program has its own. */
+    other = null;
+
+    /**
+     * @param {HTMLElement} element
+     * @param {number} rows
+     * @param {number} columns
+     * @param {(text: string) => unknown} reply Takes what the terminal answers by itself.
+     */
     constructor(element, rows, columns, reply) {
-        Object.assign(this, { element, rows, columns, reply });
-        this.rest = "";
+        this.element = element;
+        this.rows = rows;
+        this.columns = columns;
+        this.reply = reply;
         this.reset();
     }
 
@@ -42,7 +74,7 @@ export class Terminal {
     }
 
     /** What a key sends; nothing for one that types or does something else. */
-    key(event) {
+    key(/** @type {Key} */ event) {
         if (event.altKey || event.metaKey) return null;
         if (event.ctrlKey) {
             // The browser pastes. It has no other way, as the field for that is not seen.
@@ -55,7 +87,7 @@ export class Terminal {
         return cursor ? `\x1b${this.application ? "O" : "["}${cursor}` : (KEYS[event.key] ?? null);
     }
 
-    write(text) {
+    write(/** @type {string} */ text) {
         const { scrollTop, clientHeight, scrollHeight } = this.element;
         const atEnd = scrollTop + clientHeight >= scrollHeight - 24;
         const all = this.rest + text;
@@ -76,7 +108,7 @@ export class Terminal {
                     break;
                 }
             }
-            const letter = String.fromCodePoint(all.codePointAt(at));
+            const letter = String.fromCodePoint(all.codePointAt(at) ?? 0);
             at += letter.length;
             this.put(letter);
         }
@@ -84,7 +116,7 @@ export class Terminal {
         if (atEnd) this.element.scrollTop = this.element.scrollHeight;
     }
 
-    put(letter) {
+    put(/** @type {string} */ letter) {
         if (letter === "\r") this.column = 0;
         else if (letter === "\n") this.feed();
         else if (letter === "\b") this.column = Math.max(Math.min(this.column, this.columns) - 1, 0);
@@ -105,7 +137,7 @@ export class Terminal {
     }
 
     /** Moves the lines between the margins up, or down. */
-    scroll(count, top = this.top) {
+    scroll(/** @type {number} */ count, top = this.top) {
         for (let number = 0; number < Math.min(Math.abs(count), this.rows); number += 1) {
             if (count < 0) {
                 this.lines.splice(this.bottom, 1);
@@ -118,24 +150,25 @@ export class Terminal {
         }
     }
 
-    keep(line) {
+    keep(/** @type {Line} */ line) {
         const old = document.createElement("div");
         render(old, line);
         this.element.insertBefore(old, this.element.children[this.element.children.length - this.rows]);
-        if (this.element.children.length > this.rows + HISTORY) this.element.firstChild.remove();
+        if (this.element.children.length > this.rows + HISTORY) this.element.firstChild?.remove();
     }
 
-    obey([, mark, parameters, final, letter]) {
+    obey(/** @type {string[]} */ [, mark, parameters, final, letter]) {
         if (letter) return this.obeyLetter(letter);
         if (!final) return undefined;
         const numbers = parameters.split(/[;:]/).map(Number);
         const count = numbers[0] || 1;
         const line = this.lines[this.row];
-        const move = (row, column) => {
+        const move = (/** @type {number} */ row, /** @type {number} */ column) => {
             this.row = Math.min(Math.max(row, 0), this.rows - 1);
             this.column = Math.min(Math.max(column, 0), this.columns - 1);
         };
         const column = Math.min(this.column, this.columns - 1);
+        /** @type {Record<string, () => unknown>} */
         const actions = {
             A: () => move(this.row - count, column),
             B: () => move(this.row + count, column),
@@ -173,29 +206,29 @@ export class Terminal {
         return undefined;
     }
 
-    obeyLetter(letter) {
+    obeyLetter(/** @type {string} */ letter) {
         if (letter === "7") this.saved = [this.row, this.column];
         else if (letter === "8") [this.row, this.column] = this.saved;
         else if (letter === "D") this.feed();
-        else if (letter === "E") this.put("\r"), this.feed();
+        else if (letter === "E") ["\r", "\n"].forEach((control) => this.put(control));
         else if (letter === "M" && this.row === this.top) this.scroll(-1);
         else if (letter === "M") this.row = Math.max(this.row - 1, 0);
         else if (letter === "c") this.reset();
     }
 
-    mode(number, on) {
+    mode(/** @type {number} */ number, /** @type {boolean} */ on) {
         if (number === 1) this.application = on;
         else if (number === 25) this.cursor = on;
         else if ([47, 1047, 1049].includes(number) && on !== Boolean(this.other)) {
             // Editors have a screen of their own, and give the shell's back.
             const kept = this.other;
             this.other = on ? { lines: this.lines, at: [this.row, this.column] } : null;
-            this.lines = on ? Array.from({ length: this.rows }, () => []) : kept.lines;
-            if (!on) [this.row, this.column] = kept.at;
+            this.lines = kept?.lines ?? Array.from({ length: this.rows }, () => []);
+            if (kept) [this.row, this.column] = kept.at;
         }
     }
 
-    erase(part) {
+    erase(/** @type {number} */ part) {
         this.lines.forEach((line, row) => {
             const whole = part >= 2 || (part === 1 ? row < this.row : row > this.row);
             if (whole) line.length = 0;
@@ -203,17 +236,18 @@ export class Terminal {
         this.eraseLine(part);
     }
 
-    eraseLine(part) {
+    eraseLine(/** @type {number} */ part) {
         const line = this.lines[this.row];
         if (part === 1) this.fill(line, 0, this.column + 1);
         else line.length = part === 2 ? 0 : Math.min(line.length, this.column);
     }
 
-    fill(line, from, to) {
+    fill(/** @type {Line} */ line, /** @type {number} */ from, /** @type {number} */ to) {
         for (let at = from; at < Math.min(to, this.columns); at += 1) line[at] = [" ", this.style];
     }
 
-    insert(line, column, count) {
+    insert(/** @type {Line} */ line, /** @type {number} */ column, /** @type {number} */ count) {
+        /** @type {Line} */
         const blanks = Array.from({ length: Math.min(count, this.columns) }, () => [" ", this.style]);
         while (line.length < column) line.push([" ", ""]);
         line.splice(column, 0, ...blanks);
@@ -221,9 +255,9 @@ export class Terminal {
     }
 
     /** Keeps a style as the names of its classes: `bold`, `inverse`, and a colour from `c0` to `c7`. */
-    paint(number) {
+    paint(/** @type {number} */ number) {
         const styles = new Set(this.style.split(" ").filter(Boolean));
-        const drop = (...names) => names.forEach((name) => styles.delete(name));
+        const drop = (/** @type {string[]} */ ...names) => names.forEach((name) => styles.delete(name));
         const colours = Array.from({ length: 8 }, (_, colour) => `c${colour}`);
         if (!number) styles.clear();
         else if (number === 1) styles.add("bold");
@@ -247,7 +281,8 @@ export class Terminal {
 }
 
 /** Writes a line into its element, if it has changed: screen readers read out what is set. */
-function render(element, line, cursor = -1) {
+function render(/** @type {Element} */ element, /** @type {Line} */ line, cursor = -1) {
+    /** @type {{ text: string, style: string }[]} */
     const parts = [];
     for (let at = 0; at < Math.max(line.length, cursor + 1); at += 1) {
         const [letter, style] = line[at] ?? [" ", ""];
@@ -257,8 +292,8 @@ function render(element, line, cursor = -1) {
         else parts.push({ text: letter, style: shown });
     }
     const known = JSON.stringify(parts);
-    if (element.known === known) return;
-    element.known = known;
+    if (drawn.get(element) === known) return;
+    drawn.set(element, known);
     element.replaceChildren(
         ...parts.map(({ text, style }) => {
             const part = document.createElement("span");
@@ -269,17 +304,21 @@ function render(element, line, cursor = -1) {
     );
 }
 
-/** Opens a shell in an element, by requests that `ask` sends, until `closed` says that nobody looks any more. */
-export async function shell(element, path, ask, closed) {
-    const screen = element.querySelector("pre");
-    const keys = element.querySelector("textarea");
+/**
+ * Opens the shell of an element with `data-shell`.
+ * @param {HTMLElement} element
+ * @param {AbortSignal} closed
+ */
+export async function shell(element, closed) {
+    const screen = one(element, "pre", HTMLElement);
+    const keys = one(element, "textarea", HTMLTextAreaElement);
     const columns = Math.max(Math.min(Math.floor((screen.clientWidth - 24) / 7.9), 160), 30);
     const rows = 24;
     let waiting = "";
     let sending = false;
     let id = "";
     // One request after the other, so that keys stay in their order.
-    const send = async (text) => {
+    const send = async (/** @type {string} */ text) => {
         waiting += text;
         if (sending || !id) return;
         sending = true;
@@ -297,34 +336,35 @@ export async function shell(element, path, ask, closed) {
         event.preventDefault();
         send(text);
     });
-    const typed = (event) => {
-        if (event.isComposing) return;
+    const typed = (/** @type {Event | null} */ event) => {
+        if (event instanceof InputEvent && event.isComposing) return;
         send(keys.value.replaceAll("\n", "\r"));
         keys.value = "";
     };
     keys.addEventListener("input", typed);
     keys.addEventListener("compositionend", typed);
     // Somebody may have begun before this script was here.
-    typed({});
-    screen.addEventListener("click", () => getSelection().isCollapsed && keys.focus());
+    typed(null);
+    screen.addEventListener("click", () => getSelection()?.isCollapsed && keys.focus());
     // The phone's own keyboard stays.
-    element.addEventListener("mousedown", (event) => event.target.dataset.key && event.preventDefault());
-    element.addEventListener("click", ({ target: { dataset } }) => {
-        if (dataset.key) send(terminal.key({ key: dataset.key, ctrlKey: "ctrl" in dataset }));
+    element.addEventListener("mousedown", (event) => closest(event, "[data-key]") && event.preventDefault());
+    element.addEventListener("click", (event) => {
+        const { key, ctrl } = closest(event, "[data-key]")?.dataset ?? {};
+        if (key) send(terminal.key({ key, ctrlKey: ctrl !== undefined }) ?? "");
     });
     keys.focus();
-    const body = new URLSearchParams({ rows, columns });
+    const body = new URLSearchParams({ rows: `${rows}`, columns: `${columns}` });
     try {
-        const answer = await ask(path, { method: "POST", body, signal: closed });
-        if (!answer.ok) return terminal.write((await answer.text()).replaceAll("\n", "\r\n"));
-        id = answer.headers.get("Shell");
+        const answer = await ask(element.dataset.shell ?? "", { method: "POST", body, signal: closed });
+        if (!answer.ok || !answer.body) return terminal.write((await answer.text()).replaceAll("\n", "\r\n"));
+        id = answer.headers.get("Shell") ?? "";
         // What was typed until now.
         send("");
         const output = answer.body.pipeThrough(new TextDecoderStream()).getReader();
         for (let part = await output.read(); !part.done; part = await output.read()) terminal.write(part.value);
         terminal.write("\r\nThe shell has ended.\r\n");
     } catch {
-        terminal.write("\r\nThe connection to the board was lost. Close this, and open another shell.\r\n");
+        terminal.write("\r\nThe connection to the board was lost. Open another shell.\r\n");
     }
     id = "";
     return undefined;

@@ -1,28 +1,29 @@
-//! The panel of the cluster's addresses: the floating address, the routes, and the local authority.
+//! The cluster's addresses: the floating address, the apps' names, and their certificates.
 
-use super::{head, with_commands};
+use super::forms::{Target, input, select};
+use super::parts::{self, fact, fold, section, with_commands};
 use crate::addresses::{certificate_state, url};
-use crate::boards::Level;
-use crate::cluster::ClusterState;
-use axum::http::Method;
+use crate::view::{View, unavailable};
 use maud::{Markup, html};
+use model::FloatingStatus;
 use model::https::{AUTHORITY_PATH, AuthorityStatus, HttpsStatus, RouteStatus};
-use model::{AccessRole, FLOATING_ROUTE, FloatingStatus, Timestamp};
 
-pub(super) fn panel(state: &ClusterState, role: AccessRole, now: Timestamp) -> Markup {
-    let may_change = role >= server::roles::least(&Method::PUT, FLOATING_ROUTE);
+const HTTPS: Target<'_> = Target("/act/https", &[]);
+
+pub(super) fn tab(view: &View<'_>) -> Markup {
+    let address = match &view.state.floating {
+        Some(status) => html! { div.card { (floating(status)) @if view.is_admin() { (forms(status)) } } },
+        None => unavailable("This board does not report the floating address."),
+    };
     html! {
-        (head("Addresses", Level::Quiet, ""))
-        // The overview does not change with the holder, so the panel polls by itself.
-        h3 data-live { "Floating address" }
-        @match &state.floating {
-            Some(status) => { (floating(status)) @if may_change { (forms(status)) } }
-            None => p.note { "This board does not report the floating address." },
-        }
-        h3 #routes { "Routes" }
-        @match &state.https {
-            Some(https) => (routes(https, now)),
-            None => p.note { "The cluster does not report its routes." },
+        (section("address", "Floating address", address))
+        @match &view.state.https {
+            Some(https) => {
+                (section("routes", "Names of apps", routes(view, https)))
+                @if let Some(local) = &https.authority { (section("authority", "Trust local names on this device", authority(local))) }
+                @if view.is_admin() { (section("acme", "Certificates for your own domain", acme(https))) }
+            }
+            None => (unavailable("The cluster does not report its routes.")),
         }
     }
 }
@@ -38,7 +39,7 @@ fn floating(status: &FloatingStatus) -> Markup {
             } @else {
                 dl.facts {
                     div { dt { "Address" } dd { @match status.address { Some(address) => (address), None => "waiting for DHCP" } } }
-                    div { dt { "Held by" } dd { (status.holder.as_ref().map_or("no board", |holder| &holder.hostname)) } }
+                    (fact("Held by", status.holder.as_ref().map_or("no board", |holder| &holder.hostname)))
                     @if let Some(mac) = &status.mac { div { dt { "Leased by DHCP to" } dd { (mac) } } }
                 }
             }
@@ -49,136 +50,95 @@ fn floating(status: &FloatingStatus) -> Markup {
 
 fn forms(status: &FloatingStatus) -> Markup {
     let is_leased = status.setting.as_deref() == Some("dhcp");
-    let fixed = status.setting.as_deref().filter(|_| !is_leased);
+    let fixed = status
+        .setting
+        .as_deref()
+        .filter(|_| !is_leased)
+        .unwrap_or_default();
+    let field = input("An unused address of the boards' subnet", "address")
+        .value(fixed)
+        .example("192.168.1.50");
+    let target = Target("/address", &[]);
+    let means =
+        "Devices that use the address lose their connection. So does this page, if you opened it there.";
     html! {
-        form.line #set-address method="post" action="/address" {
-            label {
-                "An unused address of the boards' subnet"
-                input name="address" value=[fixed] placeholder="192.168.1.50" autocomplete="off" required;
-            }
-            button name="act" value="set" { "Set" }
-        }
-        @if !is_leased {
-            form.buttons #lease-address method="post" action="/address" {
-                button name="act" value="dhcp" { "Get an address by DHCP" }
-            }
-        }
-        @if status.setting.is_some() {
-            details #remove-address {
-                summary { "Remove the floating address …" }
-                form method="post" action="/address" {
-                    p { "Devices that use the address lose their connection. So does this page, if you opened it there." }
-                    button.danger name="act" value="remove" { "Remove the floating address" }
-                }
-            }
-        }
+        (target.line("set-address", &field.required(), ("set", "Set")))
+        @if !is_leased { (target.buttons("lease-address", &[("dhcp", "Get an address by DHCP")])) }
+        @if status.setting.is_some() { (target.confirm("remove-address", means, ("remove", "Remove the floating address"))) }
     }
 }
 
-fn routes(https: &HttpsStatus, now: Timestamp) -> Markup {
+fn routes(view: &View<'_>, https: &HttpsStatus) -> Markup {
     html! {
         @for problem in https.paused.iter().chain(&https.account_error) { p.note { (with_commands(problem)) } }
         @if https.routes.is_empty() {
-            p.quiet { "None yet. The label " code { "bramble.route=photos" } " gives a service the name photos.local, with HTTPS." }
+            p.none { "None yet. In an app's settings, give it an address such as photos.local. It gets HTTPS by itself." }
+        } @else {
+            ul.rows { @for one in &https.routes { (route(view, one)) } }
         }
-        @for one in &https.routes { (route(one, now)) }
-        @if let Some(local) = &https.authority { (authority(local)) }
     }
 }
 
-fn route(route: &RouteStatus, now: Timestamp) -> Markup {
+fn route(view: &View<'_>, route: &RouteStatus) -> Markup {
     let certificate = &route.certificate;
-    let (level, text) = certificate_state(certificate, now);
+    let (level, text) = certificate_state(certificate, view.now);
     html! {
-        div id={ "route-" (route.name) } {
-            a href=(url(route)) target="_blank" rel="noreferrer" { (route.name) }
-            p.quiet {
-                (route.service) ", port " (route.port)
-                @if !route.reach.is_lan() { " · open to the internet" }
-                @if let Some(issuer) = &certificate.issuer { " · certified by " (issuer) }
+        li.row id={ "route-" (route.name) } {
+            div {
+                h3 { a href=(url(route)) target="_blank" rel="noreferrer" { (route.name) } }
+                p.quiet {
+                    (route.service) ", port " (route.port)
+                    @if !route.reach.is_lan() { " · open to the internet" }
+                    @if let Some(issuer) = &certificate.issuer { " · certified by " (issuer) }
+                }
+                (parts::state(level, &text))
+                @if let Some(error) = &certificate.error { p.note.bad { (with_commands(error)) } }
             }
-            p class={ "state " (level.class()) } { (text) }
-            @if let Some(error) = &certificate.error { p.note.bad { (with_commands(error)) } }
+            @if view.is_admin() && certificate.error.is_some() {
+                (Target(HTTPS.0, &[("name", &certificate.name)]).buttons(&format!("renew-{}", route.name), &[("renew", "Try again")]))
+            }
         }
     }
 }
 
 fn authority(authority: &AuthorityStatus) -> Markup {
+    let steps = html! {
+        p {
+            b { "iPhone: " }
+            "open the link in Safari, and install the profile in Settings. Then turn the authority on in General > About > \
+             Certificate Trust Settings."
+        }
+        p { b { "Android: " } "open the link. Then search Settings for \"CA certificate\", and choose the downloaded file." }
+        p.quiet { "The phone shows the name " (authority.name) " and the SHA-256 fingerprint " code { (authority.fingerprint) } "." }
+    };
     html! {
-        h3 #authority { "Trust local names on this device" }
         p {
             a href=(AUTHORITY_PATH) { "Install the local authority" }
             ", and browsers open local names without a warning. It can't vouch for names of the internet."
         }
-        details #phones {
-            summary { "Steps on a phone …" }
-            p {
-                b { "iPhone: " }
-                "open the link in Safari, and install the profile in Settings. Then turn the authority on in General > About > \
-                 Certificate Trust Settings."
-            }
-            p { b { "Android: " } "open the link. Then search Settings for \"CA certificate\", and choose the downloaded file." }
-            p.quiet { "The phone shows the name " (authority.name) " and the SHA-256 fingerprint " code { (authority.fingerprint) } "." }
-        }
+        (fold("phones", "Steps on a phone …", steps))
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    fn state() -> ClusterState {
-        let floating =
-            json!({ "Setting": "10.0.0.50", "Address": "10.0.0.50", "Holder": { "Hostname": "<b>attic" } });
-        let certificate =
-            json!({ "Issuer": "<i>R3", "NotAfter": "2030-02-01T00:00:00Z", "Error": "<u>refused" });
-        let routes = json!([
-            { "Name": "photos.local", "Service": "photos", "ServiceID": "s1", "Certificate": certificate },
-            { "Name": "tv.example.org", "Service": "tv", "ServiceID": "s2" },
-        ]);
-        ClusterState {
-            floating: serde_json::from_value(floating).unwrap(),
-            https: serde_json::from_value(json!({ "Routes": routes, "Authority": {} })).unwrap(),
-            services: serde_json::from_value(json!([{ "ID": "s1", "Spec": { "Name": "photos" } }])).unwrap(),
-            containers: serde_json::from_value(json!([{ "Id": "c1", "Names": ["/tv"] }])).unwrap(),
-            ..ClusterState::default()
+fn acme(https: &HttpsStatus) -> Markup {
+    let email = input("Your mail address, if you like", "email").kind("email");
+    let terms =
+        html! { p.quiet { "This accepts the terms of Let's Encrypt, and replaces earlier settings." } };
+    let by_dns = html! {
+        (input("Domain", "domain").example("myhome.duckdns.org").required())
+        (select("Its DNS provider", "provider", &[("duckdns", "Duck DNS"), ("cloudflare", "Cloudflare")], ""))
+        (input("API token", "token").kind("password").required())
+        (email)
+        (terms)
+    };
+    let by_http = html! { p { "Your router must forward port 80 to the floating address." } (email) (terms) };
+    let button = ("acme", "Get certificates");
+    html! {
+        @if let Some(acme) = &https.acme {
+            p { "Certificates come from " (acme.directory) @if let Some(dns) = &acme.dns { ", for " (dns.domain) " by " (dns.provider.to_string()) } "." }
+            (HTTPS.confirm("acme-off", "Certificates of public names are not renewed any more.", ("off", "Stop getting certificates")))
         }
-    }
-
-    #[test]
-    fn everybody_sees_the_addresses_and_only_administrators_have_forms() {
-        for role in [AccessRole::Admin, AccessRole::Deploy, AccessRole::View] {
-            let shown = panel(&state(), role, Timestamp::UNIX_EPOCH).into_string();
-            assert_eq!(shown.contains("<form"), role == AccessRole::Admin, "{shown}");
-            for part in [
-                "10.0.0.50",
-                "&lt;b&gt;attic",
-                "&lt;i&gt;R3",
-                "&lt;u&gt;refused",
-                "2030-02-01",
-                AUTHORITY_PATH,
-            ] {
-                assert!(shown.contains(part), "{part} in {shown}");
-            }
-        }
-    }
-
-    #[test]
-    fn rows_link_to_their_routes_by_https_once_there_is_a_certificate() {
-        let shown =
-            super::super::overview(&state(), AccessRole::View, "", Timestamp::UNIX_EPOCH).into_string();
-        for link in [
-            "href=\"https://photos.local/\"",
-            "href=\"http://tv.example.org/\"",
-        ] {
-            assert_eq!(shown.matches(link).count(), 1, "{link} in {shown}");
-        }
-    }
-
-    #[test]
-    fn a_cluster_that_does_not_answer_is_not_said_to_have_none() {
-        let shown = panel(&ClusterState::default(), AccessRole::Admin, Timestamp::UNIX_EPOCH).into_string();
-        assert!(!shown.contains("None yet"), "{shown}");
+        (fold("by-dns", "From Let's Encrypt, without an open port …", HTTPS.fields("by-dns-form", by_dns, button)))
+        (fold("by-http", "From Let's Encrypt, through port 80 …", HTTPS.fields("by-http-form", by_http, button)))
     }
 }

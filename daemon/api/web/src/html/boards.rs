@@ -1,42 +1,216 @@
-//! The boards.
+//! The boards: all of them, one in detail, adding one, and a standby's takeover.
 
-use crate::boards::{Board, Gauge};
+use super::forms::Target;
+use super::parts::{self, count, fact, head, section};
+use super::{conditions, graph};
+use crate::app::{App, Object};
+use crate::boards::{Board, Gauge, Level};
+use crate::cluster::ClusterState;
+use crate::history::Day;
+use crate::lookups::Query;
+use crate::order;
+use crate::place::link;
+use crate::view::View;
 use maud::{Markup, html};
+use model::{Availability, Node, NodeState, SubjectKind, TAKEOVER_ROUTE, TakeoverStatus, TaskState};
 
-pub(super) fn list(boards: &[Board]) -> Markup {
+const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
+/// Explains what removing a board does.
+const FORGOTTEN: &str = "Only for a board that is permanently lost. The cluster forgets the board, and all containers and \
+     volumes that only it has. If the board returns, it does not rejoin until you run docker swarm join on it.";
+const DRAINED: &str = "Its services move to other boards, with their volumes. Services that can only run here stop until it runs services again.";
+
+/// All boards by name; only this one while the cluster is unreachable.
+pub(super) fn all(state: &ClusterState) -> Vec<Board> {
+    let of_node = |node: &Node| Board::of_node(node, state.reports.get(&node.id), &state.conditions);
+    let mut boards: Vec<Board> = match state.silence {
+        Some(_) => vec![Board::alone(&state.own)],
+        None => state.nodes.iter().map(of_node).collect(),
+    };
+    boards.sort_by_cached_key(|board| order::key(&board.name));
+    boards
+}
+
+pub(super) fn place(
+    view: &View<'_>,
+    apps: &[App<'_>],
+    rest: &[&str],
+    days: &dyn Fn(&str) -> Vec<Day>,
+) -> Option<Markup> {
+    Some(match rest {
+        [] => list(view),
+        ["add"] => add(view),
+        ["takeover"] if view.is_admin() => takeover(view),
+        [id] => board(
+            view,
+            apps,
+            view.state.nodes.iter().find(|node| node.id.as_str() == *id)?,
+            &days(id),
+        ),
+        _ => return None,
+    })
+}
+
+fn list(view: &View<'_>) -> Markup {
+    let buttons = html! {
+        div.buttons {
+            @if view.is_admin() && view.state.has_images() { a.button href="#/boards/update" { "Update" } }
+            a.button href="#/boards/add" { "Add a board" }
+        }
+    };
     html! {
-        ul.boards {
-            @for board in boards {
-                li.board id={ "board-" (board.id) } {
+        (head("Boards", None, buttons))
+        (conditions::section(view, "attention", true, &|condition| condition.subject.kind == SubjectKind::Board))
+        ul.cards #boards {
+            @for board in all(view.state) {
+                li.card.board id={ "board-" (board.id) } {
                     div {
                         div.title {
-                            h3 {
-                                @if board.id.is_empty() { (board.name) }
-                                @else { button.name type="button" data-open={ "/panel/nodes/" (board.id) } { (board.name) } }
-                            }
-                            span class={ "state " (board.level.class()) } { (board.state) }
+                            h2 { @if board.id.is_empty() { (board.name) } @else { a.name href=(link(&["boards", &board.id])) { (board.name) } } }
+                            (parts::state(board.level, board.state))
                         }
                         p.quiet { (board.about.join(" · ")) }
                     }
-                    @if !board.gauges.is_empty() {
-                        dl.gauges { @for reading in &board.gauges { (gauge(reading)) } }
-                    }
+                    (gauges(&board.gauges))
                 }
             }
         }
     }
 }
 
-fn gauge(gauge: &Gauge) -> Markup {
-    let value = gauge.value.round();
+fn gauges(gauges: &[Gauge]) -> Markup {
     html! {
-        div {
-            dt { (gauge.name) }
-            dd {
-                (value) " " (gauge.unit)
-                meter aria-hidden="true" min="0" max=(gauge.most) low=(gauge.high) high=(gauge.too_high) optimum="0"
-                    value=(value) {}
+        @if !gauges.is_empty() {
+            dl.gauges { @for gauge in gauges { div { dt { (gauge.name) } dd { (gauge.value.round()) " " (gauge.unit) (meter(gauge)) } } } }
+        }
+    }
+}
+
+pub(super) fn meter(gauge: &Gauge) -> Markup {
+    html! { meter aria-hidden="true" min="0" max=(gauge.most) low=(gauge.high) high=(gauge.too_high) optimum="0" value=(gauge.value.round()) {} }
+}
+
+fn board(view: &View<'_>, apps: &[App<'_>], node: &Node, days: &[Day]) -> Markup {
+    let report = view.state.reports.get(&node.id);
+    let board = Board::of_node(node, report, &view.state.conditions);
+    let runs = |service: &model::Service| {
+        let mut tasks = view
+            .state
+            .tasks
+            .iter()
+            .filter(|task| task.service_id == service.id);
+        tasks.any(|task| task.node_id.as_ref() == Some(&node.id) && task.status.state == TaskState::Running)
+    };
+    let is_here = |app: &&App<'_>| {
+        app.members.iter().any(|member| match member.object {
+            Object::Service(service) => runs(service),
+            Object::Container(_) => member.row.place == board.name,
+        })
+    };
+    let here: Vec<&str> = apps.iter().filter(is_here).map(|app| app.name).collect();
+    let cores = node
+        .description
+        .resources
+        .nano_cpus
+        .and_then(|nanos| usize::try_from(nanos / 1_000_000_000).ok());
+    html! {
+        (head(&board.name, ABOVE, parts::state(board.level, board.state)))
+        (conditions::section(view, "attention", false, &|condition| condition.subject.id == board.id))
+        div.card #facts {
+            (gauges(&board.gauges))
+            dl.facts {
+                (fact("Board", &board.about.join(" · ")))
+                @if !here.is_empty() { div { dt { "Apps" } dd.ports { @for name in here { a href=(link(&["apps", name])) { (name) } } } } }
+                @if let Some(cores) = cores { (fact("Processor", &count(cores, "core"))) }
+                @for gauge in board.gauges.iter().filter(|gauge| !gauge.amount.is_empty()) { (fact(gauge.name, &format!("{} used", gauge.amount))) }
+                @if let Some(address) = &node.status.addr { (fact("Address", address)) }
+                @if let Some(report) = report {
+                    (fact("Bramble", &report.system.version))
+                    (fact("System", &report.system.operating_system))
+                    @if let Some(serial) = &report.serial { (fact("Serial number", serial)) }
+                }
             }
+        }
+        @if !days.is_empty() { (section("days", "Last 24 hours", html! { div.card.days { @for day in days { (graph::day(day)) } } })) }
+        @if view.is_admin() { (actions(node, &board)) }
+    }
+}
+
+fn actions(node: &Node, board: &Board) -> Markup {
+    let is_lost = node.status.state == NodeState::Down && board.level == Level::Bad;
+    let to = format!("/act/nodes/{}", node.id);
+    let target = Target(&to, &[]);
+    html! {
+        @if !is_lost { (target.buttons("blink", &[("blink", "Blink its light")])) }
+        @if node.spec.availability == Availability::Active {
+            (target.confirm("drain", DRAINED, ("drain", "Move its services away")))
+        } @else if !node.description.witness {
+            (target.buttons("activate", &[("activate", "Let it run services again")]))
+        }
+        @if is_lost {
+            (target.confirm("remove", FORGOTTEN, ("remove", &format!("Remove {}", board.name))))
+        } @else {
+            (target.confirm("restart", "The board will be offline for a minute or two.", ("restart", &format!("Restart {}", board.name))))
+        }
+    }
+}
+
+fn add(view: &View<'_>) -> Markup {
+    let cluster = view.state.own.cluster.as_deref().unwrap_or("home");
+    let numbers = view.state.nodes.iter().filter_map(|node| {
+        node.description
+            .hostname
+            .rsplit('-')
+            .next()?
+            .parse::<usize>()
+            .ok()
+    });
+    let number = numbers
+        .max()
+        .unwrap_or_default()
+        .max(view.state.nodes.len())
+        .saturating_add(1);
+    html! {
+        (head("Add a board", ABOVE, html! {}))
+        ol.card.numbered {
+            li {
+                p { "Put the cluster's join key beside Bramble's image on your computer. Keep it secret: it gives full access." }
+                @if view.is_admin() {
+                    (Target("/act/boards", &[]).buttons("join-key", &[("join-key", "Download the join key")]))
+                } @else {
+                    p.quiet { "An administrator can download it here." }
+                }
+            }
+            li {
+                p { "Write the card. Put your own image and card in place of IMAGE and /dev/sdX." }
+                pre.text { "sudo hardware/flash IMAGE /dev/sdX --unmount --cluster " (cluster) " --hostname " (cluster) "-%n --number " (number) " --join-key-file " (cluster) ".key" }
+            }
+            li { p { "Put the card into the board, and connect it to the same network. It joins by itself within a few minutes." } }
+        }
+        p role="status" { "The cluster has " (count(view.state.nodes.len(), "board")) " now." }
+    }
+}
+
+fn takeover(view: &View<'_>) -> Markup {
+    html! {
+        (head("Take over", ABOVE, html! {}))
+        @match view.get::<TakeoverStatus>(Query::api(TAKEOVER_ROUTE)) {
+            Ok(TakeoverStatus { refusal: Some(refusal), .. }) => { p.note { (refusal) } }
+            Ok(status) => {
+                @let fields = html! {
+                    p { "This board continues as the manager, in place of " (status.manager) "." }
+                    @if !status.left_behind.is_empty() {
+                        p.note { "Only " (status.manager) " has " (status.left_behind.join(", ")) ". Their services wait for it." }
+                    }
+                    // The field exists only with the text that it confirms.
+                    @if !status.outdated.is_empty() {
+                        label.tick { input type="checkbox" name="outdated" required; (status.outdated.join(" ")) " I accept that." }
+                    }
+                    label.tick #pledge { input type="checkbox" required; (status.pledge()) " It is switched off." }
+                };
+                (Target("/act/boards", &[]).fields("takeover", fields, ("take-over", "Take over")))
+            }
+            Err(note) => (note),
         }
     }
 }

@@ -1,45 +1,58 @@
-//! Conditions: what is wrong, since when, and what to do.
+//! Conditions: what is wrong, since when, and the next step.
 
-use super::with_commands;
+use super::parts::{self, with_commands};
 use crate::conditions::level;
+use crate::place::link;
 use crate::rows::lasting;
+use crate::view::View;
 use maud::{Markup, html};
-use model::{Condition, SubjectKind, Timestamp};
+use model::{Condition, ConditionKind as Kind, SubjectKind};
 
-/// The most conditions on the overview: a lost board may take hundreds of services with it.
+/// The most conditions in a list: a lost board may take hundreds of services with it.
 const MAX_SHOWN: usize = 20;
 
-/// The section of the overview; nothing without conditions.
-pub(super) fn section(all: &[Condition], now: Timestamp) -> Markup {
-    let title = match all.iter().any(Condition::is_warning) {
-        true => "Needs attention",
-        false => "Hints",
+/// The conditions that pass a filter; nothing if there are none. `has_steps`: each has a button to the place where it is mended.
+pub(super) fn section(
+    view: &View<'_>,
+    id: &str,
+    has_steps: bool,
+    is_shown: &dyn Fn(&Condition) -> bool,
+) -> Markup {
+    let all: Vec<&Condition> = view
+        .state
+        .conditions
+        .iter()
+        .filter(|condition| is_shown(condition))
+        .collect();
+    let title = if all.iter().any(|condition| condition.is_warning()) {
+        "Needs attention"
+    } else {
+        "Hints"
     };
-    html! {
-        @if !all.is_empty() {
-            section #attention aria-labelledby="conditions" {
-                div.title { h2 #conditions { (title) } }
-                ul.rows {
-                    @for condition in all.iter().take(MAX_SHOWN) {
-                        li.entry {
-                            h3 class={ "state " (level(condition).class()) } { (name(condition)) }
-                            (details(condition, now))
-                        }
-                    }
-                    @if all.len() > MAX_SHOWN {
-                        li.entry { p.quiet { "And " (all.len() - MAX_SHOWN) " more: see docker info." } }
-                    }
-                }
-            }
+    let list = html! {
+        ul.rows {
+            @for condition in all.iter().take(MAX_SHOWN) { (entry(view, condition, has_steps)) }
+            @if all.len() > MAX_SHOWN { li.row { p.quiet { "And " (all.len() - MAX_SHOWN) " more: see docker info." } } }
         }
-    }
+    };
+    html! { @if !all.is_empty() { (parts::section(id, title, list)) } }
 }
 
-/// The conditions of the board or service of a panel.
-pub(super) fn notes(conditions: &[&Condition], now: Timestamp) -> Markup {
+fn entry(view: &View<'_>, condition: &Condition, has_steps: bool) -> Markup {
     html! {
-        @for condition in conditions {
-            div class=(super::note_class(level(condition))) { (details(condition, now)) }
+        li.row.entry {
+            div {
+                h3 class={ "state " (level(condition).class()) } {
+                    (name(condition))
+                    @if let Some(since) = condition.since { span.quiet title={ "Since " (view.time(since)) } { " " (lasting(since, view.now)) } }
+                }
+                p {
+                    (with_commands(&condition.message))
+                    @if condition.blocks_scheduling { " · no new tasks" }
+                }
+                @if !condition.advice.is_empty() { p.quiet { "What to do: " (with_commands(&condition.advice)) } }
+            }
+            @if let Some((link, label)) = next_step(view, condition).filter(|_| has_steps) { a.button href=(link) { (label) } }
         }
     }
 }
@@ -56,51 +69,41 @@ pub(super) fn name(condition: &Condition) -> String {
     }
 }
 
-fn details(condition: &Condition, now: Timestamp) -> Markup {
-    html! {
-        div {
-            p {
-                (with_commands(&condition.message))
-                @if condition.blocks_scheduling { " · no new tasks" }
-            }
-            @if !condition.advice.is_empty() { p.advice { "What to do: " (with_commands(&condition.advice)) } }
+/// The place where a condition is mended, and the label of the button that leads there.
+fn next_step(view: &View<'_>, condition: &Condition) -> Option<(String, &'static str)> {
+    let subject = &condition.subject;
+    let service = view
+        .state
+        .services
+        .iter()
+        .find(|service| service.id.as_str() == subject.id);
+    let app = service.map(|service| service.spec.stack().unwrap_or(&service.spec.name));
+    Some(match (condition.kind, subject.kind) {
+        (Kind::ManagerLost, _) if view.is_admin() => (link(&["boards", "takeover"]), "Take over …"),
+        (Kind::Full, _) => (link(&["storage"]), "Free space"),
+        (Kind::DiskMissing | Kind::DiskFailing | Kind::DiskFull | Kind::DiskConflict, _) => {
+            (link(&["storage"]), "See the disks")
         }
-        @if let Some(since) = condition.since {
-            time.quiet datetime=(since.strftime("%Y-%m-%dT%H:%MZ")) title=(since.strftime("Since %Y-%m-%d %H:%M UTC")) {
-                (lasting(since, now))
-            }
+        (Kind::WaitsForData, _) => (link(&["storage"]), "See the volumes"),
+        (Kind::AlertFailed, _) => (link(&["settings", "alerts"]), "See the alerts"),
+        (
+            Kind::CertificateFailed
+            | Kind::CertificateExpiring
+            | Kind::AuthorityExpiring
+            | Kind::NoCertificate
+            | Kind::FloatingAddress,
+            _,
+        ) => (link(&["settings", "addresses"]), "See the addresses"),
+        (Kind::NoBackup, _) => (link(&["backups"]), "Set up backups"),
+        (_, SubjectKind::Backups) => (link(&["backups"]), "See the backups"),
+        (Kind::TasksFailing, _) => (link(&["apps", app?, "log", &subject.id]), "Read the log"),
+        (_, SubjectKind::Service) => (link(&["apps", app?]), "See the app"),
+        (_, SubjectKind::Volume) if !subject.name.starts_with('/') => {
+            (link(&["storage", &subject.name]), "See the volume")
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use model::{ConditionKind, Subject};
-
-    #[test]
-    fn a_condition_is_shown_as_text_with_its_age_and_advice() {
-        let condition = Condition::new(ConditionKind::VolumeFull, "<b>full").advise("<i>delete");
-        let condition = condition
-            .about(Subject::volume("<u>"))
-            .since(Timestamp::UNIX_EPOCH);
-        let shown = section(&[condition], Timestamp::from_second(7_300).unwrap()).into_string();
-        for part in [
-            "Needs attention",
-            "Volume &lt;u&gt;",
-            "&lt;b&gt;full",
-            "What to do: &lt;i&gt;delete",
-            "for 2 hours",
-        ] {
-            assert!(shown.contains(part), "{part} in {shown}");
+        (_, SubjectKind::Board) if !subject.id.is_empty() && view.state.silence.is_none() => {
+            (link(&["boards", &subject.id]), "See the board")
         }
-    }
-
-    #[test]
-    fn a_long_list_is_cut_and_an_empty_list_has_no_section() {
-        let many = vec![Condition::new(ConditionKind::NoBackup, ""); MAX_SHOWN + 5];
-        let shown = section(&many, Timestamp::UNIX_EPOCH).into_string();
-        assert!(shown.contains("Hints") && shown.contains("And 5 more"), "{shown}");
-        assert_eq!(section(&[], Timestamp::UNIX_EPOCH).into_string(), "");
-    }
+        _ => return None,
+    })
 }

@@ -1,6 +1,6 @@
 //! A day of a reading as a line.
 
-use crate::history::Day;
+use crate::history::{DAY, Day};
 use maud::{Markup, html};
 
 /// The highest value that is drawn: percent and degrees.
@@ -15,8 +15,8 @@ pub(super) fn day(day: &Day) -> Markup {
         None => return html! {},
     };
     // The newest value is at the right edge.
-    let width = day.values.len() - 1;
-    let lines = day.values.split(Option::is_none).scan(0, |start, values| {
+    let (width, first) = (DAY - 1, DAY.saturating_sub(day.values.len()));
+    let lines = day.values.split(Option::is_none).scan(first, |start, values| {
         let from = *start;
         *start += values.len() + 1;
         Some((from, values))
@@ -34,6 +34,7 @@ pub(super) fn day(day: &Day) -> Markup {
                     polyline points=(line) {}
                 }
             }
+            p.axis aria-hidden="true" { span { "24 h ago" } span { "12 h" } span { "now" } }
         }
     }
 }
@@ -55,11 +56,11 @@ mod tests {
         };
         let text = day(values);
         assert!(
-            text.contains("40 to 60 %") && text.contains("viewBox=\"0 0 3 100\""),
+            text.contains("40 to 60 %") && text.contains("viewBox=\"0 0 287 100\""),
             "{text}"
         );
         assert!(
-            text.contains("points=\"0,60 1,40 \"") && text.contains("points=\"3,50 \""),
+            text.contains("points=\"284,60 285,40 \"") && text.contains("points=\"287,50 \""),
             "{text}"
         );
         assert_eq!(day(vec![None, None]), "");

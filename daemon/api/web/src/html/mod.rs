@@ -1,197 +1,197 @@
 //! The page's markup. `maud` escapes all untrusted text, and a strict content security policy (`guard`) allows only the page's own scripts.
 
+mod access;
+mod activity;
+pub(crate) mod add;
 mod addresses;
+mod alerts;
+mod app;
+mod apps;
+mod backups;
 mod boards;
 mod conditions;
+mod difference;
+pub(crate) mod file;
+mod forms;
 mod graph;
-mod operations;
-mod panel;
-mod password;
-mod rows;
+mod member;
+mod parts;
+pub(crate) mod repository;
+mod secrets;
 mod shell;
-mod stack;
+mod storage;
 mod summary;
 pub(crate) mod update;
+mod volume;
 
-pub(crate) use panel::panel;
 pub(crate) use shell::shell;
-pub(crate) use stack::plan;
 
-use crate::boards::{Board, Level};
-use crate::cluster::ClusterState;
-use crate::order;
-use crate::rows as values;
+use crate::history::Day;
+use crate::place::{link, segments};
+use crate::rows::{Row, in_url};
+use crate::update::Progress;
+use crate::view::{View, unavailable};
 use maud::{Markup, html};
-use model::{AccessRole, Timestamp};
+use model::NodeState;
 
-/// The overview shown after signing in. `host`: the name by which the browser reaches this board.
-pub(crate) fn overview(state: &ClusterState, role: AccessRole, host: &str, now: Timestamp) -> Markup {
-    let mut boards: Vec<Board> = match state.silence {
-        Some(_) => vec![Board::alone(&state.own)],
-        None => state
-            .nodes
-            .iter()
-            .map(|node| Board::of_node(node, state.reports.get(&node.id), &state.conditions))
-            .collect(),
+/// The places of the navigation: the first segment of each address, its name, and the path of its icon.
+const PLACES: [(&str, &str, &str); 6] = [
+    (
+        "apps",
+        "Apps",
+        "M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z",
+    ),
+    (
+        "boards",
+        "Boards",
+        "M6 6h12v12H6zM10 10h4v4h-4zM9 3v3M15 3v3M9 18v3M15 18v3M3 9h3M3 15h3M18 9h3M18 15h3",
+    ),
+    (
+        "storage",
+        "Storage",
+        "M4 6a8 3 0 1 0 16 0 8 3 0 1 0-16 0v12a8 3 0 0 0 16 0V6M4 12a8 3 0 0 0 16 0",
+    ),
+    (
+        "backups",
+        "Backups",
+        "M12 3l8 3v6c0 4-3 8-8 9-5-1-8-5-8-9V6zM9 12l2 2 4-4",
+    ),
+    ("activity", "Activity", "M3 12h4l3-8 4 16 3-8h4"),
+    (
+        "settings",
+        "Settings",
+        "M4 7h9M19 7h1M4 17h1M11 17h9M13 7a3 3 0 1 0 6 0 3 3 0 1 0-6 0M5 17a3 3 0 1 0 6 0 3 3 0 1 0-6 0",
+    ),
+];
+/// The most other boards that a page without its own board links to.
+const MAX_OTHERS: usize = 5;
+
+/// The place with this address, inside the header and the navigation. `days`: the recent readings of a board.
+pub(crate) fn place(
+    view: &View<'_>,
+    address: &str,
+    days: &dyn Fn(&str) -> Vec<Day>,
+    update: Option<&Progress>,
+) -> Markup {
+    let segments = segments(address);
+    let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
+    let (section, rest) = segments
+        .split_first()
+        .map_or(("apps", &[][..]), |(first, rest)| (*first, rest));
+    let apps = crate::app::all(view.state, view.host, view.now);
+    let content = match (section, rest) {
+        ("apps", []) => Some(apps::list(view, &apps)),
+        ("apps", [name, rest @ ..]) => {
+            app::place(view, apps.iter().find(|app| app.name == *name), name, rest)
+        }
+        ("add", _) if view.may_deploy() => add::place(view, &apps, rest),
+        // Update errors contain the bundle's URL, which may include a password.
+        ("boards", ["update"]) if view.is_admin() => Some(update::place(update)),
+        ("boards", _) => boards::place(view, &apps, rest, days),
+        ("storage", []) => Some(storage::place(view, &apps)),
+        ("storage", [name]) => volume::place(view, &apps, name),
+        ("backups", _) => backups::place(view, rest),
+        ("activity", _) => activity::place(view, rest),
+        ("settings", [] | [_]) => settings(view, rest.first().copied().unwrap_or("addresses")),
+        _ => None,
     };
-    boards.sort_by_cached_key(|board| order::key(&board.name));
-    let services = values::services(state, host, now);
-    let containers = values::containers(state, host, now);
-    let name = state.own.cluster.as_deref().unwrap_or(&state.own.name);
+    let section = if section == "add" { "apps" } else { section };
+    let rows: Vec<Row> = apps
+        .iter()
+        .flat_map(|app| &app.members)
+        .map(|member| member.row.clone())
+        .collect();
+    html! {
+        (header(view, &rows))
+        (navigation(section))
+        main {
+            @match content {
+                Some(content) => (content),
+                None => (missing(view)),
+            }
+        }
+    }
+}
+
+fn header(view: &View<'_>, rows: &[Row]) -> Markup {
+    let state = view.state;
+    let is_other = |node: &&model::Node| {
+        node.status.state == NodeState::Ready && Some(node.id.as_str()) != state.own.node_id.as_deref()
+    };
+    let others = state.nodes.iter().filter(is_other).take(MAX_OTHERS);
+    let others: Vec<_> = others
+        .filter_map(|node| Some((&node.description.hostname, node.status.addr.as_deref()?)))
+        .collect();
     html! {
         header.top {
             img src="/icon.svg" alt="";
-            h1 { (name) }
-            (summary::summary(state.silence.is_some(), &state.conditions, &boards, &[&services, &containers]))
-            @if role == AccessRole::Admin {
-                button.plain type="button" data-open="/panel/password/all" aria-label="Change passwords" { "Passwords" }
-            } @else {
-                span.quiet { "Role: " (role) }
-            }
+            b { (state.own.cluster.as_deref().unwrap_or(&state.own.name)) }
+            (summary::summary(state.silence.is_some(), &state.conditions, &boards::all(state), &[rows]))
+            @if !view.is_admin() { span.quiet { "Role: " (view.role) } }
             button.plain type="button" data-act="sign-out" { "Sign out" }
-        }
-        main {
-            @if let Some(silence) = &state.silence {
-                p.note { "The cluster is unreachable. " (silence) }
-            }
-            (conditions::section(&state.conditions, now))
-            section aria-labelledby="boards" {
-                div.title {
-                    h2 #boards { "Boards" }
-                    div {
-                        button.plain type="button" data-open="/panel/addresses/all" { "Addresses" }
-                        @if role == AccessRole::Admin && state.has_images() {
-                            button.plain type="button" data-open="/panel/update/all" aria-label="Update the boards" { "Update" }
-                        }
-                    }
-                }
-                (boards::list(&boards))
-            }
-            @if state.silence.is_none() {
-                section aria-labelledby="services" {
-                    div.title {
-                        h2 #services { "Services" }
-                        @if role >= AccessRole::Deploy {
-                            button.first[services.is_empty()] type="button" data-open="/panel/new/service" { "Start a service" }
-                        }
-                    }
-                    @if services.is_empty() {
-                        p.none { "No services yet. A service is a program that your boards run for you, such as \
-                             Pi-hole or Home Assistant." }
-                    } @else {
-                        (rows::list("services", &services))
-                    }
+            // Shown only while this board does not answer.
+            @if !others.is_empty() {
+                div.elsewhere {
+                    "Try another board:"
+                    @for (name, address) in others { a href={ "//" (in_url(address)) ":" (view.port) "/" } { (name) } }
                 }
             }
-            @if !containers.is_empty() {
-                section aria-labelledby="containers" {
-                    div.title { h2 #containers { "Containers" } }
-                    (rows::list("containers", &containers))
-                }
-            }
-            (operations::section(&state.operations, now))
         }
     }
 }
 
-/// A place and a time, as far as they are known.
-fn place_and_time(place: &str, time: &str) -> String {
-    let known = [place, time].into_iter().filter(|text| !text.is_empty());
-    known.collect::<Vec<_>>().join(" · ")
-}
-
-/// Notes on something with this level.
-fn notes(level: Level, texts: &[String]) -> Markup {
-    html! { @for text in texts { p class=(note_class(level)) { (text) } } }
-}
-
-/// A message in which quoted commands are set as code, so that they are easy to copy.
-fn with_commands(text: &str) -> Markup {
-    let start = ["\"docker ", "\"bramble "]
-        .into_iter()
-        .filter_map(|command| text.find(command))
-        .min();
-    let parts = start.and_then(|start| Some((&text[..start], text[start + 1..].split_once('"')?)));
-    match parts {
-        Some((before, (command, after))) => html! { (before) code { (command) } (with_commands(after)) },
-        None => html! { (text) },
-    }
-}
-
-fn note_class(level: Level) -> &'static str {
-    match level {
-        Level::Quiet | Level::Well => "note calm",
-        Level::Warm => "note",
-        Level::Bad => "note bad",
-    }
-}
-
-/// The head of a panel: its title, a state, and the button that closes it.
-fn head(name: &str, level: Level, state: &str) -> Markup {
+fn navigation(section: &str) -> Markup {
     html! {
-        div.title {
-            div {
-                h2 #panel-name { (name) }
-                @if !state.is_empty() { p class={ "state " (level.class()) } { (state) } }
+        nav.places aria-label="Places" {
+            @for (segment, name, icon) in PLACES {
+                a href=(link(&[segment])) aria-current=[(segment == section).then_some("page")] {
+                    svg viewBox="0 0 24 24" aria-hidden="true" { path d=(icon) {} }
+                    (name)
+                }
             }
-            button.plain type="button" data-act="close" { "Close" }
         }
     }
+}
+
+fn missing(view: &View<'_>) -> Markup {
+    html! {
+        @match &view.state.silence {
+            Some(silence) => {
+                (parts::head("No answer", None, html! {}))
+                (unavailable(&format!("The cluster is unreachable. {silence}")))
+            }
+            None => {
+                (parts::head("Not found", Some(("#/apps", "Apps")), html! {}))
+                p.none data-missing { "This does not exist any more, or your role cannot see it." }
+            }
+        }
+    }
+}
+
+fn settings(view: &View<'_>, tab: &str) -> Option<Markup> {
+    let content = match tab {
+        "addresses" => addresses::tab(view),
+        "alerts" => alerts::tab(view),
+        "secrets" => secrets::tab(view),
+        "access" if view.is_admin() => access::tab(view),
+        _ => return None,
+    };
+    let tabs = [
+        ("addresses", "Addresses"),
+        ("alerts", "Alerts"),
+        ("secrets", "Secrets"),
+        ("access", "Access"),
+    ];
+    let tabs = tabs
+        .into_iter()
+        .filter(|(name, _)| *name != "access" || view.is_admin());
+    Some(html! {
+        (parts::head("Settings", None, html! {}))
+        (parts::tabs("Settings", &["settings"], &tabs.collect::<Vec<_>>(), tab))
+        (content)
+    })
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn what_people_name_is_text() {
-        let evil = "<script>alert(1)</script>";
-        let state = ClusterState {
-            nodes: serde_json::from_value(json!([{ "ID": "n", "Description": { "Hostname": evil } }]))
-                .unwrap(),
-            services: serde_json::from_value(json!([{
-                "ID": "\"><script>",
-                "Spec": { "Name": evil, "TaskTemplate": { "ContainerSpec": { "Image": evil } } },
-                "Endpoint": { "Ports": [{ "TargetPort": 80, "PublishedPort": 80 }] },
-            }]))
-            .unwrap(),
-            containers: serde_json::from_value(json!([{ "Id": evil, "Names": [evil], "Image": evil }]))
-                .unwrap(),
-            silence: None,
-            ..ClusterState::default()
-        };
-        let page = overview(&state, AccessRole::Admin, "\"><script>", Timestamp::UNIX_EPOCH).into_string();
-        assert!(!page.contains("<script"), "{page}");
-        assert!(page.contains("&lt;script&gt;alert(1)&lt;/script&gt;"), "{page}");
-        assert!(
-            !shell("<script>", "", Some("<script>"))
-                .into_string()
-                .contains("<title><script>")
-        );
-    }
-
-    #[test]
-    fn quoted_commands_are_set_as_code() {
-        let shown = with_commands("\"a\", \"docker rm <b>\" or \"bramble x\", \"docker open").into_string();
-        assert_eq!(
-            shown,
-            "&quot;a&quot;, <code>docker rm &lt;b&gt;</code> or <code>bramble x</code>, &quot;docker open"
-        );
-    }
-
-    #[test]
-    fn only_administrators_change_passwords() {
-        let state = ClusterState::default();
-        for (role, may) in [
-            (AccessRole::Admin, true),
-            (AccessRole::Deploy, false),
-            (AccessRole::View, false),
-        ] {
-            let page = overview(&state, role, "", Timestamp::UNIX_EPOCH).into_string();
-            assert_eq!(page.contains("/panel/password/"), may, "{page}");
-            let opened = panel(&state, role, ("password", "all"), &[], Timestamp::UNIX_EPOCH);
-            assert_eq!(opened.is_some(), may, "{role}");
-        }
-    }
-}
+#[path = "places_tests.rs"]
+mod tests;

@@ -10,7 +10,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (name) }
+                title { (name) " · Bramble" }
                 link rel="icon" href="/icon.svg" type="image/svg+xml";
                 link rel="stylesheet" href="/page.css";
                 script type="module" src="/page.js" {}
@@ -18,38 +18,36 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
             body {
                 // Screen readers only announce changes in a live region that already exists.
                 div.news role="status" {
-                    p #lost .lost.note hidden {}
-                    p #begun .note.well hidden {}
+                    p #lost .note hidden {}
+                    p #said .note hidden {}
                 }
-                form #entrance method="post" action="/login" hidden {
-                    img src="/icon.svg" alt="";
-                    h1 { (name) }
-                    // Password managers look for a name.
-                    input name="name" value=(name) autocomplete="username" hidden;
-                    label {
-                        "Password"
-                        input type="password" name="password" autocomplete="current-password" required;
-                    }
-                    p #refusal .note.bad role="alert" hidden {}
-                    button.first { "Sign in" }
-                    p.quiet { "To see the password, run " code { "bramble password" } " on a board, or connect a screen to a board." }
-                    @if let Some(url) = encrypted {
-                        p #encrypt .quiet hidden {
-                            "This connection is not encrypted. " a href=(url) { "Use HTTPS" }
-                            ": your browser will warn once, because it does not know this cluster's \
-                             certificate."
-                        }
-                    }
-                }
-                div #page tabindex="-1" hidden {}
-                dialog #panel aria-labelledby="panel-name" {
-                    div #sheet {}
-                    div.news role="status" {
-                        p.lost.note hidden {}
-                        p #said .note hidden {}
-                    }
-                }
+                main #entrance hidden { (sign_in(name, encrypted)) }
+                div #page hidden {}
                 noscript { p.note { "This page needs JavaScript." } }
+            }
+        }
+    }
+}
+
+fn sign_in(name: &str, encrypted: Option<&str>) -> Markup {
+    html! {
+        form.fields method="post" action="/login" {
+            img src="/icon.svg" alt="";
+            div { h1 { (name) } p.quiet { "A Bramble cluster" } }
+            // Password managers look for a name.
+            input name="name" value=(name) autocomplete="username" hidden;
+            label {
+                "Password"
+                input type="password" name="password" autocomplete="current-password" required;
+            }
+            p #refusal .note.bad role="alert" hidden {}
+            button.first { "Sign in" }
+            p.quiet { "To see the password, run " code { "bramble password" } " on a board, or connect a screen to a board." }
+            @if let Some(url) = encrypted {
+                p #encrypt .quiet hidden {
+                    "This connection is not encrypted. " a href=(url) { "Use HTTPS" }
+                    ": your browser will warn once, because it does not know this cluster's certificate."
+                }
             }
         }
     }

@@ -19,24 +19,14 @@ pub(super) fn summary(
     }
     let of_conditions = conditions.iter().map(|condition| {
         let name = super::conditions::name(condition);
-        (
-            level(condition),
-            name,
-            "#attention".to_owned(),
-            &condition.subject.id,
-        )
+        (level(condition), name, "#/apps".to_owned(), &condition.subject.id)
     });
     // Containers have no conditions, and a board may be shown as offline before the leader marks it as down.
-    let of_boards = boards.iter().map(|board| {
-        (
-            board.level,
-            board.name.clone(),
-            format!("#board-{}", board.id),
-            &board.id,
-        )
-    });
+    let of_boards = boards
+        .iter()
+        .map(|board| (board.level, board.name.clone(), "#/boards".to_owned(), &board.id));
     let rows = rows.iter().copied().flatten();
-    let of_rows = rows.map(|row| (row.level, row.name.clone(), format!("#row-{}", row.id), &row.id));
+    let of_rows = rows.map(|row| (row.level, row.name.clone(), "#/apps".to_owned(), &row.id));
     let mut unwell: Vec<_> = of_conditions.chain(of_boards).chain(of_rows).collect();
     unwell.retain(|(level, ..)| matches!(level, Level::Warm | Level::Bad));
     let is_bad = unwell.iter().any(|(level, ..)| *level == Level::Bad);
@@ -106,14 +96,14 @@ mod tests {
                 vec![],
                 vec![],
                 "warm",
-                "<a href=\"#board-b\">b needs attention</a>",
+                "<a href=\"#/boards\">b needs attention</a>",
             ),
             (
                 vec![board("a", well)],
                 vec![row("web", warm)],
                 vec![row("db", bad), row("box", warm)],
                 "bad",
-                "<a href=\"#row-web\">web and 2 more need attention</a>",
+                "<a href=\"#/apps\">web and 2 more need attention</a>",
             ),
         ] {
             let shown = summary(false, &[], &boards, &[&services, &containers]).into_string();
@@ -134,7 +124,7 @@ mod tests {
         assert!(shown(&[ConditionKind::NoBackup]).contains("all healthy"));
         let failed = shown(&[ConditionKind::BackupFailed, ConditionKind::BackupOverdue]);
         assert!(
-            failed.contains("\"#attention\">The backup needs attention<"),
+            failed.contains("\"#/apps\">The backup needs attention<"),
             "{failed}"
         );
     }

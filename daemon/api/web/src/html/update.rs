@@ -1,16 +1,15 @@
 //! Updating the boards' systems.
 
-use super::head;
-use crate::boards::Level;
+use super::parts::head;
 use crate::update::Progress;
 use cli::update::Plan;
 use maud::{Markup, html};
 
-/// The panel for administrators. `last`: the running or most recent update.
-pub(crate) fn panel(last: Option<&Progress>) -> Markup {
+/// The place for administrators. `last`: the running or most recent update.
+pub(crate) fn place(last: Option<&Progress>) -> Markup {
     let is_under_way = last.is_some_and(|last| last.ended.is_none());
     html! {
-        (head("Update the boards", Level::Quiet, ""))
+        (head("Update the boards", Some(("#/boards", "Boards")), html! {}))
         @if let Some(last) = last { (progress(last)) }
         @if !is_under_way { (form()) }
     }
@@ -19,7 +18,7 @@ pub(crate) fn panel(last: Option<&Progress>) -> Markup {
 fn progress(progress: &Progress) -> Markup {
     html! {
         @match &progress.ended {
-            None => p data-live { "To version " (progress.version) ", one board after the other. You can close this window." },
+            None => p { "To version " (progress.version) ", one board after the other. You can close this window." },
             Some(Ok(())) => p.note.well { "All boards run version " (progress.version) "." },
             Some(Err(why)) => p.note.bad { (why) },
         }
@@ -34,26 +33,30 @@ fn progress(progress: &Progress) -> Markup {
 
 fn form() -> Markup {
     html! {
-        form.fields method="post" action="/update" data-again {
+        form.fields #update method="post" action="/update" {
             p { "A bundle is a system image for your boards, built by " code { "image/bundle" } "." }
             label { "Bundle file (.raucb)" input type="file" accept=".raucb" data-upload="/update/bundle"; }
             label { "Or the bundle's URL" input name="url" type="url" placeholder="https://…"; }
             button.first name="act" value="check" { "Check" }
-            div data-plan {}
+            div data-result data-own {}
         }
     }
 }
 
 /// The effects of an update.
 pub(crate) fn plan(plan: &Plan) -> Markup {
+    html! { div data-plan { (steps(plan)) } }
+}
+
+fn steps(plan: &Plan) -> Markup {
     let skipped = html! { @for sentence in &plan.skipped { p.note { (sentence) } } };
     if plan.boards.is_empty() {
         let other = if plan.skipped.is_empty() { "" } else { "other " };
         return html! { (skipped) p { "All " (other) "boards run version " (plan.version) " already." } };
     }
     html! {
-        h3 { "Version " (plan.version) ", one board after the other" }
-        ol.plan {
+        h2 { "Version " (plan.version) ", one board after the other" }
+        ol.tasks {
             @for (name, version) in &plan.boards {
                 li { b { (name) } span.quiet { "currently " (version) } }
             }

@@ -1,0 +1,79 @@
+// A log: followed, searched and downloaded.
+
+import { all, one, save } from "./elements.js";
+import { Refusal, ask, reason } from "./requests.js";
+
+/** Lines that are kept. */
+const MAX_LINES = 2000;
+/** Characters of a line that are kept. */
+const MAX_LINE = 20_000;
+/** Escape sequences for terminals. */
+const COLOURS = /\u001b\[[0-9;]*[A-Za-z]/g;
+/** The time, the details of a service's line, and the text. */
+const LINE = /^(\d{4}-\S+Z) (?:(\S*com\.docker\.swarm\.\S+) )?(.*)$/s;
+const TIME = new Intl.DateTimeFormat([], { month: "short", day: "2-digit", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+
+/**
+ * @param {string} line
+ * @param {Record<string, string>} boards The names of boards by their node's ID.
+ */
+function render(line, boards) {
+    const [, time = "", details = "", text = line] = LINE.exec(line) ?? [];
+    const board = boards[/node\.id=(\w+)/.exec(details)?.[1] ?? ""];
+    const at = Date.parse(time);
+    const head = [Number.isNaN(at) ? "" : TIME.format(at), board].filter(Boolean).join(" ");
+    const element = document.createElement("div");
+    element.append(Object.assign(document.createElement("span"), { className: "quiet", textContent: head && `${head} ` }));
+    element.append(text.slice(0, MAX_LINE).replace(COLOURS, ""));
+    return element;
+}
+
+/**
+ * Follows the log of an element with `data-log`.
+ * @param {HTMLElement} element
+ * @param {AbortSignal} ended
+ */
+export async function followLog(element, ended) {
+    const [log, search] = [one(element, "pre", HTMLElement), one(element, "input", HTMLInputElement)];
+    const { log: path = "", name = "", boards = "{}" } = element.dataset;
+    const filter = (/** @type {HTMLElement} */ line) => (line.hidden = !line.textContent.toLowerCase().includes(search.value.toLowerCase()));
+    const names = JSON.parse(boards);
+    search.oninput = () => all(log, "div").forEach(filter);
+    one(element, "button", HTMLElement).onclick = () => download(path, name, log);
+    while (!ended.aborted) {
+        try {
+            const answer = await ask(path, { signal: ended });
+            if (!answer.ok || !answer.body) throw new Refusal(await answer.text());
+            const pieces = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+            log.replaceChildren();
+            let rest = "";
+            for (let piece = await pieces.read(); !piece.done; piece = await pieces.read()) {
+                const isAtEnd = log.scrollTop + log.clientHeight >= log.scrollHeight - 8;
+                const lines = (rest + piece.value).split("\n");
+                rest = (lines.pop() ?? "").slice(0, MAX_LINE);
+                for (const line of lines) filter(log.appendChild(render(line, names)));
+                while (log.childElementCount > MAX_LINES) log.firstChild?.remove();
+                if (isAtEnd) log.scrollTop = log.scrollHeight;
+            }
+        } catch (error) {
+            // A log that was cut off is read again.
+            if (error instanceof Refusal && log.textContent !== error.message) log.textContent = error.message;
+        }
+        await new Promise((done) => setTimeout(done, 2000));
+    }
+}
+
+/**
+ * @param {string} path
+ * @param {string} name
+ * @param {HTMLElement} log Gets the error, if there is one.
+ */
+async function download(path, name, log) {
+    try {
+        const answer = await ask(`${path}?download`);
+        if (!answer.ok) throw new Refusal(await answer.text());
+        save(`${name}.log`, await answer.blob());
+    } catch (error) {
+        log.append(render(`The download failed: ${reason(error)}`, {}));
+    }
+}

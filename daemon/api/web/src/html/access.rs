@@ -1,0 +1,61 @@
+//! The page's passwords, and certificates for the docker command. For administrators.
+
+use super::forms::{Target, input, select};
+use super::parts::{fold, section};
+use crate::lookups::Query;
+use crate::password::MIN_LENGTH;
+use crate::view::View;
+use maud::{Markup, html};
+use model::Grant;
+
+const ROLES: [(&str, &str); 3] = [
+    ("admin", "admin: full access"),
+    ("deploy", "deploy: start and change apps"),
+    ("view", "view: read-only"),
+];
+const TO: &str = "/act/contexts";
+
+pub(super) fn tab(view: &View<'_>) -> Markup {
+    let password = html! {
+        (select("Role", "role", &ROLES, ""))
+        label { "Your current password" input type="password" name="password" autocomplete="current-password" required; }
+        (input("New password", "new").kind("password").hint(&format!("At least {MIN_LENGTH} characters")).required())
+        (input("Repeat the new password", "again").kind("password").required())
+        p.quiet { "Everyone who signed in with the old password has to sign in again." }
+    };
+    let context = html! {
+        (input("For whom", "name").example("ann's laptop").required())
+        (select("Role", "role", &ROLES, "deploy"))
+        (input("Days until it expires", "days").kind("number").value("365").required())
+        p.quiet { "Then run " code { "docker context import NAME FILE" } " on that computer." }
+    };
+    html! {
+        (section("passwords", "Change a password", html! { div.card { (Target("/password", &[]).fields("password", password, ("change", "Change"))) } }))
+        (section("contexts", "The docker command on other computers", html! {
+            @match view.get::<Vec<Grant>>(Query::api("/bramble/contexts")) {
+                Ok(grants) => (grants_of(view, &grants)),
+                Err(note) => (note),
+            }
+            (fold("context", "Create a certificate …", Target(TO, &[]).fields("context-form", context, ("create", "Create and download"))))
+        }))
+    }
+}
+
+fn grants_of(view: &View<'_>, all: &[Grant]) -> Markup {
+    let valid: Vec<&Grant> = all
+        .iter()
+        .filter(|grant| !grant.revoked && grant.expires_at > view.now)
+        .collect();
+    html! {
+        @if !valid.is_empty() {
+            ul.rows {
+                @for grant in valid {
+                    li.row {
+                        div { h3 { (grant.name) } p.quiet { (grant.role) " · until " (view.time(grant.expires_at)) } }
+                        (Target(TO, &[("id", &grant.id)]).confirm(&format!("grant-{}", grant.id), "That computer loses its access.", ("revoke", "Revoke")))
+                    }
+                }
+            }
+        }
+    }
+}

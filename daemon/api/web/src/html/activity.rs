@@ -1,0 +1,143 @@
+//! Activity: operations, and the cluster's history.
+
+use super::forms::Target;
+use super::parts::{self, fact, fold, head, section, tabs, with_commands};
+use crate::boards::Level;
+use crate::lookups::Query;
+use crate::operations::{can_be_cancelled, sorted, state};
+use crate::place::link;
+use crate::rows::{ago, lasting};
+use crate::view::View;
+use maud::{Markup, html};
+use model::{EntryType, HISTORY_ROUTE, HistoryEntry, HistoryPage, Operation, Severity};
+
+/// The periods of the history: the segment of the address, the name, and the query.
+const PERIODS: [(&str, &str, &str); 3] = [
+    ("day", "Last 24 hours", "since=24h"),
+    ("week", "Last 7 days", "since=168h"),
+    ("all", "All", ""),
+];
+/// The most entries that are shown.
+const LIMIT: usize = 500;
+
+pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
+    let period = match rest {
+        ["operation", id] => {
+            return Some(operation(
+                view,
+                view.state.operations.iter().find(|one| one.id.as_str() == *id)?,
+            ));
+        }
+        [] => "day",
+        [period] => *period,
+        _ => return None,
+    };
+    let (_, _, query) = PERIODS.into_iter().find(|(name, ..)| *name == period)?;
+    let mut ended = sorted(&view.state.operations);
+    ended.retain(|one| one.status.state.has_ended());
+    Some(html! {
+        (head("Activity", None, html! {}))
+        (under_way(view))
+        @if !ended.is_empty() { (fold("ended", "Recent backups, moves and updates", list(view, &ended))) }
+        (tabs("Period", &["activity"], &PERIODS.map(|(name, label, _)| (name, label)), period))
+        @match view.get::<HistoryPage>(Query::Slow(format!("{HISTORY_ROUTE}?limit={LIMIT}&{query}"))) {
+            Ok(page) => (history(view, page)),
+            Err(note) => (note),
+        }
+    })
+}
+
+fn history(view: &View<'_>, mut page: HistoryPage) -> Markup {
+    page.entries.reverse();
+    let day = |entry: &HistoryEntry| view.local(entry.at, "%A, %-d %B %Y");
+    let level = |entry: &HistoryEntry| match entry.severity {
+        _ if entry.entry_type == EntryType::End => Level::Well,
+        Some(Severity::Critical) => Level::Bad,
+        Some(Severity::Warning) => Level::Warm,
+        _ => Level::Quiet,
+    };
+    html! {
+        @for warning in &page.warnings { p.note { (warning) } }
+        @if page.entries.is_empty() { p.none { "Nothing has happened." } }
+        @for entries in page.entries.chunk_by(|one, next| day(one) == day(next)) {
+            section {
+                h2 { (day(&entries[0])) }
+                ol.rows {
+                    @for entry in entries {
+                        li.row.event {
+                            time.quiet datetime=(entry.at.to_string()) { (view.local(entry.at, "%H:%M")) }
+                            div { (parts::state(level(entry), &entry.subject())) p { (entry.text()) } }
+                        }
+                    }
+                }
+            }
+        }
+        @if page.truncated { p.quiet { "For older entries, run " code { "bramble history" } "." } }
+    }
+}
+
+/// The operations that have not ended; nothing if there are none.
+pub(super) fn under_way(view: &View<'_>) -> Markup {
+    let mut all = sorted(&view.state.operations);
+    all.retain(|one| !one.status.state.has_ended());
+    html! { @if !all.is_empty() { (section("under-way", "Under way", list(view, &all))) } }
+}
+
+fn list(view: &View<'_>, all: &[&Operation]) -> Markup {
+    html! {
+        ul.rows {
+            @for operation in all {
+                @let (level, text) = state(operation);
+                li.row id={ "operation-" (operation.id) } {
+                    div {
+                        a.name href=(link(&["activity", "operation", operation.id.as_str()])) { (operation.title) }
+                        (progress(operation))
+                    }
+                    div.end { (parts::state(level, &text)) p.quiet { (time(view, operation)) } }
+                }
+            }
+        }
+    }
+}
+
+fn time(view: &View<'_>, operation: &Operation) -> String {
+    match operation.status.state.has_ended() {
+        true => ago(operation.meta.updated_at, view.now),
+        false => lasting(operation.meta.created_at, view.now),
+    }
+}
+
+/// Its progress, or the cause of its failure.
+fn progress(operation: &Operation) -> Markup {
+    html! {
+        @if let Some(error) = &operation.status.error { p.note.bad { (with_commands(error)) } }
+        @if let Some(progress) = operation.progress.as_ref().filter(|_| !operation.status.state.has_ended()) {
+            p.quiet { (progress.message) @if let Some(percent) = progress.percent() { " " (percent) "\u{a0}%" } }
+            @if let Some(percent) = progress.percent() { meter aria-hidden="true" min="0" max="100" value=(percent) {} }
+        }
+    }
+}
+
+fn operation(view: &View<'_>, operation: &Operation) -> Markup {
+    let (level, text) = state(operation);
+    let by = if operation.is_automatic {
+        ", by the cluster"
+    } else {
+        ""
+    };
+    html! {
+        (head(&operation.title, Some(("#/activity", "Activity")), html! { div role="status" { (parts::state(level, &text)) } }))
+        div.card {
+            (progress(operation))
+            @for note in &operation.status.notes { p { (with_commands(note)) } }
+            dl.facts {
+                (fact("Started", &(view.time(operation.meta.created_at) + by)))
+                @if operation.status.state.has_ended() { (fact("Ended", &view.time(operation.meta.updated_at))) }
+                (fact("ID", operation.id.as_str()))
+            }
+            @if view.is_admin() && can_be_cancelled(operation) {
+                (Target(&format!("/act/operations/{}", operation.id), &[]).buttons("cancel", &[("cancel", "Cancel this operation")]))
+            }
+        }
+    }
+}

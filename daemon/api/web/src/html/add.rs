@@ -1,0 +1,177 @@
+//! Adding an app: from the catalogue, from a compose file, or from an image.
+
+use super::file;
+use super::forms::{Target, input, select};
+use super::parts::{self, head, icon};
+use crate::app::App;
+use crate::boards::size;
+use crate::lookups::Query;
+use crate::order;
+use crate::place::link;
+use crate::view::View;
+use apps::ready::{self, Field, Filled, Kind, Ready};
+use apps::{Problem, Source, Value, Version};
+use maud::{Markup, Render as _, html};
+use model::{Availability, NodeState};
+
+const ABOVE: Option<(&str, &str)> = Some(("#/add", "Add an app"));
+
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>], rest: &[&str]) -> Option<Markup> {
+    Some(match rest {
+        [] => catalogue(view, apps),
+        ["image"] => image(),
+        ["file"] => html! { (head("From a compose file", ABOVE, html! {})) (file::editor(None, None)) },
+        ["ready", name] => questions(view, apps, &ready::find(name)?),
+        _ => return None,
+    })
+}
+
+fn catalogue(view: &View<'_>, apps: &[App<'_>]) -> Markup {
+    let all = ready::all();
+    let own = html! {
+        div.buttons { a.button href="#/add/file" { "From a compose file" } a.button href="#/add/image" { "From an image" } }
+    };
+    html! {
+        (head("Add an app", Some(("#/apps", "Apps")), own))
+        label { "Search " (all.len()) " ready apps" input #search type="search" placeholder="photos, ads, passwords …" autocapitalize="none"; }
+        @for group in all.chunk_by(|one, next| one.category == next.category) {
+            section.group {
+                h2 { (group[0].category) }
+                ul.cards.ready {
+                    @for ready in group {
+                        li.card.app data-words={ (ready.name) " " (ready.title) " " (ready.summary) " " (ready.category) " " (ready.words) } {
+                            (icon(&ready.name))
+                            div {
+                                h3 { a.name href=(link(&["add", "ready", &ready.name])) { (ready.title) } }
+                                p.quiet { (ready.summary) }
+                                @if apps.iter().any(|app| app.name == ready.name) { p.state.well { "Installed" } }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        p.none #no-match { "No ready app matches. Most apps have a compose file in their own guide: " a href="#/add/file" { "paste it" } "." }
+        (removed(view))
+    }
+}
+
+/// Apps whose files the cluster still has.
+fn removed(view: &View<'_>) -> Markup {
+    let names: Vec<String> = view.get(Query::Removed).unwrap_or_default();
+    let means = "The cluster deletes the app's file and passwords. A database in its volumes may need those passwords.";
+    let list = html! {
+        ul.rows {
+            @for name in &names {
+                li.row {
+                    div { a href=(link(&["apps", name, "file"])) { (name) } }
+                    (Target("/act/apps", &[("name", name)]).confirm(&format!("forget-{name}"), means, ("forget", "Forget")))
+                }
+            }
+        }
+    };
+    html! { @if !names.is_empty() { (parts::section("removed", "Removed apps that you can start again", list)) } }
+}
+
+fn image() -> Markup {
+    let fields = html! {
+        (input("Image", "image").example("nginx:1.27").required())
+        (input("Name", "name").example("automatic"))
+        (input("Container port", "inside").kind("number").example("80"))
+        (input("Published port, on every board", "outside").kind("number").example("same as the container port"))
+        (input("Volumes, one per line", "volumes").kind("lines").example("data:/var/lib/mysql"))
+        (input("Environment variables, one per line", "environment").kind("lines").example("TZ=Europe/London"))
+        (input("Replicas", "copies").kind("number").value("1"))
+    };
+    html! { (head("From an image", ABOVE, html! {})) (Target("/start", &[]).fields("image", fields, ("start", "Start"))) }
+}
+
+fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
+    let installed = |name: &str| apps.iter().find(|app| app.name == name);
+    let versions = view.get::<Vec<Version>>(Query::Versions(ready.name.clone()));
+    // On another board, it would begin with empty volumes.
+    let home = installed(&ready.name).and_then(|app| app.home());
+    html! {
+        (head(&ready.title, ABOVE, html! {}))
+        div.lead {
+            (icon(&ready.name))
+            div {
+                p { (ready.summary) }
+                p.quiet { "Needs " (size(u64::from(ready.memory_mb) * 1_000_000)) " of memory · " a href=(ready.docs) target="_blank" rel="noreferrer" { "Documentation" } }
+            }
+        }
+        @if let Some(other) = ready.needs.as_deref().filter(|other| installed(other).is_none()) {
+            p.note { "Install " a href=(link(&["add", "ready", other])) { (other) } " first." }
+        }
+        @match versions {
+            Ok(versions) => {
+                @let last = versions.first().map(|version| &version.source);
+                @let fields = html! {
+                    @if installed(&ready.name).is_some() { p.note.calm { "This app is installed. Installing it again keeps its data, and replaces its file." } }
+                    @for field in &ready.fields { (question(view, field, last, home)) }
+                };
+                div #questions data-own { (Target("/stack", &[("ready", &ready.name)]).fields("ready", fields, ("start", "Install"))) }
+            }
+            Err(note) => (note),
+        }
+    }
+}
+
+/// `last`: the answers of the previous installation. `home`: the board on which the app runs.
+fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<&str>) -> Markup {
+    let previous = last.and_then(|source| source.variables.get(&field.name));
+    let known = match previous {
+        Some(Value::Plain(text)) => Some(text.as_str()),
+        _ => None,
+    };
+    let value = known.or(field.default.as_deref()).unwrap_or_default();
+    let text = input(&field.label, &field.name);
+    match field.kind {
+        Kind::Generated => html! {},
+        Kind::Board => {
+            let nodes = view.state.nodes.iter();
+            let home = home
+                .or(known)
+                .filter(|home| nodes.clone().any(|node| node.description.hostname == *home));
+            let usable = nodes.filter(|node| {
+                node.status.state == NodeState::Ready && node.spec.availability == Availability::Active
+            });
+            let mut boards: Vec<(&str, &str)> = usable
+                .map(|node| node.description.hostname.as_str())
+                .map(|name| (name, name))
+                .collect();
+            boards.sort_by_cached_key(|(name, _)| order::key(name));
+            match home {
+                Some(home) => boards = vec![(home, home)],
+                None if field.optional => boards.insert(0, ("", "Any board with room")),
+                None => {}
+            }
+            select(&field.label, &field.name, &boards, value)
+        }
+        Kind::Password if previous.is_some() => text
+            .kind("password")
+            .hint("Leave it empty to keep the password.")
+            .render(),
+        Kind::Password => text
+            .kind("password")
+            .hint("At least 8 characters. Leave it empty to get one.")
+            .render(),
+        Kind::Zone => text.value(known.unwrap_or(view.zone)).render(),
+        Kind::Port => text.kind("number").value(value).render(),
+        _ => text.value(value).render(),
+    }
+}
+
+/// The result of an installation. The passwords cannot be read again.
+pub(crate) fn installed(ready: &Ready, filled: &Filled, problems: &[Problem]) -> Markup {
+    html! {
+        div.card data-done {
+            h2 { (ready.title) " is installed" }
+            p { "It starts once the boards have pulled its images, which may take a few minutes." }
+            @for (label, password) in &filled.passwords { p.note { (label) ": " code { (password) } br; "Write it down: it is shown only now." } }
+            (file::problems(problems, ""))
+            ol.numbered { @for step in &filled.steps { li { (step) } } }
+            a.button.first href=(link(&["apps", &ready.name])) { "Go to the app" }
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! One app: its overview, log, file, versions, settings and shells.
+
+use super::forms::Target;
+use super::parts::{self, head, tabs};
+use super::{apps, conditions, file, member};
+use crate::app::{App, Object};
+use crate::place::link;
+use crate::tasks;
+use crate::view::View;
+use maud::{Markup, html};
+
+/// `app` is none for an app that was removed, whose file may be kept.
+pub(super) fn place(view: &View<'_>, app: Option<&App<'_>>, name: &str, rest: &[&str]) -> Option<Markup> {
+    let above = Some(("#/apps", "Apps"));
+    let Some(app) = app else {
+        let has_file = rest == ["file"] && view.may_deploy();
+        return has_file.then(|| html! { (head(name, above, html! {})) (file::tab(view, name)) });
+    };
+    let (tab, content) = match rest {
+        [] | ["overview"] => ("overview", overview(view, app)),
+        ["log"] => ("log", log(view, app, None)?),
+        ["log", id] => ("log", log(view, app, Some(id))?),
+        ["file"] if view.may_deploy() => ("file", file::tab(view, name)),
+        ["versions"] if view.may_deploy() => ("versions", file::versions(view, name)),
+        ["settings"] if view.may_deploy() => ("settings", settings(view, app)),
+        ["shell", container] if view.is_admin() => ("", shell(view, app, container)),
+        _ => return None,
+    };
+    let mut shown = vec![("overview", "Overview"), ("log", "Log")];
+    if view.may_deploy() {
+        if app.is_stack() {
+            shown.extend([("file", "File"), ("versions", "Versions")]);
+        }
+        shown.push(("settings", "Settings"));
+    }
+    let (level, state) = app.state();
+    Some(html! {
+        (head(name, above, html! { (parts::state(level, &state)) (apps::open(app)) }))
+        (tabs("App", &["apps", name], &shown, tab))
+        (content)
+    })
+}
+
+fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
+    let usages = apps::usages(view, std::slice::from_ref(app));
+    let is_own = |condition: &model::Condition| {
+        let mut rows = app.members.iter().map(|member| &member.row);
+        let is_said = |row: &crate::rows::Row| {
+            condition.kind == model::ConditionKind::TasksFailing && row.remedy.is_some()
+        };
+        rows.any(|row| row.id == condition.subject.id && !is_said(row))
+    };
+    html! {
+        (conditions::section(view, "attention", false, &is_own))
+        @for one in &app.members { (member::overview(view, app, one, &usages)) }
+    }
+}
+
+fn settings(view: &View<'_>, app: &App<'_>) -> Markup {
+    let means =
+        "Its services stop now, and its networks are removed. Its volumes stay, with all their files.";
+    html! {
+        @if app.is_stack() {
+            p.note.calm {
+                "Applying " a href=(link(&["apps", app.name, "file"])) { "the app's file" } " replaces these settings. Make lasting changes there."
+            }
+        }
+        @for one in &app.members { (member::settings(view, app, one)) }
+        @if app.is_stack() || app.members.len() > 1 {
+            (Target("/act/apps", &[("name", app.name)]).confirm("remove", means, ("remove", &format!("Remove {}", app.name))))
+        }
+    }
+}
+
+/// The log of the member with this ID; by default that of a member that fails.
+fn log(view: &View<'_>, app: &App<'_>, id: Option<&str>) -> Option<Markup> {
+    let mut members = app.members.iter();
+    let chosen = members.find(|member| id.map_or(member.row.remedy.is_some(), |id| member.row.id == id));
+    let chosen = chosen.or(app.members.first())?;
+    let members: Vec<(&str, &str)> = app
+        .members
+        .iter()
+        .map(|member| (member.row.id.as_str(), member.row.name.as_str()))
+        .collect();
+    let boards = view
+        .state
+        .nodes
+        .iter()
+        .map(|node| (node.id.to_string(), node.description.hostname.as_str().into()));
+    let is_spread = matches!(chosen.object, Object::Service(service) if service.spec.replicas() != Some(1));
+    let boards = serde_json::Value::Object(boards.filter(|_| is_spread).collect()).to_string();
+    Some(html! {
+        @if members.len() > 1 { div.chips { (tabs("Services", &["apps", app.name, "log"], &members, &chosen.row.id)) } }
+        div.log id={ "log-" (chosen.row.id) } data-log={ "/logs" (chosen.object.path()) } data-name=(chosen.row.name) data-boards=(boards) data-own {
+            div.line {
+                label { "Search the last lines" input type="search" autocapitalize="none"; }
+                button type="button" { "Download" }
+            }
+            // Screen readers must not announce every log line.
+            pre tabindex="0" role="log" aria-live="off" aria-label="Log" {}
+        }
+    })
+}
+
+fn shell(view: &View<'_>, app: &App<'_>, container: &str) -> Markup {
+    let of_member = |member: &crate::app::Member<'_>| {
+        let row = &member.row;
+        let mut tasks = tasks::of_service(view.state, &row.id, view.now).0.into_iter();
+        let board = tasks
+            .find(|task| task.container.as_deref() == Some(container))
+            .map(|task| task.place);
+        let board = board.or_else(|| (row.id == container).then(|| row.place.clone()))?;
+        Some(format!("Shell in {} on {board}", row.name))
+    };
+    html! {
+        h2 { (app.members.iter().find_map(of_member).unwrap_or_else(|| "Shell".to_owned())) }
+        div.shell #shell data-shell={ "/shell/containers/" (crate::place::escape(container)) } data-own {
+            pre tabindex="0" role="log" aria-label="Terminal" {}
+            textarea aria-label="Type here" rows="1" spellcheck="false" autocapitalize="none" autocomplete="off" {}
+            // Phones lack these keys.
+            div.buttons.keys {
+                button type="button" data-key="Tab" { "Tab" }
+                button type="button" data-key="c" data-ctrl { "Ctrl C" }
+                button type="button" data-key="d" data-ctrl { "Ctrl D" }
+                button type="button" data-key="Escape" { "Esc" }
+                button type="button" data-key="ArrowUp" aria-label="Up" { "↑" }
+                button type="button" data-key="ArrowDown" aria-label="Down" { "↓" }
+            }
+        }
+        p.quiet.keyboard { "Shift+Tab leaves the shell." }
+    }
+}

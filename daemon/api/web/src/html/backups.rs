@@ -1,0 +1,269 @@
+//! Backups: their state and schedule, each volume's snapshots, and the files in a snapshot.
+
+use super::forms::{Target, input, select};
+use super::parts::{self, count, fact, fold, head, joined, section};
+use super::{activity, conditions, repository};
+use crate::actions::backups::USUAL_TIME;
+use crate::boards::{Level, size};
+use crate::lookups::Query;
+use crate::place::link;
+use crate::view::View;
+use cli::backup::Snapshot;
+use maud::{Markup, html};
+use model::backup_secret::{KEEP, NAME, REPOSITORY, SCHEDULE};
+use model::{ConditionKind, Labels, Secret, SubjectKind};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+pub(super) const TO: &str = "/act/backups";
+pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/backups", "Backups"));
+
+/// The settings of backups, as far as the role may see them; none until they are set up.
+pub(super) fn settings(secrets: &[Secret]) -> Option<&Labels> {
+    static NONE: Labels = Labels::new();
+    let secret = secrets.iter().find(|secret| secret.spec.name == NAME)?;
+    Some(secret.spec.labels.as_ref().unwrap_or(&NONE))
+}
+
+pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
+    Some(match rest {
+        [] => html! {
+            (head("Backups", None, html! {}))
+            @match view.secrets().as_deref().map(settings) {
+                Ok(Some(labels)) => (overview(view, labels)),
+                Ok(None) => {
+                    p.note { "No backups are set up. If a card fails, its files are lost." }
+                    @if view.is_admin() { (repository::choices(view, true)) }
+                }
+                Err(note) => (note),
+            }
+        },
+        _ if !view.is_admin() => return None,
+        ["place"] => {
+            html! { (head("Another place for backups", ABOVE, html! {})) (repository::choices(view, false)) }
+        }
+        ["key"] => repository::key(view),
+        ["volume", name, rest @ ..] => {
+            html! { (head(&format!("Backups of {name}"), ABOVE, html! {})) (volume(view, name, rest)) }
+        }
+        _ => return None,
+    })
+}
+
+/// The time of day and the zone of a schedule such as `CRON_TZ=Europe/Rome 0 3 * * *`.
+fn daily(schedule: &str) -> Option<(String, &str)> {
+    let mut words = schedule.split(' ');
+    let (zone, minute, hour) = (
+        words.next()?.strip_prefix("CRON_TZ=")?,
+        words.next()?,
+        words.next()?,
+    );
+    Some((format!("{hour:0>2}:{minute:0>2}"), zone))
+}
+
+fn overview(view: &View<'_>, labels: &Labels) -> Markup {
+    let label = |name: &str| labels.get(name).map(String::as_str);
+    let (daily, days) = (label(SCHEDULE).and_then(daily), label(KEEP).unwrap_or("14"));
+    let schedule = match &daily {
+        Some((time, zone)) => format!("Daily at {time} ({zone}), kept for {days} days"),
+        None => "None: backups are only made by hand".to_owned(),
+    };
+    let fields = html! {
+        (input("Time", "time").kind("time").value(daily.as_ref().map_or(USUAL_TIME, |(time, _)| time)).hint(view.zone).required())
+        (input("Days to keep", "days").kind("number").value(days).required())
+    };
+    let is_shown = |condition: &model::Condition| {
+        condition.subject.kind == SubjectKind::Backups && condition.kind != ConditionKind::NoBackup
+    };
+    html! {
+        (conditions::section(view, "attention", false, &is_shown))
+        div.card #facts {
+            dl.facts {
+                @if let Some(place) = label(REPOSITORY).filter(|_| view.is_admin()) { (fact("Place", &without_login(place))) }
+                (fact("Schedule", &schedule))
+            }
+            @if view.is_admin() {
+                (Target(TO, &[]).buttons("run", &[("run", "Back up now"), ("check", "Check the backups")]))
+                (fold("schedule", "Change the schedule …", html! {
+                    (Target(TO, &[("zone", view.zone)]).fields("schedule-form", fields, ("schedule", "Save")))
+                    @if daily.is_some() { (Target(TO, &[]).buttons("unschedule", &[("unschedule", "Turn nightly backups off")])) }
+                }))
+                p.ports { a href="#/backups/key" { "Show the key" } a href="#/backups/place" { "Use another place" } }
+            }
+        }
+        (activity::under_way(view))
+        @if view.is_admin() { (section("saved", "What is saved", saved(view))) }
+    }
+}
+
+/// A repository's location without the user and password of its URL.
+fn without_login(repository: &str) -> String {
+    let parts = repository
+        .split_once("://")
+        .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
+    parts.map_or(repository.to_owned(), |(scheme, rest)| {
+        format!("{scheme}://{rest}")
+    })
+}
+
+/// All snapshots, the newest first.
+fn snapshots(view: &View<'_>) -> Result<Vec<Snapshot>, Markup> {
+    let ended = view
+        .state
+        .operations
+        .iter()
+        .filter(|one| one.status.state.has_ended());
+    let last = ended
+        .max_by_key(|one| one.meta.updated_at)
+        .map(|one| one.id.to_string());
+    let mut all: Vec<Snapshot> = view.get(Query::Snapshots(last.unwrap_or_default()))?;
+    all.reverse();
+    Ok(all)
+}
+
+fn time(view: &View<'_>, snapshot: &Snapshot) -> String {
+    snapshot
+        .time
+        .parse()
+        .map_or(snapshot.time.clone(), |time| view.time(time))
+}
+
+fn saved(view: &View<'_>) -> Markup {
+    let all = match snapshots(view) {
+        Ok(all) => all,
+        Err(note) => return note,
+    };
+    let mut by_path: BTreeMap<&str, (&Snapshot, usize)> = BTreeMap::new();
+    for one in &all {
+        by_path.entry(&one.path).or_insert((one, 0)).1 += 1;
+    }
+    html! {
+        @if all.is_empty() { p.none { "Nothing yet." } } @else {
+            ul.rows {
+                @for (path, (newest, number)) in by_path {
+                    li.row {
+                        div {
+                            h3 { @match path.strip_prefix("/volumes/") {
+                                Some(name) => { a.name href=(link(&["backups", "volume", name])) { (name) } }
+                                None => "The cluster's apps, secrets and settings",
+                            } }
+                            p.quiet { "Last on " (time(view, newest)) " · " (count(number, "backup")) }
+                            @if let Some(defect) = newest.defect() { (parts::state(Level::Warm, defect)) }
+                        }
+                        p.end { (size(newest.size)) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// `rest`: the ID of a snapshot, and the path of a folder in it. By default, the newest snapshot.
+fn volume(view: &View<'_>, name: &str, rest: &[&str]) -> Markup {
+    let mut all = match snapshots(view) {
+        Ok(all) => all,
+        Err(note) => return note,
+    };
+    all.retain(|one| one.path.strip_prefix("/volumes/") == Some(name));
+    let chosen = all
+        .iter()
+        .find(|one| rest.first().map_or(!one.twin, |id| one.id == *id));
+    let list = html! {
+        ul.rows {
+            @for one in &all {
+                li.row {
+                    div {
+                        a.name href=(link(&["backups", "volume", name, &one.id])) { (time(view, one)) }
+                        p.quiet { (joined(&[&one.host, if one.twin { "another board's copy" } else { "" }, one.defect().unwrap_or_default()])) }
+                    }
+                    p.end { (size(one.size)) }
+                }
+            }
+        }
+    };
+    html! {
+        @if let Some(chosen) = chosen {
+            section.card #snapshot {
+                h2 { (time(view, chosen)) }
+                (restore(view, name, chosen))
+                (folder(view, name, chosen, rest.get(1..).unwrap_or_default()))
+            }
+        }
+        @if all.is_empty() { p.none { "This volume has no backup." } } @else { (section("snapshots", "All backups", list)) }
+        (Target(TO, &[("volume", name)]).buttons("run", &[("run", "Back up this volume now")]))
+    }
+}
+
+fn restore(view: &View<'_>, name: &str, snapshot: &Snapshot) -> Markup {
+    let hidden = [("volume", name), ("snapshot", snapshot.id.as_str())];
+    let target = Target(TO, &hidden);
+    let names = view
+        .state
+        .nodes
+        .iter()
+        .map(|node| node.description.hostname.as_str());
+    let boards: Vec<(&str, &str)> = [("", "The volume's board")]
+        .into_iter()
+        .chain(names.map(|name| (name, name)))
+        .collect();
+    let board = select("On", "board", &boards, "");
+    let replace = html! {
+        p { "All changes to " (name) " since " (time(view, snapshot)) " are lost. Its apps stop meanwhile." }
+        (board)
+        button.danger name="act" value="replace" { "Restore " (name) }
+    };
+    let copy = html! { (input("Name", "name").value(&format!("{name}-restored")).required()) (board) };
+    html! {
+        (fold("replace", "Restore this backup …", target.form("replace-form", "fields", replace)))
+        (fold("copy", "Restore it as a new volume …", target.fields("copy-form", copy, ("restore", "Restore"))))
+    }
+}
+
+fn folder(view: &View<'_>, name: &str, snapshot: &Snapshot, path: &[&str]) -> Markup {
+    let place = |path: &[&str]| link(&[&["backups", "volume", name, &snapshot.id], path].concat());
+    let listing = view.get::<Value>(Query::Folder(
+        snapshot.id.clone(),
+        name.to_owned(),
+        path.join("/"),
+    ));
+    let row = |at: usize, entry: &Value| {
+        let file = entry["Name"].as_str().unwrap_or_default();
+        let below = [path, &[file]].concat();
+        let download =
+            html! { button name="act" value="download" aria-label={ "Download " (file) } { "Download" } };
+        html! {
+            li {
+                @if entry["Kind"] == "folder" { a href=(place(&below)) { (file) "/" } } @else {
+                    div { (file) " " span.quiet { (size(entry["Size"].as_u64().unwrap_or_default())) } }
+                }
+                @if entry["Kind"] == "file" {
+                    (Target(TO, &[("volume", name), ("snapshot", &snapshot.id), ("path", &below.join("/"))]).form(&format!("file-{at}"), "buttons", download))
+                }
+            }
+        }
+    };
+    html! {
+        h3 { a href=(place(&[])) { (name) } @for (at, part) in path.iter().enumerate() { " / " a href=(place(&path[..=at])) { (part) } } }
+        @match listing {
+            Ok(listing) => {
+                ul.tasks #files { @for (at, entry) in listing["Entries"].as_array().into_iter().flatten().enumerate() { (row(at, entry)) } }
+                @if let Some(more @ 1..) = listing["More"].as_u64() { p.quiet { "And " (more) " more. Restore the backup as a new volume to get them." } }
+            }
+            Err(note) => (note),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_place_is_shown_without_its_password() {
+        assert_eq!(
+            without_login("rest:http://me:pw@nas:8000/"),
+            "rest:http://nas:8000/"
+        );
+        assert_eq!(without_login("sftp:me@nas:/backups"), "sftp:me@nas:/backups");
+    }
+}

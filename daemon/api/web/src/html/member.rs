@@ -1,0 +1,225 @@
+//! A service or container of an app: its state, and its settings.
+
+use super::apps::usage;
+use super::forms::{Target, input, select};
+use super::parts::{self, fact, fold, joined, note_class};
+use crate::app::{App, Member, Object};
+use crate::cluster::Container;
+use crate::failure::Remedy;
+use crate::place::link;
+use crate::rows::{Port, Row};
+use crate::tasks;
+use crate::usage::Usages;
+use crate::view::View;
+use maud::{Markup, html};
+use model::{Service, UPDATE_LABEL, short_digest};
+
+/// Explains what changing a container's image does.
+const ANOTHER_IMAGE: &str = "Data that the container has written outside its volumes is lost. The container keeps running until its \
+     board has the new image, and rolls back if the update fails.";
+const UPDATES: [(&str, &str); 3] = [
+    ("", "Do nothing"),
+    ("notify", "Tell me"),
+    ("auto", "Back up, install, and roll back on failure"),
+];
+
+/// Updates in progress, and the cause of a failure with the next step.
+pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
+    let row = &member.row;
+    let edit = link(&["apps", app.name, if app.is_stack() { "file" } else { "settings" }]);
+    let steps = match row.remedy {
+        None => vec![],
+        Some(Remedy::Boards) => vec![(link(&["boards"]), "See the boards")],
+        Some(Remedy::Image) if view.may_deploy() => vec![(edit, "Change the image")],
+        Some(Remedy::Login) if view.may_deploy() => vec![
+            (edit, "Change the image"),
+            (link(&["settings", "secrets"]), "Log in"),
+        ],
+        Some(Remedy::Settings) if view.may_deploy() => vec![(edit, "Edit the app")],
+        Some(_) => vec![(link(&["apps", app.name, "log", &row.id]), "Read the log")],
+    };
+    html! {
+        @if !row.notes.is_empty() {
+            div class=(note_class(row.level)) {
+                @for note in row.notes.iter().rev() { p { (note) } }
+                @if !steps.is_empty() { div.buttons { @for (link, label) in steps { a.button href=(link) { (label) } } } }
+            }
+        }
+    }
+}
+
+pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usages: &Usages) -> Markup {
+    let row = &member.row;
+    let (used, mounts) = (usage(usages, &[&row.id]), member.object.mounts());
+    html! {
+        section.card id={ "row-" (row.id) } {
+            div.title { h2 { (row.name) } (parts::state(row.level, &row.state)) }
+            (notes(view, app, member))
+            dl.facts {
+                (fact("Image", &row.image))
+                @if !row.routes.is_empty() || !row.ports.is_empty() { div { dt { "Addresses" } dd.ports { (ports(row)) } } }
+                @if !used.is_empty() { (fact("Uses", &used)) }
+                @if !mounts.is_empty() {
+                    div { dt { "Data" } dd { @for (source, target) in mounts { p {
+                        @if source.starts_with('/') { (source) } @else { a href=(link(&["storage", source])) { (source) } }
+                        span.quiet { " at " (target) }
+                    } } } }
+                }
+            }
+            @match member.object {
+                Object::Service(service) => {
+                    (task_list(view, app, &row.id))
+                    @if view.is_admin() { (update(view, service)) }
+                    @if view.may_deploy() { (service_buttons(service)) }
+                }
+                Object::Container(container) => {
+                    p.quiet { (joined(&[&row.place, &row.since])) }
+                    @if view.is_admin() { (container_buttons(app, container)) }
+                }
+            }
+        }
+    }
+}
+
+/// Links to routes and pages, and the other ports.
+fn ports(row: &Row) -> Markup {
+    html! {
+        @for (name, url) in &row.routes { a href=(url) target="_blank" rel="noreferrer" { (name) } }
+        @for Port { url, text } in &row.ports {
+            @match url {
+                Some(url) => { a href=(url) target="_blank" rel="noreferrer" { "port " (text) } }
+                None => { span { "port " (text) } }
+            }
+        }
+    }
+}
+
+fn task_list(view: &View<'_>, app: &App<'_>, service: &str) -> Markup {
+    let (tasks, more) = tasks::of_service(view.state, service, view.now);
+    html! {
+        ul.tasks {
+            @for task in &tasks {
+                li {
+                    div { (parts::state(task.level, &task.state)) p.quiet { (joined(&[&task.place, &task.since])) } }
+                    @if let Some(container) = task.container.as_ref().filter(|_| view.is_admin()) {
+                        a.button href=(link(&["apps", app.name, "shell", container])) aria-label={ "Shell on " (task.place) } { "Shell" }
+                    }
+                }
+            }
+            @if more > 0 { li { span.quiet { "and " (more) " more" } } }
+        }
+    }
+}
+
+/// A newer image of the service's tag, or the choice after a failed update.
+fn update(view: &View<'_>, service: &Service) -> Markup {
+    let (Some(updates), to) = (&service.updates, format!("/act/updates/{}", service.id)) else {
+        return html! {};
+    };
+    html! {
+        @if let Some(failure) = &updates.failure {
+            @let hidden = [("digest", failure.digest.as_str())];
+            @if let Some(time) = failure.snapshots.iter().map(|one| one.time).min() {
+                @let means = format!("All changes to {} since {} are lost. The services stop meanwhile.", failure.volumes().join(", "), view.time(time));
+                (Target(&to, &hidden).confirm(&format!("restore-{}", service.id), &means, ("restore", "Restore the data from before the update")))
+            }
+            (Target(&to, &hidden).buttons(&format!("dismiss-{}", service.id), &[("dismiss", "Keep the data, and clear the warning")]))
+        } @else if let Some(newer) = &updates.newer {
+            @let label = format!("Install the newer image {}", short_digest(&newer.digest));
+            (Target(&to, &[("digest", &newer.digest)]).buttons(&format!("install-{}", service.id), &[("install", &label)]))
+        }
+    }
+}
+
+fn service_buttons(service: &Service) -> Markup {
+    // Start as many replicas as ran before the service was stopped.
+    let before = service.previous_spec.as_ref().and_then(|spec| spec.replicas());
+    let (replicas, mut buttons) = match service.spec.replicas() {
+        Some(0) => (before.unwrap_or_default().max(1), vec![("scale", "Start")]),
+        Some(_) => (0, vec![("restart", "Restart"), ("scale", "Stop")]),
+        None => (0, vec![("restart", "Restart")]),
+    };
+    if service.previous_spec.is_some() {
+        buttons.push(("rollback", "Undo the last change"));
+    }
+    let (to, replicas) = (format!("/act/services/{}", service.id), replicas.to_string());
+    Target(&to, &[("value", &replicas)]).buttons(&format!("run-{}", service.id), &buttons)
+}
+
+fn container_buttons(app: &App<'_>, container: &Container) -> Markup {
+    let buttons: &[(&str, &str)] = match container.state.as_str() {
+        "running" | "restarting" => &[("restart", "Restart"), ("stop", "Stop")],
+        "paused" => &[("unpause", "Resume"), ("stop", "Stop")],
+        // Its board does not answer.
+        "dead" => &[],
+        _ => &[("start", "Start")],
+    };
+    html! {
+        div.buttons {
+            (Target(&format!("/act/containers/{}", container.id), &[]).buttons(&format!("run-{}", container.id), buttons))
+            @if container.state == "running" { a.button href=(link(&["apps", app.name, "shell", &container.id])) { "Shell" } }
+        }
+    }
+}
+
+pub(super) fn settings(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Markup {
+    let (row, to) = (&member.row, format!("/act{}", member.object.path()));
+    let (target, id) = (Target(&to, &[]), |form: &str| format!("{form}-{}", row.id));
+    let image = |image: &str| {
+        let field = input("Image", "value").value(image.split('@').next().unwrap_or(image));
+        target.line(&id("image"), &field.required(), ("image", "Update"))
+    };
+    let remove =
+        |means: &str| target.confirm(&id("remove"), means, ("remove", &format!("Remove {}", row.name)));
+    html! {
+        section.card id=(id("settings")) {
+            h2 { (row.name) }
+            @match member.object {
+                Object::Service(service) => {
+                    (image(service.spec.image()))
+                    (service_settings(service, target))
+                    // A stack's last service goes with the stack.
+                    @if !app.is_stack() || app.members.len() > 1 { (remove("The service's containers stop now. Its volumes stay.")) }
+                }
+                Object::Container(container) => {
+                    @if view.is_admin() {
+                        @if container.state != "dead" { (fold(&id("another"), "Change the image …", html! { p { (ANOTHER_IMAGE) } (image(&container.image)) })) }
+                        (remove("Data that the container has written outside its volumes is lost."))
+                    } @else {
+                        p.quiet { "Only an administrator can change a container." }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn service_settings(service: &Service, target: Target<'_>) -> Markup {
+    let id = |form: &str| format!("{form}-{}", service.id);
+    let label = |name: &str| service.spec.labels.get(name).map_or("", String::as_str);
+    let container = service.spec.task_template.container_spec.as_ref();
+    let variables = container
+        .and_then(|container| container.env.as_deref())
+        .unwrap_or_default();
+    let text = variables.join("\n");
+    let route = input("Address", "value")
+        .value(label(spec::ROUTE_LABEL))
+        .example("photos.local");
+    let route = route
+        .hint("A name for the app's web page, with HTTPS. Add the port if it is not 80: photos.local:2283");
+    let environment = input("Environment variables, one per line", "value")
+        .kind("lines")
+        .value(&text)
+        .example("TZ=Europe/London");
+    html! {
+        @if let Some(replicas) = service.spec.replicas() {
+            (target.line(&id("scale"), &input("Replicas", "value").kind("number").value(&replicas.to_string()).required(), ("scale", "Set")))
+        }
+        (target.line(&id("route"), &route, ("route", "Save")))
+        // One line cannot hold a value with line breaks.
+        @if !variables.iter().any(|variable| variable.contains(['\n', '\r'])) {
+            (target.line(&id("environment"), &environment, ("environment", "Save")))
+        }
+        (target.line(&id("updates"), &select("When its tag has a newer image", "value", &UPDATES, label(UPDATE_LABEL)), ("updates", "Save")))
+    }
+}

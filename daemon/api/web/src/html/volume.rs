@@ -1,0 +1,242 @@
+//! One volume, and its actions.
+
+use super::forms::{Target, check_box, input, select};
+use super::parts::{self, fact, fold, head, joined};
+use super::{conditions, storage};
+use crate::app::App;
+use crate::boards::{Level, size};
+use crate::lookups::Query;
+use crate::place::link;
+use crate::view::View;
+use maud::{Markup, html};
+use model::{CARD, ConditionKind, DiskState, Node, NodeState, REPLICATED, Subject, Volume, VolumeStatus};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+const TO: &str = "/act/storage";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Volumes {
+    volumes: Option<Vec<Volume>>,
+}
+
+/// A volume of the list. Its name begins with its board's if several boards have that name.
+pub(super) struct Listed {
+    pub volume: Volume,
+    status: VolumeStatus,
+    /// The size of its files, once its board has added them up.
+    bytes: Option<u64>,
+}
+
+fn plain(volume: &Volume) -> &str {
+    volume.name.rsplit('/').next().unwrap_or_default()
+}
+
+/// All volumes, or the note to show in their place.
+pub(super) fn all(view: &View<'_>) -> Result<Vec<Listed>, Markup> {
+    let measured = view.get::<Volumes>(Query::Slow("/system/df?type=volume".to_owned()));
+    let measured = measured
+        .ok()
+        .and_then(|measured| measured.volumes)
+        .unwrap_or_default();
+    let listed = |volume: Volume| {
+        let status = volume.status.clone().unwrap_or_default();
+        let is_same = |other: &&Volume| {
+            let board = other
+                .status
+                .as_ref()
+                .map(|status| status.board.as_str())
+                .filter(|board| !board.is_empty());
+            plain(other) == plain(&volume) && board.unwrap_or(&view.state.own.name) == status.board
+        };
+        let usage = measured
+            .iter()
+            .find(is_same)
+            .and_then(|other| other.usage_data.as_ref());
+        let bytes = status
+            .used
+            .or(usage.and_then(|usage| u64::try_from(usage.size).ok()));
+        Listed {
+            volume,
+            status,
+            bytes,
+        }
+    };
+    let all = view.get::<Volumes>(Query::api("/volumes"))?.volumes;
+    Ok(all.into_iter().flatten().map(listed).collect())
+}
+
+impl Listed {
+    fn is_replicated(&self) -> bool {
+        self.volume.driver == REPLICATED
+    }
+
+    pub fn state(&self) -> (Level, &'static str) {
+        let status = &self.status;
+        match status.copies.iter().filter(|copy| copy.is_in_step()).count() {
+            _ if status.away || status.disk_missing => (Level::Bad, "offline"),
+            _ if !self.is_replicated() => (Level::Quiet, "on one board"),
+            _ if status.full => (Level::Warm, "full"),
+            0 | 1 => (Level::Warm, "one copy is missing"),
+            _ => (Level::Well, "replicated"),
+        }
+    }
+
+    pub fn place(&self) -> String {
+        match self.is_replicated() {
+            true => self
+                .status
+                .copies
+                .iter()
+                .map(|copy| copy.board.as_str())
+                .collect::<Vec<_>>()
+                .join(" and "),
+            false => joined(&[
+                &self.status.board,
+                self.status.disk.as_deref().unwrap_or_default(),
+            ]),
+        }
+    }
+
+    pub fn size(&self) -> String {
+        match (self.bytes, self.status.size) {
+            (Some(used), Some(all)) => format!("{} of {}", size(used), size(all)),
+            (bytes, all) => bytes.or(all).map(size).unwrap_or_default(),
+        }
+    }
+
+    /// The names of the apps that mount it.
+    pub fn users<'a>(&self, apps: &[App<'a>]) -> Vec<&'a str> {
+        let uses = |app: &&App<'a>| {
+            app.members
+                .iter()
+                .any(|member| member.object.uses(plain(&self.volume)))
+        };
+        apps.iter().filter(uses).map(|app| app.name).collect()
+    }
+}
+
+pub(super) fn place(view: &View<'_>, apps: &[App<'_>], name: &str) -> Option<Markup> {
+    let above = Some(("#/storage", "Storage"));
+    let all = match all(view) {
+        Ok(all) => all,
+        Err(note) => return Some(html! { (head(name, above, html! {})) (note) }),
+    };
+    let one = all
+        .iter()
+        .find(|one| one.volume.name == name)
+        .or(all.iter().find(|one| plain(&one.volume) == name))?;
+    let ((level, state), users, subject) =
+        (one.state(), one.users(apps), Subject::volume(plain(&one.volume)));
+    Some(html! {
+        (head(name, above, parts::state(level, state)))
+        (conditions::section(view, "attention", false, &|condition| condition.subject == subject))
+        div.card #facts {
+            dl.facts {
+                (fact("Size", &one.size()))
+                @if !one.is_replicated() { (fact("Board", &one.place())) }
+                @for copy in &one.status.copies {
+                    @let percent = copy.percent.map(|percent| format!("{percent} %")).unwrap_or_default();
+                    (fact(&format!("Copy on {}", copy.board), &joined(&[&copy.state, &percent])))
+                }
+                div { dt { "Apps" } dd.ports { @if users.is_empty() { "none" } @for name in &users { a href=(link(&["apps", name])) { (name) } } } }
+                @if view.is_admin() { div { dt { "Backups" } dd { a href=(link(&["backups", "volume", &subject.name])) { "Browse and restore" } } } }
+            }
+        }
+        @if view.is_admin() { (actions(view, apps, one, &all)) }
+    })
+}
+
+fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> Markup {
+    let (name, status) = (plain(&one.volume), &one.status);
+    let board = if one.is_replicated() { "" } else { &status.board };
+    let node = Node::named(&view.state.nodes, board).filter(|_| !board.is_empty());
+    let hidden = [
+        ("volume", name),
+        ("board", board),
+        ("node", node.map_or("", |node| node.id.as_str())),
+    ];
+    let target = Target(TO, &hidden);
+    let replicate = html! {
+        p { "A second board keeps a copy of every write, so the app survives the loss of a board. The app stops for a moment." }
+        (input("Size in GB", "size").kind("number").example("1.5 times its files, at least 1"))
+    };
+    let is_unavailable = |condition: &model::Condition| {
+        condition.kind == ConditionKind::VolumeUnavailable && condition.subject.name == name
+    };
+    html! {
+        @if status.away || status.disk_missing {
+            (target.confirm("start-empty", "Its apps start on another board without any of these files. If the board returns, its files are kept.", ("start-empty", "Start without the data")))
+        } @else {
+            (fold("move", "Move …", target.fields("move-form", destinations(view, apps, one, all), ("move", "Move"))))
+            @if !one.is_replicated() { (fold("replicate", "Replicate …", target.fields("replicate-form", replicate, ("replicate", "Replicate")))) }
+        }
+        @if !status.also_on.is_empty() || one.volume.name != name {
+            (target.confirm("use", "Other boards have a volume of this name too. The apps switch to this board's files; none are deleted.", ("use", "Use this copy")))
+        }
+        @if view.state.conditions.iter().any(is_unavailable) {
+            @for copy in status.copies.iter().filter(|copy| !copy.is_in_step()) {
+                @if let Ok(means) = cli::outdated_consequence(&one.volume, &copy.board) {
+                    @let label = format!("Continue with the older copy on {}", copy.board);
+                    (Target(TO, &[("volume", name), ("board", &copy.board)]).confirm(&format!("outdated-{}", copy.board), &means, ("accept-outdated", &label)))
+                }
+            }
+        }
+        @if one.users(apps).is_empty() || one.volume.name != name {
+            (target.confirm("remove", "All its files are deleted. Only its backups stay.", ("remove", "Delete the volume")))
+        }
+    }
+}
+
+/// The fields of a move: the places that a volume can go to, and the volumes that its users need on the same board.
+fn destinations(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> Markup {
+    let disks = storage::data_disks(view).unwrap_or_default();
+    let mut places: Vec<(String, String)> = Vec::new();
+    for node in view
+        .state
+        .nodes
+        .iter()
+        .filter(|node| node.status.state == NodeState::Ready && !node.description.witness)
+    {
+        let board = &node.description.hostname;
+        let own = disks.iter().filter(|disk| {
+            disk.node_id == node.id.as_str() && disk.state == DiskState::InUse && !one.is_replicated()
+        });
+        let mut own: Vec<(&str, String)> = own.map(|disk| (disk.id(), disk.summary())).collect();
+        if !own.is_empty() {
+            own.push((CARD, CARD.to_owned()));
+        } else if *board != one.status.board {
+            places.push((node.id.to_string(), board.clone()));
+        }
+        own.retain(|(id, _)| *board != one.status.board || *id != one.status.disk.as_deref().unwrap_or(CARD));
+        places.extend(
+            own.into_iter()
+                .map(|(id, text)| (format!("{}/{id}", node.id), format!("{board}: {text}"))),
+        );
+    }
+    let places: Vec<(&str, &str)> = places
+        .iter()
+        .map(|(value, text)| (value.as_str(), text.as_str()))
+        .collect();
+    let name = plain(&one.volume);
+    let users = apps
+        .iter()
+        .flat_map(|app| &app.members)
+        .filter(|member| member.object.uses(name));
+    let mut others: BTreeSet<&str> = users
+        .flat_map(|member| member.object.mounts())
+        .map(|(source, _)| source)
+        .collect();
+    others.retain(|other| {
+        *other != name
+            && all
+                .iter()
+                .any(|listed| listed.volume.name == *other && listed.volume.driver == one.volume.driver)
+    });
+    html! {
+        p { "The apps that use it move with it. They keep running while the files are copied, and then stop for a moment." }
+        (select("To", "to", &places, ""))
+        @for other in others { (check_box(&format!("Also move {other}"), &format!("with:{other}"), true)) }
+    }
+}
