@@ -33,7 +33,7 @@ pub struct Project {
     #[arg(long, value_name = "FILE")]
     env_file: Option<PathBuf>,
     /// A variable. Without =VALUE, the value is that of the environment.
-    #[arg(long = "env", short, value_name = "NAME=VALUE", value_parser = variable)]
+    #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
     variables: Vec<(String, String)>,
     /// Keep this variable as a secret, whatever its name.
     #[arg(long = "secret", value_name = "NAME")]

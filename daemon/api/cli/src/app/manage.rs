@@ -81,7 +81,7 @@ pub enum Command {
         /// The app; see bramble app catalog.
         app: String,
         /// A setting. Without =VALUE, the value is that of the environment.
-        #[arg(long = "env", short, value_name = "NAME=VALUE", value_parser = variable)]
+        #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
         variables: Vec<(String, String)>,
         #[command(flatten)]
         how: How,
