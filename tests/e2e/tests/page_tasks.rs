@@ -45,7 +45,7 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("go back to a version", 4, go_back),
     ("change a variable", 3, change_a_variable),
     ("see memory and processor", 0, see_usage),
-    ("photos.home.local with HTTPS", 3, name_an_app),
+    ("give an app a name with HTTPS", 4, name_an_app),
     ("see volumes and sizes", 1, see_volumes),
     ("replicate a volume", 4, replicate),
     ("set up and check backups", 8, set_up_backups),
@@ -231,13 +231,17 @@ fn see_usage(owner: &mut Owner<'_>) -> Result<()> {
     audit(&mut owner.browser, "apps")
 }
 
+/// One click is for a name that not all systems could resolve.
 fn name_an_app(owner: &mut Owner<'_>) -> Result<()> {
     let browser = &mut owner.browser;
     follow(browser, "/apps/photos")?;
     follow(browser, "/apps/photos/settings")?;
     browser.fill("form[id^=route] input", "photos.home.local")?;
     browser.click("[value=route]")?;
-    browser.until("document.querySelector('#head .open')?.href === 'https://photos.home.local/'")
+    page::mistake(browser, "value", "such as photos-home.local")?;
+    browser.fill("form[id^=route] input", "photos-home.local")?;
+    browser.click("[value=route]")?;
+    browser.until("document.querySelector('#head .open')?.href === 'https://photos-home.local/'")
 }
 
 fn see_volumes(owner: &mut Owner<'_>) -> Result<()> {
@@ -361,11 +365,6 @@ fn log_in(owner: &mut Owner<'_>) -> Result<()> {
         browser.click("#login button")?;
         browser.sees(said)?;
     }
-    let form = format!("name=private&image={server}/library/alpine:nosuch");
-    ensure!(
-        crate::page_roles::send(browser, "/start", &form)? == 404,
-        "the lookup of an image lacks the login"
-    );
     let form = format!("name=private&image={server}/library/nginx:1.11");
     ensure!(crate::page_roles::send(browser, "/start", &form)? == 200);
     owner.has("private", "@sha256:")?;

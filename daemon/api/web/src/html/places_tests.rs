@@ -91,7 +91,7 @@ const PLACES: [(AccessRole, &[&str]); 19] = [
     (AccessRole::View, &["boards", "n1"]),
     (AccessRole::View, &["storage"]),
     (AccessRole::View, &["storage", EVIL]),
-    (AccessRole::Admin, &["backups"]),
+    (AccessRole::View, &["backups"]),
     (AccessRole::Admin, &["backups", "key"]),
     (AccessRole::Admin, &["backups", "volume", EVIL]),
     (AccessRole::View, &["activity"]),

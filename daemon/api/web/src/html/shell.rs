@@ -21,7 +21,7 @@ pub(crate) fn shell(name: &str, edition: &str, encrypted: Option<&str>) -> Marku
                     p #lost .note hidden {}
                     p #said .note hidden {}
                 }
-                main #entrance hidden { (sign_in(name, encrypted)) }
+                div #entrance role="main" hidden { (sign_in(name, encrypted)) }
                 div #page hidden {}
                 noscript { p.note { "This page needs JavaScript." } }
             }

@@ -42,17 +42,16 @@ pub(super) fn all(view: &View<'_>) -> Result<Vec<Listed>, Markup> {
         .unwrap_or_default();
     let listed = |volume: Volume| {
         let status = volume.status.clone().unwrap_or_default();
-        let is_same = |other: &&Volume| {
-            let board = other
-                .status
-                .as_ref()
-                .map(|status| status.board.as_str())
-                .filter(|board| !board.is_empty());
-            plain(other) == plain(&volume) && board.unwrap_or(&view.state.own.name) == status.board
-        };
-        let usage = measured
-            .iter()
-            .find(is_same)
+        // The measurement does not name boards: volumes of the same name differ in their creation time.
+        let named = measured.iter().filter(|other| plain(other) == plain(&volume));
+        let same = named.min_by_key(|other| {
+            other
+                .created_at
+                .as_second()
+                .abs_diff(volume.created_at.as_second())
+        });
+        let usage = same
+            .filter(|_| !status.away)
             .and_then(|other| other.usage_data.as_ref());
         let bytes = status
             .used
