@@ -10,11 +10,11 @@ pub const CALLERS: [&str; 6] = [
     "stranger",
 ];
 
-/// The answers to an empty message, of the leader and of a worker.
+/// The answers to an empty message, of the leader and of a worker, which is its standby.
 ///
 /// `+` past the guard, `D` permission denied, `U` unauthenticated, `R` removed, `-` this node is no manager
 pub const TABLE: [(&str, &str, &str); 23] = [
-    ("Raft/Call", "+DDDRU", "-DD-RU"),
+    ("Raft/Call", "+DDDRU", "+DDDRU"),
     ("Sessions/Open", "++++RU", "----RU"),
     ("Sessions/Adopt", "++++RU", "------"),
     ("Sessions/OutdatePeer", "++++RU", "----RU"),

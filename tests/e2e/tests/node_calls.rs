@@ -139,6 +139,11 @@ impl Client {
 
 /// The cluster has one manager and one worker.
 pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &Board) -> Result<()> {
+    // No standby is chosen while further managers are joining.
+    lab.wait_for("the worker to be the standby", TIMEOUT, || {
+        let status = worker.api("GET", "/bramble/takeover", None)?.json()?;
+        Ok((status["Standby"] == true).then_some(()))
+    })?;
     // It stays a worker, however many nodes join.
     docker(
         leader,

@@ -45,6 +45,7 @@ impl Raft for RaftService {
         let verb = store::Verb::from_number(call.verb)
             .ok_or_else(|| Status::unimplemented(format!("unknown Raft verb {}", call.verb)))?;
         let copy = self.standby.borrow().clone();
+        let is_standby = copy.is_some();
         let store = match copy {
             Some(copy) => copy,
             None => self.current.here()?.store().clone(),
@@ -58,7 +59,8 @@ impl Raft for RaftService {
             return Err(status);
         }
         let sender = NodeId::from(peer.node_id.as_str());
-        if was_demoted && store.refuses_former_manager(&sender, verb, &call.body) {
+        // A standby learns of promotions in its session, and needs no former manager to repair its copy.
+        if was_demoted && (is_standby || store.refuses_former_manager(&sender, verb, &call.body)) {
             return Err(Status::permission_denied("this node is no longer a manager"));
         }
         let body = store
