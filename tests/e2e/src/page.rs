@@ -7,7 +7,6 @@ use lab::{Board, CommandOutput, Lab};
 use serde_json::json;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 /// The command that shows or changes the password, on a board.
 ///
@@ -135,15 +134,15 @@ pub fn download(browser: &mut Browser, button: &str, text: &str) -> Result<()> {
 pub fn tools() -> Result<PathBuf> {
     let source = lab::repository().join("daemon/api/web");
     let stamp = fs::read_to_string(source.join("package-lock.json"))?;
+    let mut install = lab::packages::with_node("npm".as_ref())?;
     let folder = lab::packages::once("page-tools", &stamp, |folder| {
         for name in ["package.json", "package-lock.json"] {
             fs::copy(source.join(name), folder.join(name))?;
         }
-        let mut install = Command::new("npm");
         install.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
         lab::run(install.current_dir(folder))
             .ok()
-            .context("the page's tests need Node.js 20 and npm")
+            .context("cannot install the page's tools; they need Node.js 20")
             .map(drop)
     })?;
     Ok(folder.join("node_modules"))

@@ -168,11 +168,15 @@ fn what_people_write_is_text(browser: &mut Browser, board: &Board) -> Result<()>
 #[test]
 fn the_scripts_pass_their_type_check_and_lints() -> Result<()> {
     let (tools, web) = (page::tools()?, lab::repository().join("daemon/api/web"));
+    // Beside the modules that it imports.
+    let rules = tools.with_file_name("eslint.config.mjs");
+    std::fs::copy(web.join("eslint.config.mjs"), &rules)?;
+    let rules = format!("--config={}", rules.display());
     for (program, arguments) in [
-        ("tsc", ["--project", "."]),
-        ("oxlint", ["--deny-warnings", "src/assets"]),
+        ("tsc", &["--project", "."][..]),
+        ("eslint", &[&rules, "--max-warnings=0", "src/assets"]),
     ] {
-        let mut command = std::process::Command::new(tools.join(".bin").join(program));
+        let mut command = lab::packages::with_node(&tools.join(".bin").join(program))?;
         let output = lab::run(command.args(arguments).current_dir(&web));
         ensure!(output.success(), "{program}:\n{}{}", output.stdout, output.stderr);
     }

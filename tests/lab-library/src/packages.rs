@@ -172,6 +172,26 @@ pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
     if let Some(installed) = on_path(name) {
         return Ok(installed);
     }
+    Ok(conda(name, by_hand)?.join("bin").join(name))
+}
+
+/// A command for npm or a script of Node.js. A machine without npm gets conda-forge's.
+///
+/// # Errors
+/// When npm is missing and cannot be had.
+pub fn with_node(program: &Path) -> Result<Command> {
+    let mut command = Command::new(program);
+    if on_path("npm").is_none() {
+        let own = conda("nodejs", "apt-get install npm")?.join("bin");
+        let others = std::env::var_os("PATH").unwrap_or_default();
+        let folders = std::iter::once(own).chain(std::env::split_paths(&others));
+        command.env("PATH", std::env::join_paths(folders)?);
+    }
+    Ok(command)
+}
+
+/// The folder of an environment with a package of conda-forge.
+fn conda(name: &str, by_hand: &str) -> Result<PathBuf> {
     let folder = once(&format!("conda-{name}"), name, |folder| {
         // micromamba refuses an existing folder that is not an environment.
         fs::remove_dir(folder)?;
@@ -186,11 +206,10 @@ pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
         run(create.arg("--prefix").arg(folder).arg(name)).ok().map(drop)
     });
     match folder {
-        Ok(folder) => Ok(folder.join("bin").join(name)),
         Err(_) if on_path("micromamba").is_none() => {
             bail!("{name} not found: run `{by_hand}`, or install micromamba")
         }
-        Err(error) => Err(error),
+        other => other,
     }
 }
 
