@@ -45,7 +45,7 @@ pub fn a_compose_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
     settled(lab, board, "shop_web", 1)?;
     let spec = docker(board, "service inspect shop_web")?;
     ensure!(
-        spec.contains("COLOUR=<i>red") && spec.contains("SIZE=9") && !spec.contains("sesame"),
+        spec.contains(r"COLOUR=\u003ci\u003ered") && spec.contains("SIZE=9") && !spec.contains("sesame"),
         "{spec}"
     );
     page::follow(browser, "/apps/shop/file")?;

@@ -26,6 +26,9 @@ const BLOG: &str = "services:
       placement: { constraints: [node.hostname != board-3] }
 ";
 
+/// A file of the blog, below a board's state.
+const NOTE: &str = "volumes/blog_data/_data/posts/<b>note";
+
 struct Owner<'a> {
     lab: &'a Lab,
     /// It serves the page, and is not the leader.
@@ -49,7 +52,7 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("see volumes and sizes", 1, see_volumes),
     ("replicate a volume", 4, replicate),
     ("set up and check backups", 8, set_up_backups),
-    ("browse and restore a backup", 6, restore),
+    ("browse and restore a backup", 8, restore),
     ("move a volume", 4, move_a_volume),
     ("add a secret", 3, add_a_secret),
     ("log in to a registry", 4, log_in),
@@ -103,7 +106,7 @@ impl Owner<'_> {
         let place = |board: &Board| board.state_dir().join("volumes/blog_data/_data");
         self.lab.wait_for("the volume", TIMEOUT, || {
             let board = self.lab.boards().iter().find(|board| place(board).exists());
-            Ok(board.map(|board| (board, place(board).join("posts/<b>note"))))
+            Ok(board.map(|board| (board, board.state_dir().join(NOTE))))
         })
     }
 
@@ -298,8 +301,11 @@ fn restore(owner: &mut Owner<'_>) -> Result<()> {
     audit(browser, "backup")?;
     page::download(browser, "#files button", "precious")?;
     browser.click("#replace summary")?;
+    browser.click("#replace [value=scale]")?;
     browser.click("[value=replace]")?;
     owner.is_done()?;
+    owner.browser.click("[value=scale]")?;
+    settled(owner.lab, owner.board, "blog_db", 1)?;
     ensure!(
         fs::read_to_string(note)?.starts_with("precious"),
         "the file was not restored"
@@ -320,13 +326,9 @@ fn move_a_volume(owner: &mut Owner<'_>) -> Result<()> {
     browser.value(&format!("[...document.querySelector('#move select').options].find(({{ text }}) => text === '{to}').selected = true"))?;
     browser.click("[value=move]")?;
     owner.is_done()?;
-    until(
-        owner.lab,
-        owner.board,
-        "volume inspect --format {{.Status.Board}} blog_data",
-        |board| board.trim() == to,
-    )
-    .map(drop)
+    let has_note = |board: &Board| board.name() == to && board.state_dir().join(NOTE).exists();
+    ensure!(owner.lab.boards().iter().any(has_note), "{to} lacks the file");
+    Ok(())
 }
 
 fn add_a_secret(owner: &mut Owner<'_>) -> Result<()> {

@@ -4,7 +4,7 @@ use crate::boards::Level;
 use crate::cluster::{ClusterState, Container};
 use crate::order;
 use crate::rows::{self, Row};
-use model::{Service, Timestamp};
+use model::{NodeState, Service, TaskState, Timestamp};
 
 /// The label by which Compose marks the containers of a project.
 const PROJECT_LABEL: &str = "com.docker.compose.project";
@@ -78,6 +78,20 @@ impl<'a> Object<'a> {
                         )
                     })
                     .collect()
+            }
+        }
+    }
+
+    /// True if it has processes on a board that answers.
+    pub fn is_alive(self, state: &ClusterState) -> bool {
+        match self {
+            Self::Service(service) => state.tasks.iter().any(|task| {
+                let is_up = rows::board_of(&state.nodes, task)
+                    .is_some_and(|node| node.status.state != NodeState::Down);
+                task.service_id == service.id && task.status.state == TaskState::Running && is_up
+            }),
+            Self::Container(container) => {
+                ["running", "paused", "restarting"].contains(&container.state.as_str())
             }
         }
     }
@@ -166,13 +180,11 @@ impl App<'_> {
         })
     }
 
-    /// The URL at which an owner opens it: that of its first route, or else of a published port.
+    /// The URL at which an owner opens it: that of its first route, preferably with HTTPS, or else of a published port.
     pub fn url(&self) -> Option<&str> {
         let rows = || self.members.iter().map(|member| &member.row);
-        let route = rows()
-            .flat_map(|row| &row.routes)
-            .map(|(_, url)| url.as_str())
-            .next();
+        let routes = rows().flat_map(|row| &row.routes).map(|(_, url)| url.as_str());
+        let route = routes.min_by_key(|url| !url.starts_with("https:"));
         route.or_else(|| {
             rows()
                 .flat_map(|row| &row.ports)

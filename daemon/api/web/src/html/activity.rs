@@ -1,6 +1,7 @@
 //! Activity: operations, and the cluster's history.
 
 use super::forms::Target;
+use super::member;
 use super::parts::{self, fact, fold, head, section, tabs, with_commands};
 use crate::boards::Level;
 use crate::lookups::Query;
@@ -9,7 +10,7 @@ use crate::place::link;
 use crate::rows::{ago, lasting};
 use crate::view::View;
 use maud::{Markup, html};
-use model::{EntryType, HISTORY_ROUTE, HistoryEntry, HistoryPage, Operation, Severity};
+use model::{EntryType, HISTORY_ROUTE, HistoryEntry, HistoryPage, Operation, OperationSpec, Severity};
 
 /// The periods of the history: the segment of the address, the name, and the query.
 const PERIODS: [(&str, &str, &str); 3] = [
@@ -134,6 +135,10 @@ fn operation(view: &View<'_>, operation: &Operation) -> Markup {
                 (fact("Started", &(view.time(operation.meta.created_at) + by)))
                 @if operation.status.state.has_ended() { (fact("Ended", &view.time(operation.meta.updated_at))) }
                 (fact("ID", operation.id.as_str()))
+            }
+            // A restore needs them stopped.
+            @if let OperationSpec::Restore(restore) = &operation.spec {
+                @if view.is_admin() && operation.status.state.has_ended() { (member::users(view, &restore.volume)) }
             }
             @if view.is_admin() && can_be_cancelled(operation) {
                 (Target(&format!("/act/operations/{}", operation.id), &[]).buttons("cancel", &[("cancel", "Cancel this operation")]))

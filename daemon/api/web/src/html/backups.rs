@@ -2,8 +2,9 @@
 
 use super::forms::{Target, input, select};
 use super::parts::{self, count, fact, fold, head, joined, section};
-use super::{activity, conditions, repository};
+use super::{activity, conditions, member, repository};
 use crate::actions::backups::USUAL_TIME;
+use crate::app::Object;
 use crate::boards::{Level, size};
 use crate::lookups::Query;
 use crate::place::link;
@@ -207,14 +208,21 @@ fn restore(view: &View<'_>, name: &str, snapshot: &Snapshot) -> Markup {
         .chain(names.map(|name| (name, name)))
         .collect();
     let board = select("On", "board", &boards, "");
+    let is_in_use = Object::all(view.state)
+        .into_iter()
+        .any(|object| object.uses(name) && object.is_alive(view.state));
     let replace = html! {
-        p { "All changes to " (name) " since " (time(view, snapshot)) " are lost. Its apps stop meanwhile." }
-        (board)
-        button.danger name="act" value="replace" { "Restore " (name) }
+        p { "All changes to " (name) " since " (time(view, snapshot)) " are lost." }
+        (member::users(view, name))
+        @if is_in_use {
+            p.note { "Stop what uses the volume first." }
+        } @else {
+            (target.form("replace-form", "fields", html! { (board) button.danger name="act" value="replace" { "Restore " (name) } }))
+        }
     };
     let copy = html! { (input("Name", "name").value(&format!("{name}-restored")).required()) (board) };
     html! {
-        (fold("replace", "Restore this backup …", target.form("replace-form", "fields", replace)))
+        (fold("replace", "Restore this backup …", replace))
         (fold("copy", "Restore it as a new volume …", target.fields("copy-form", copy, ("restore", "Restore"))))
     }
 }

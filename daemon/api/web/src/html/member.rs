@@ -70,7 +70,7 @@ pub(super) fn overview(view: &View<'_>, app: &App<'_>, member: &Member<'_>, usag
                 Object::Service(service) => {
                     (task_list(view, app, &row.id))
                     @if view.is_admin() { (update(view, service)) }
-                    @if view.may_deploy() { (service_buttons(service)) }
+                    @if view.may_deploy() { (service_buttons(service, true)) }
                 }
                 Object::Container(container) => {
                     p.quiet { (joined(&[&row.place, &row.since])) }
@@ -131,7 +131,8 @@ fn update(view: &View<'_>, service: &Service) -> Markup {
     }
 }
 
-fn service_buttons(service: &Service) -> Markup {
+/// `has_all`: also those that neither stop nor start it.
+fn service_buttons(service: &Service, has_all: bool) -> Markup {
     // Start as many replicas as ran before the service was stopped.
     let before = service.previous_spec.as_ref().and_then(|spec| spec.replicas());
     let (replicas, mut buttons) = match service.spec.replicas() {
@@ -142,6 +143,7 @@ fn service_buttons(service: &Service) -> Markup {
     if service.previous_spec.is_some() {
         buttons.push(("rollback", "Undo the last change"));
     }
+    buttons.retain(|(act, _)| has_all || *act == "scale");
     let (to, replicas) = (format!("/act/services/{}", service.id), replicas.to_string());
     Target(&to, &[("value", &replicas)]).buttons(&format!("run-{}", service.id), &buttons)
 }
@@ -158,6 +160,23 @@ fn container_buttons(app: &App<'_>, container: &Container) -> Markup {
         div.buttons {
             (Target(&format!("/act/containers/{}", container.id), &[]).buttons(&format!("run-{}", container.id), buttons))
             @if container.state == "running" { a.button href=(link(&["apps", app.name, "shell", &container.id])) { "Shell" } }
+        }
+    }
+}
+
+/// The services and containers that mount a volume, with the buttons that stop and start them.
+pub(super) fn users(view: &View<'_>, volume: &str) -> Markup {
+    html! {
+        @for app in &crate::app::all(view.state, view.host, view.now) {
+            @for member in app.members.iter().filter(|member| member.object.uses(volume)) {
+                div.title id={ "user-" (member.row.id) } {
+                    div { b { (member.row.name) } (parts::state(member.row.level, &member.row.state)) }
+                    @match member.object {
+                        Object::Service(service) => (service_buttons(service, false)),
+                        Object::Container(container) => (container_buttons(app, container)),
+                    }
+                }
+            }
         }
     }
 }
