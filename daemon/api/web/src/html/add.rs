@@ -148,6 +148,12 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
             }
             select(&field.label, &field.name, &boards, value)
         }
+        // It was installed without a stored file, and its data may need its password.
+        Kind::Password if previous.is_none() && home.is_some() => text
+            .kind("password")
+            .hint("Enter the password that the app has now.")
+            .required()
+            .render(),
         Kind::Password if previous.is_some() => text
             .kind("password")
             .hint("Leave it empty to keep the password.")

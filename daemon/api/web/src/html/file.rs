@@ -171,6 +171,7 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) ->
         div data-plan {
             (problems(&check.problems, VARIABLE))
             @if check.is_ready() {
+                @if !form.has("file") { h2 { "If you go back" } }
                 @if let Some(current) = current { (difference::of_sources(current, &check.source)) }
                 h2 { "What happens" }
                 (plan(check))
