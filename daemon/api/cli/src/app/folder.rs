@@ -26,7 +26,7 @@ const MAX_ENTRIES: usize = 100;
 /// The place of a compose file, and its settings.
 #[derive(Args)]
 pub struct Project {
-    /// The compose file, or - for standard input. Further files are merged over the first [default: compose.yaml].
+    /// The compose file, or - for standard input; may be repeated [default: compose.yaml].
     #[arg(long = "file", short, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// The file with variables [default: .env beside the compose file].
