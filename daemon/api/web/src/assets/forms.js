@@ -55,7 +55,8 @@ function finish(form) {
     form.reset();
     form.removeAttribute("data-edited");
     for (const plan of all(form, "[data-plan]")) plan.remove();
-    form.closest("details")?.removeAttribute("open");
+    // A button may be only one of the steps there.
+    if (!form.matches(".buttons")) form.closest("details")?.removeAttribute("open");
 }
 
 /**
