@@ -18,7 +18,7 @@ pub fn current(view: &View) -> Option<&Arc<Node>> {
     view.nodes().find(|node| node.membership.standby_id.is_some())
 }
 
-/// The node that is to be the standby.
+/// The node that should be the standby.
 ///
 /// The store has all secrets and the root key, so only a trusted worker gets it, and none with autolock: a worker starts without being
 /// unlocked. A standby that is down is not replaced. It may have taken over, and the manager learns that by calling it.

@@ -1,7 +1,7 @@
 //! Placeholders of secrets in a container's environment, command and health check: `{{secret "TARGET"}}`.
 //!
-//! Specs and tasks keep the placeholder. A board fills it in when it makes the container, and shows the placeholder again to whoever inspects
-//! the container. Any other text stays as it is: commands are no templates.
+//! Specs and tasks keep the placeholder. A board fills it in when it makes the container, and an inspection shows the placeholder again.
+//! Any other text stays as it is: commands are no templates.
 
 use model::ContainerSpec;
 

@@ -33,7 +33,7 @@ pub struct Memory {
     pub error: Option<String>,
     /// True if the writer has something new to look at.
     pub has_news: bool,
-    /// True if everything is to be written now.
+    /// True if everything must be written now.
     pub is_urgent: bool,
     pub is_loaded: bool,
     pub is_writing: bool,

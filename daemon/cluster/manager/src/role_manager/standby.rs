@@ -6,7 +6,7 @@ use model::Node;
 use state::View;
 use store::{Member, MemberInfo};
 
-/// The steps that are due. `wanted`: the node that is to be the standby, and the copy that it reports; `learners`: Raft's standbys.
+/// The steps that are due. `wanted`: the node that should be the standby, and the copy that it reports; `learners`: Raft's standbys.
 pub(super) fn due(view: &View, wanted: Option<(&Node, RaftStore)>, learners: &[MemberInfo]) -> Vec<Step> {
     let current = current(view);
     // The learner of a copy that ends is removed first: the commit that ends the copy would wait for it.
