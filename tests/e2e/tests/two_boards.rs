@@ -11,7 +11,7 @@ use lab::{Board, Lab};
 use serde_json::Value;
 
 /// Starts two boards of three, and gives the manager and its standby. The third board is a witness, and stays off.
-fn start_pair(lab: &Lab) -> Result<(&Board, &Board)> {
+pub fn start_pair(lab: &Lab) -> Result<(&Board, &Board)> {
     lab.board(3).add_to_card("witness = true")?;
     for board in &lab.boards()[..2] {
         let card = std::fs::read_to_string(board.config())?;
@@ -50,7 +50,7 @@ fn stands_by(lab: &Lab, standby: &Board, manager: &Board) -> Result<u64> {
 }
 
 /// A power cut, after which the board is as silent as a real one.
-fn lose(board: &Board) -> Result<()> {
+pub fn lose(board: &Board) -> Result<()> {
     board.cut()?;
     board.power_off()
 }
