@@ -77,7 +77,7 @@ fn history(view: &View<'_>, mut page: HistoryPage) -> Markup {
     }
 }
 
-/// The operations that have not ended; nothing if there are none.
+/// The running operations, or empty markup.
 pub(super) fn under_way(view: &View<'_>) -> Markup {
     let mut all = sorted(&view.state.operations);
     all.retain(|one| !one.status.state.has_ended());

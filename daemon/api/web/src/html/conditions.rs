@@ -11,7 +11,7 @@ use model::{Condition, ConditionKind as Kind, SubjectKind};
 /// The most conditions in a list: a lost board may take hundreds of services with it.
 const MAX_SHOWN: usize = 20;
 
-/// The conditions that pass a filter; nothing if there are none. `has_steps`: each has a button to the place where it is mended.
+/// The conditions that pass a filter, or empty markup. With `has_steps`, each gets a button that leads to its fix.
 pub(super) fn section(
     view: &View<'_>,
     id: &str,
