@@ -161,7 +161,7 @@ fn a_crowd_locks_nobody_out(lab: &Lab, password: &str) -> Result<()> {
                 &format!("GET /view HTTP/1.1\r\nauthorization: Bearer {token}"),
                 "",
             )?;
-            ensure!(view.contains("Services"), "{view}");
+            ensure!(view.contains("Add an app"), "{view}");
             until(lab, joiner, "node ls --format {{.Status}}", |nodes| {
                 nodes.matches("Ready").count() == 2
             })?;
