@@ -18,12 +18,12 @@ pub enum Error {
     #[error("no such container: {0}")]
     NotFound(String),
     /// The container ran and exited with a code other than 0.
-    #[error("task: non-zero exit ({code}){}", reason.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
+    #[error("task: non-zero exit ({code}){}", cause.as_ref().map(|(_, text)| format!(": {text}")).unwrap_or_default())]
     Exit {
         /// The code; 128 + signal if the container was killed.
         code: i64,
-        /// Details, such as "out of memory" or "unhealthy container".
-        reason: Option<String>,
+        /// Why the program was killed or stopped, and the details for the message.
+        cause: Option<(Reason, String)>,
     },
     /// The agent is stopping, or the task's desired state has changed.
     #[error("cancelled")]
@@ -40,6 +40,9 @@ impl Error {
     pub fn reason(&self) -> Option<Reason> {
         match self {
             Self::Because(reason, _) => Some(*reason),
+            Self::Exit { cause, .. } => {
+                Some(cause.as_ref().map_or(Reason::NonZeroExit, |(reason, _)| *reason))
+            }
             _ => None,
         }
     }

@@ -115,7 +115,7 @@ fn an_error_before_the_start_rejects_and_after_it_fails() {
     );
     let exit = Err(Error::Exit {
         code: 137,
-        reason: Some("out of memory".to_owned()),
+        cause: Some((model::errdefs::Reason::OutOfMemory, "out of memory".to_owned())),
     });
     let (state, err) = taken(TaskState::Running, TaskState::Running, exit)
         .unwrap()

@@ -78,6 +78,24 @@ pub enum Reason {
     ProgramNotFound,
     /// The program exists in the container, but can't be executed.
     ProgramNotExecutable,
+    /// Neither a registry nor a board has the image.
+    ImageNotFound,
+    /// The registry refuses the image: it is private, or does not exist.
+    PullDenied,
+    /// The program exited with a code other than 0.
+    NonZeroExit,
+    /// The kernel killed the program for lack of memory.
+    OutOfMemory,
+    /// The program was stopped, because its health check failed.
+    Unhealthy,
+    /// No board can run the task.
+    NoSuitableNode,
+    /// The task waits out the backoff after a failure.
+    Backoff,
+    /// The task waits for a service or job that it depends on.
+    WaitsForService,
+    /// The task waits for its volumes or folders.
+    WaitsForData,
     /// A task of the update failed.
     TaskFailed,
     /// A reason of a later release.

@@ -152,7 +152,7 @@ pub use null::null_is_default;
 pub use operation::*;
 pub use path::path_parts;
 pub use port_range::*;
-pub use protocol::{Protocol, TRIAL_LABEL, VERSION_LINE};
+pub use protocol::{Protocol, SYSTEM_LABEL, TRIAL_LABEL, VERSION_LINE};
 pub use push::*;
 pub use ratio::{Ratio, failure_ratio};
 pub use reference::*;

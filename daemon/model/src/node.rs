@@ -47,6 +47,12 @@ pub struct Node {
 }
 
 impl Node {
+    /// True if its system is Bramble's image.
+    pub fn runs_image(&self) -> bool {
+        let mut labels = self.description.engine.labels.iter();
+        labels.any(|labels| labels.contains_key(crate::SYSTEM_LABEL))
+    }
+
     /// The board that a person means by a name or an id. A card that was written anew is another node with the name of the one before, which is
     /// down. Only the leader knows that: elsewhere the newest one counts.
     pub fn named<'a>(nodes: &'a [Self], wanted: &str) -> Option<&'a Self> {

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 
 /// The output of `bramble --version`. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
 pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 2)");
+/// The engine label with the version of Bramble's image. A board with another system lacks it.
+pub const SYSTEM_LABEL: &str = "bramble.system";
 /// The engine label of a board whose system is on trial, and may be rolled back.
 pub const TRIAL_LABEL: &str = "bramble.trial";
 

@@ -1,7 +1,7 @@
 //! The reasons of errors reach clients on any board.
 
 use anyhow::{Result, ensure};
-use bramble_e2e::{contains, docker, manager_and_worker};
+use bramble_e2e::{TIMEOUT, contains, docker, manager_and_worker};
 use lab::Lab;
 use serde_json::json;
 
@@ -32,6 +32,27 @@ pub fn reasons_survive_forwarding(lab: &Lab) -> Result<()> {
         "update out of sequence",
     )?;
     check("/nosuch", json!({}), 404, "unknown-route", "page not found")?;
+
+    for (options, reason) in [
+        ("--restart-condition none busybox false", "non-zero-exit"),
+        ("--restart-condition none nosuch:1", "image-not-found"),
+        (
+            "--health-cmd false --health-interval 100ms --stop-signal KILL busybox sleep 1000",
+            "unhealthy",
+        ),
+        ("--constraint node.hostname==none busybox", "no-suitable-node"),
+        ("--label bramble.depends_on=taken busybox", "waits-for-service"),
+    ] {
+        docker(
+            worker,
+            &format!("service create -d --no-resolve-image --name {reason} {options}"),
+        )?;
+        lab.wait_for(reason, TIMEOUT, || {
+            let tasks = worker.api("GET", "/tasks", None)?.body;
+            contains(&tasks, &format!("\"BrambleReason\":\"{reason}\"")).map(Some)
+        })?;
+        docker(worker, &format!("service rm {reason}"))?;
+    }
 
     let mount = json!({ "Type": "bind", "Source": "/nowhere", "Target": "/x" });
     let container = json!({ "Image": "busybox", "HostConfig": { "Mounts": [mount] } });

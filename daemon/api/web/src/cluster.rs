@@ -29,9 +29,6 @@ const CONTAINERS_TIMEOUT: Duration = Duration::from_secs(6);
 /// Standalone containers of the whole cluster: `filters={"is-task":["false"]}`.
 const CONTAINERS: &str = "/containers/json?all=1&filters=%7B%22is-task%22%3A%5B%22false%22%5D%7D";
 
-/// The engine label with the version of a board's image.
-const SYSTEM: &str = "bramble.system";
-
 /// The cluster at one moment.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterState {
@@ -133,8 +130,7 @@ impl ContainerPort {
 impl ClusterState {
     /// True if any board runs Bramble's image, which can be updated.
     pub fn has_images(&self) -> bool {
-        let mut labels = self.nodes.iter().flat_map(|node| &node.description.engine.labels);
-        labels.any(|labels| labels.contains_key(SYSTEM))
+        self.nodes.iter().any(Node::runs_image)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Why a task failed, in an owner's words, and where to mend it. Pure.
 //!
-//! Most errors of tasks have no [`Reason`], so their messages are recognized. This only chooses words: an unknown message is shown as it is.
+//! An error without a [`Reason`], as from a board of an earlier release, is shown as it is.
 
 use crate::refusal::readable;
 use crate::rows::short_image;
@@ -20,56 +20,65 @@ pub(crate) enum Remedy {
     Settings,
     /// Look at the boards.
     Boards,
+    /// Look at the volumes.
+    Storage,
 }
 
-/// The cause of a task's failure or wait; none if it has no error, or only waits out a backoff.
+/// The cause of a task's failure; none if it has no error, or only waits out a backoff or for another service.
 pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
-    let error = task.status.err.as_deref();
-    let error = error.filter(|error| !error.is_empty() && !error.starts_with("backing off"))?;
+    let error = task.status.err.as_deref().filter(|error| !error.is_empty())?;
     let container = task.spec.container_spec.as_ref();
     let image = short_image(
         container
             .and_then(|spec| spec.image.as_deref())
             .unwrap_or_default(),
     );
-    let after = |mark: &str| error.split_once(mark).map(|(_, rest)| rest);
-    let is_missing = error.contains("No such image") || error.contains("manifest unknown");
+    // The details after Docker's own words.
+    let after = |words: &str| error.split_once(words).map_or("", |(_, rest)| rest.trim_end());
+    let code = task
+        .status
+        .container_status
+        .as_ref()
+        .map_or(0, |status| status.exit_code);
     Some(match task.status.reason {
+        Some(Reason::Backoff | Reason::WaitsForService) => return None,
+        Some(Reason::ImageNotFound) => (format!("Image not found: {image}."), Remedy::Image),
+        Some(Reason::PullDenied) => (
+            format!("Image not found: {image}. If it is private, log in to its registry."),
+            Remedy::Login,
+        ),
         Some(Reason::UnsupportedPlatform) => (readable(error.to_owned(), task.status.reason), Remedy::Image),
-        Some(Reason::MissingBindSource) => {
-            let folder = after("does not exist: ").unwrap_or(error);
-            (
-                format!("Folder not found on the board: {folder}."),
-                Remedy::Settings,
-            )
-        }
+        Some(Reason::MissingBindSource) => (
+            format!("Folder not found on the board: {}.", after("does not exist: ")),
+            Remedy::Settings,
+        ),
         Some(Reason::ProgramNotFound) => (
             format!("Program not found in the image: {error}."),
             Remedy::Settings,
         ),
-        _ if is_missing => (format!("Image not found: {image}."), Remedy::Image),
-        _ if error.contains("pull access denied") => (
-            format!("Image not found: {image}. If it is private, log in to its registry."),
-            Remedy::Login,
+        Some(Reason::NonZeroExit) => (format!("The program exited with code {code}."), Remedy::Log),
+        Some(Reason::OutOfMemory) => ("The program ran out of memory.".to_owned(), Remedy::Boards),
+        Some(Reason::Unhealthy) => (
+            format!("The health check fails{}.", after("unhealthy container")),
+            Remedy::Log,
         ),
-        _ if error.contains("out of memory") => ("The program ran out of memory.".to_owned(), Remedy::Boards),
-        _ => match (
-            after("unhealthy container"),
-            after("non-zero exit ("),
-            after("no suitable node"),
-        ) {
-            (Some(output), ..) => (
-                format!("The health check fails{}.", output.trim_end()),
-                Remedy::Log,
-            ),
-            (_, Some(rest), _) => {
-                let code = rest.split(')').next().unwrap_or(rest);
-                (format!("The program exited with code {code}."), Remedy::Log)
-            }
-            (.., Some(why)) => (format!("No board can run it{why}."), Remedy::Boards),
-            _ => (readable(error.to_owned(), None), Remedy::Log),
-        },
+        Some(Reason::NoSuitableNode) => (
+            format!("No board can run it{}.", after("no suitable node")),
+            Remedy::Boards,
+        ),
+        Some(Reason::WaitsForData) => (error.to_owned(), Remedy::Storage),
+        _ => (readable(error.to_owned(), None), Remedy::Log),
     })
+}
+
+/// The sentence for a task that waits for another service, as it should.
+pub(crate) fn wait(task: &Task) -> Option<String> {
+    let waits = task.is_wanted() && task.status.reason == Some(Reason::WaitsForService);
+    task.status
+        .err
+        .as_ref()
+        .filter(|_| waits)
+        .map(|error| format!("It {error}."))
 }
 
 /// When the next of these tasks starts, if it waits out a backoff.
@@ -95,7 +104,7 @@ mod tests {
             "Spec": { "ContainerSpec": { "Image": "ngnix:1.10" } },
             "DesiredState": "running",
             "BrambleOrigin": { "NotBefore": "1970-01-01T00:00:20Z" },
-            "Status": { "Err": error, "BrambleReason": reason },
+            "Status": { "Err": error, "BrambleReason": reason, "ContainerStatus": { "ExitCode": 3 } },
         }))
         .unwrap()
     }
@@ -105,26 +114,26 @@ mod tests {
         for (error, reason, said, remedy) in [
             (
                 "No such image: x (neither)",
-                None,
+                Some("image-not-found"),
                 "Image not found: ngnix:1.10.",
                 Remedy::Image,
             ),
             (
                 "task: non-zero exit (3)",
-                None,
+                Some("non-zero-exit"),
                 "The program exited with code 3.",
                 Remedy::Log,
             ),
             (
                 "task: non-zero exit (137): out of memory",
-                None,
+                Some("out-of-memory"),
                 "The program ran out of memory.",
                 Remedy::Boards,
             ),
             (
-                "task: non-zero exit (143): unhealthy container: 500",
-                None,
-                "The health check fails: 500.",
+                "task: non-zero exit (143): unhealthy container: No such image",
+                Some("unhealthy"),
+                "The health check fails: No such image.",
                 Remedy::Log,
             ),
             (
@@ -135,7 +144,7 @@ mod tests {
             ),
             (
                 "no suitable node (too hot)",
-                None,
+                Some("no-suitable-node"),
                 "No board can run it (too hot).",
                 Remedy::Boards,
             ),
@@ -147,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_backoff_is_no_cause() {
-        let waiting = task("backing off after 3 failures in a row", None);
+        let waiting = task("backing off after 3 failures in a row", Some("backoff"));
         assert_eq!(cause(&waiting), None);
         let at = |second| next_try(&[&waiting], Timestamp::from_second(second).unwrap());
         assert_eq!((at(0).as_deref(), at(20)), (Some("Next try in 20 s."), None));

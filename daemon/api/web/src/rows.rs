@@ -83,6 +83,9 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         if let Some((cause, step)) = last_failure(&tasks, now) {
             (level, remedy) = (Level::Bad, Some(step));
             notes.push(cause);
+        } else if let Some(wait) = tasks.iter().find_map(|task| failure::wait(task)) {
+            (level, text) = (Level::Quiet, "waiting".to_owned());
+            notes.push(wait);
         } else if let Some(doing) = tasks.iter().rev().find_map(|task| starting(task)) {
             level = Level::Quiet;
             if running.is_empty() {

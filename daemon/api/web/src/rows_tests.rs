@@ -116,7 +116,12 @@ fn a_service_may_name_its_page() {
 #[test]
 fn a_service_that_does_not_run_says_why() {
     for (state_of_task, error, reason, said) in [
-        ("rejected", "No such image: nginx:1.27", None, "Image not found"),
+        (
+            "rejected",
+            "No such image: nginx:1.27",
+            Some("image-not-found"),
+            "Image not found",
+        ),
         (
             "pending",
             "any words",
@@ -144,7 +149,10 @@ fn a_service_that_starts_is_not_in_trouble() {
         (rows[0].level, rows[0].state.clone())
     };
     let preparing = task("t2", "n1", "preparing", "");
+    let mut waiting = task("t2", "", "pending", "waits for service db");
+    waiting["Status"]["BrambleReason"] = "waits-for-service".into();
     for (service, tasks, level, text) in [
+        (service(0, 1), json!([waiting]), Level::Quiet, "waiting"),
         (service(0, 1), json!([preparing]), Level::Quiet, "pulling image"),
         (
             service(1, 2),

@@ -93,7 +93,7 @@ mod tests {
                 "State": state, "Err": error, "Timestamp": "1970-01-01T00:00:00Z" } })
         };
         let tasks = json!([
-            task("a", "shutdown", "failed", "task: non-zero exit (1)"),
+            task("a", "shutdown", "failed", "no room"),
             task("b", "running", "running", ""),
         ]);
         let state = ClusterState {
@@ -108,7 +108,7 @@ mod tests {
             said.collect::<Vec<_>>(),
             [
                 (Level::Well, "running", "for 1 hour"),
-                (Level::Bad, "The program exited with code 1.", "1 hour ago")
+                (Level::Bad, "no room", "1 hour ago")
             ]
         );
         assert_eq!(more, 0);

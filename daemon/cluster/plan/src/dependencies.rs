@@ -4,6 +4,7 @@
 use crate::draft::{Draft, Subject};
 use crate::new_task::iteration;
 use crate::slots::Slot;
+use model::errdefs::Reason;
 use model::{Service, ServiceSpec, TaskState, Timestamp};
 use spec::LabelOptions;
 use std::collections::BTreeSet;
@@ -15,14 +16,14 @@ pub(crate) struct Unmet {
     pub(crate) exists: bool,
 }
 
-/// The reason why tasks of the service can't be placed yet; none if they can.
+/// The message why tasks of the service can't be placed yet; none if they can. Only a wait that can end by itself has a [`Reason`].
 pub(crate) fn waits_for(
     draft: &Draft<'_>,
     spec: &ServiceSpec,
     label_options: &LabelOptions,
-) -> Option<String> {
+) -> Option<(String, Option<Reason>)> {
     let unmet = met_since(draft, spec, label_options).err();
-    unmet.map(|unmet| unmet.why)
+    unmet.map(|unmet| (unmet.why, unmet.exists.then_some(Reason::WaitsForService)))
 }
 
 /// Keeps a service with dependencies due: a change of their tasks does not make it due.

@@ -8,6 +8,7 @@ use crate::platform::rank;
 use crate::records::{self, LOCAL_LABEL, PLATFORM_LABEL};
 use crate::{Credentials, Image, Images, Reference};
 use exec::Error;
+use model::errdefs::Reason;
 use model::{ContainerImage, Platform, is_digest};
 use registry::Registry;
 use tokio::time::Instant;
@@ -252,7 +253,7 @@ impl Images {
             found = sources.find_untrusted(id).await.pop();
         }
         let found = found.ok_or_else(|| {
-            Error::Fatal(format!(
+            Error::Because(Reason::ImageNotFound, format!(
                 "No such image: {name} (no running board has it): start the board that has it, or build or load the image again"
             ))
         })?;
@@ -320,10 +321,13 @@ impl Images {
 /// The error for an image that neither a registry nor a board has.
 fn no_such(reference: &Reference, error: Error) -> Error {
     match error {
-        Error::NotFound(_) => Error::Fatal(format!(
-            "No such image: {} (neither its registry nor a running board has it)",
-            reference.familiar()
-        )),
+        Error::NotFound(_) => Error::Because(
+            Reason::ImageNotFound,
+            format!(
+                "No such image: {} (neither its registry nor a running board has it)",
+                reference.familiar()
+            ),
+        ),
         error => error,
     }
 }

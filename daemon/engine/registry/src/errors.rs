@@ -2,6 +2,7 @@
 
 use crate::Reference;
 use exec::Error;
+use model::errdefs;
 use reqwest::StatusCode;
 use serde::Deserialize;
 use std::time::Duration;
@@ -66,10 +67,13 @@ pub(super) fn denied(reference: &Reference, access: Access, said: &str) -> Error
     if access == Access::Push {
         return Error::Fatal(said.to_owned());
     }
-    Error::Fatal(format!(
-        "pull access denied for {}, repository does not exist or may require 'docker login': {said}",
-        reference.familiar_name()
-    ))
+    Error::Because(
+        errdefs::Reason::PullDenied,
+        format!(
+            "pull access denied for {}, repository does not exist or may require 'docker login': {said}",
+            reference.familiar_name()
+        ),
+    )
 }
 
 /// The error that an answer stands for.

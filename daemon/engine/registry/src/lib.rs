@@ -389,7 +389,9 @@ fn media_type(response: &Response) -> String {
 /// enough while the registry itself can't be reached, as with containerd.
 fn most_relevant(before: Option<Error>, error: Error) -> Error {
     match (before, error) {
-        (Some(settled @ Error::NotFound(_)), Error::Temporary(_) | Error::Fatal(_)) => settled,
+        (Some(settled @ Error::NotFound(_)), Error::Temporary(_) | Error::Fatal(_) | Error::Because(..)) => {
+            settled
+        }
         (_, error) => error,
     }
 }

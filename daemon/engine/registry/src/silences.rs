@@ -206,7 +206,10 @@ async fn answers(address: IpAddr, port: u16) -> bool {
 
 /// True if a registry has responded and denied the image. An unreachable registry says nothing about access.
 fn is_refused(answer: &Result<Head, Error>) -> bool {
-    matches!(answer, Err(Error::Fatal(_) | Error::NotFound(_)))
+    matches!(
+        answer,
+        Err(Error::Fatal(_) | Error::Because(..) | Error::NotFound(_))
+    )
 }
 
 #[cfg(test)]

@@ -96,7 +96,10 @@ async fn a_token_is_had_for_a_password_or_an_identity() {
         Ok("{}")
     );
     for wrong in [None, password("a", "x"), credentials(None, Some("J"))] {
-        assert!(matches!(pulled(&host, wrong).await, Err(Error::Fatal(_))));
+        assert!(matches!(
+            pulled(&host, wrong).await,
+            Err(Error::Because(model::errdefs::Reason::PullDenied, _))
+        ));
     }
 }
 

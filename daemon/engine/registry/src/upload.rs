@@ -152,7 +152,7 @@ impl Registry {
     ) -> Result<Option<Response>, Error> {
         match self.push(Method::HEAD, url, to, header, Bytes::new()).await {
             Ok(found) => Ok(Some(found)),
-            Err(Error::NotFound(_) | Error::Fatal(_)) => Ok(None),
+            Err(Error::NotFound(_) | Error::Fatal(_) | Error::Because(..)) => Ok(None),
             Err(error) => Err(error),
         }
     }

@@ -8,7 +8,6 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Labels of its engine (see `appliance::slots::facts`, which writes them).
-const VERSION: &str = "bramble.system";
 const IMPOSSIBLE: &str = "bramble.update.impossible";
 const FAILED: &str = "bramble.update.failed";
 
@@ -62,7 +61,7 @@ fn board(node: &Node) -> ClusterNode {
         leader: manager.is_some_and(|manager| manager.leader),
         ready: node.status.state == NodeState::Ready && reached,
         availability: node.spec.availability,
-        version: labels.get(VERSION).cloned(),
+        version: labels.get(model::SYSTEM_LABEL).cloned(),
         trial: node.description.is_on_trial(),
         protocol: node.protocol(),
         impossible: labels.get(IMPOSSIBLE).cloned(),
@@ -114,7 +113,7 @@ mod tests {
             "ID": "n1", "Version": { "Index": 3 },
             "Spec": { "Role": "manager", "Availability": "drain", "Labels": { UPDATING: "pause" } },
             "Description": { "Hostname": "kitchen",
-                "Engine": { "Labels": { VERSION: "1", (model::TRIAL_LABEL): "true", FAILED: "no" } } },
+                "Engine": { "Labels": { (model::SYSTEM_LABEL): "1", (model::TRIAL_LABEL): "true", FAILED: "no" } } },
             "Status": { "State": "ready" },
             "ManagerStatus": { "Leader": true, "Reachability": "reachable", "Addr": "10.0.0.1:2377" },
         });

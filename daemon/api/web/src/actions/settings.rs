@@ -72,14 +72,12 @@ async fn log_in(engine: &Engine, form: &Fields) -> Result<Reply, Refusal> {
     let registry = registry(form.required("registry")?);
     let login = json!({ "serveraddress": registry, "username": form.required("user")?, "password": form.raw("password") });
     let tried = engine.ask(Method::POST, "/auth", Some(login.clone())).await;
-    tried.map_err(
-        |error| match error.status() == 401 || error.to_string().contains("unauthorized") {
-            true => at("password")(Error::Invalid(format!(
-                "{registry} does not accept this user and password."
-            ))),
-            false => at("registry")(error),
-        },
-    )?;
+    tried.map_err(|error| match error.status() == 401 {
+        true => at("password")(Error::Invalid(format!(
+            "{registry} does not accept this user and password."
+        ))),
+        false => at("registry")(error),
+    })?;
     let name = secret_name(&registry);
     remove(engine, &name).await?;
     create(

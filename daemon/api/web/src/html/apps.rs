@@ -56,6 +56,7 @@ pub(super) fn usage(usages: &Usages, ids: &[&str]) -> String {
 fn card(view: &View<'_>, app: &App<'_>, usages: &Usages) -> Markup {
     let (level, state) = app.state();
     let ids: Vec<&str> = app.members.iter().map(|member| member.row.id.as_str()).collect();
+    let noted = app.members.iter().filter(|member| !member.row.notes.is_empty());
     let about = match &app.members[..] {
         [only] => joined(&[&only.row.image, &only.row.place]),
         all => count(all.len(), "service"),
@@ -69,7 +70,7 @@ fn card(view: &View<'_>, app: &App<'_>, usages: &Usages) -> Markup {
             }
             (open(app))
             p.quiet { (about) br; (usage(usages, &ids)) }
-            @if let Some(member) = app.members.iter().find(|member| !member.row.notes.is_empty()) { (member::notes(view, app, member)) }
+            @if let Some(member) = noted.min_by_key(|member| member.row.remedy.is_none()) { (member::notes(view, app, member)) }
         }
     }
 }

@@ -30,6 +30,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
     let steps = match row.remedy {
         None => vec![],
         Some(Remedy::Boards) => vec![(link(&["boards"]), "See the boards")],
+        Some(Remedy::Storage) => vec![(link(&["storage"]), "See the volumes")],
         Some(Remedy::Image) if view.may_deploy() => vec![(edit, "Change the image")],
         Some(Remedy::Login) if view.may_deploy() => vec![
             (edit, "Change the image"),

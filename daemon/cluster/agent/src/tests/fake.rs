@@ -77,10 +77,7 @@ impl Controller for One {
             return Err(Error::Temporary("containerd is restarting".to_owned()));
         }
         self.fake.end.notified().await;
-        Err(Error::Exit {
-            code: 3,
-            reason: None,
-        })
+        Err(Error::Exit { code: 3, cause: None })
     }
     async fn shutdown(&self) -> Result<(), Error> {
         self.did("shutdown");

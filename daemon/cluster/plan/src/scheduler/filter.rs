@@ -119,10 +119,11 @@ fn has_resources(node_info: &NodeInfo, requirements: &Requirements) -> bool {
 }
 
 /// The reason, for programs, why these rejections leave a task unplaced.
-pub(crate) fn reason(rejections: &[Rejection]) -> Option<Reason> {
-    rejections
-        .contains(&Rejection::Platform)
-        .then_some(Reason::UnsupportedPlatform)
+pub(crate) fn reason(rejections: &[Rejection]) -> Reason {
+    match rejections.contains(&Rejection::Platform) {
+        true => Reason::UnsupportedPlatform,
+        false => Reason::NoSuitableNode,
+    }
 }
 
 /// `no suitable node (insufficient resources on 2 nodes; unsupported platform on 1 node)`, most boards first.

@@ -52,7 +52,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             continue;
         }
         if let Some(why) = backs_off(draft, &task) {
-            refuse(draft, &task, why, None);
+            refuse(draft, &task, why, Some(errdefs::Reason::Backoff));
             continue;
         }
         let key = (
@@ -69,12 +69,12 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     for ((is_free, service, _), mut tasks) in groups {
         let label_options = draft.label_options(&service);
         let service = draft.service(&service).cloned();
-        if let Some(why) =
+        if let Some((why, reason)) =
             service.and_then(|service| dependencies::waits_for(draft, &service.spec, &label_options))
         {
             tasks
                 .iter()
-                .for_each(|task| refuse(draft, task, why.clone(), None));
+                .for_each(|task| refuse(draft, task, why.clone(), reason));
             continue;
         }
         tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
@@ -119,7 +119,12 @@ fn place_by_data(
     label_options: &LabelOptions,
 ) {
     match local_volumes::wait(draft, &task, &local_volumes::Binding::of(draft, &task)) {
-        Some(wait) => refuse(draft, &task, wait.to_string(), None),
+        Some(wait) => refuse(
+            draft,
+            &task,
+            wait.to_string(),
+            Some(errdefs::Reason::WaitsForData),
+        ),
         None => place_anywhere(draft, node_set, &[task], label_options),
     }
 }
@@ -189,7 +194,7 @@ fn place_anywhere(
                 continue;
             }
             let all: Vec<Rejection> = own.iter().flatten().copied().collect();
-            refused = Some((filter::explain(&all, &requirements), filter::reason(&all)));
+            refused = Some((filter::explain(&all, &requirements), Some(filter::reason(&all))));
         }
         let (err, reason) = refused.clone().unwrap_or_default();
         refuse(draft, task, err, reason);
@@ -236,7 +241,7 @@ fn place_at_home(draft: &mut Draft<'_>, node_set: &mut NodeSet, task: &Task) {
             draft,
             task,
             filter::explain(&[rejection], &requirements),
-            filter::reason(&[rejection]),
+            Some(filter::reason(&[rejection])),
         ),
     }
 }

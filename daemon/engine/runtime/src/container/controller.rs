@@ -7,6 +7,7 @@ use crate::oci;
 use async_trait::async_trait;
 use containerd_client::types::v1::Status as State;
 use exec::{Controller, Error, HostPort, Observation};
+use model::errdefs::Reason;
 use model::{ContainerStatus, PortConfig, PortStatus, PublishMode, Task, TaskState};
 use std::time::Duration;
 
@@ -215,7 +216,9 @@ pub(crate) fn result(ended: &ExitStatus) -> Result<(), Error> {
         0 => Ok(()),
         code => Err(Error::Exit {
             code,
-            reason: ended.out_of_memory.then(|| "out of memory".to_owned()),
+            cause: ended
+                .out_of_memory
+                .then(|| (Reason::OutOfMemory, "out of memory".to_owned())),
         }),
     }
 }

@@ -7,6 +7,7 @@ use crate::health_status::ended_probe;
 use crate::probe;
 use containerd_client::types::v1::Status as State;
 use exec::{Controller as _, Error};
+use model::errdefs::Reason;
 use model::{LastMessage, Timestamp};
 use std::time::Duration;
 
@@ -111,7 +112,7 @@ impl Container {
         self.shutdown().await?;
         Err(Error::Exit {
             code: self.exit_status().await?.map_or(137, |ended| ended.exit_code),
-            reason: Some(unhealthy.to_string()),
+            cause: Some((Reason::Unhealthy, unhealthy.to_string())),
         })
     }
 }

@@ -2,11 +2,9 @@
 
 use crate::slots::trials::{self, TrialState};
 use crate::slots::{Paths, Running, Slot, State, card, restart, root, running, states};
-use model::TRIAL_LABEL;
+use model::{SYSTEM_LABEL, TRIAL_LABEL};
 use std::collections::BTreeMap;
 
-/// The engine label with the image's version.
-pub const VERSION_LABEL: &str = "bramble.system";
 /// The engine label with the slot that runs.
 pub const SLOT_LABEL: &str = "bramble.slot";
 /// The engine label that says why the board cannot be updated at all.
@@ -67,7 +65,7 @@ pub fn facts(paths: &Paths) -> Option<Facts> {
 impl Facts {
     /// As labels of the node's engine.
     pub fn labels(&self) -> BTreeMap<String, String> {
-        let mut labels = BTreeMap::from([(VERSION_LABEL.to_owned(), self.version.clone())]);
+        let mut labels = BTreeMap::from([(SYSTEM_LABEL.to_owned(), self.version.clone())]);
         if let Some(slot) = self.running.slot {
             labels.insert(SLOT_LABEL.to_owned(), slot.to_string());
         }
@@ -145,7 +143,7 @@ mod tests {
         let said = facts(&paths).unwrap();
         assert_eq!(said.problems, Vec::<String>::new());
         let labels = said.labels();
-        assert_eq!(labels[VERSION_LABEL], "2026.11");
+        assert_eq!(labels[SYSTEM_LABEL], "2026.11");
         assert_eq!(
             (labels[SLOT_LABEL].as_str(), labels[TRIAL_LABEL].as_str()),
             ("B", "true")
