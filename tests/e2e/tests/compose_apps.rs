@@ -112,7 +112,11 @@ impl Shop<'_> {
 #[test]
 fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
     lab::packages::compose()?;
-    let lab = &Lab::up("compose-apps", 2)?;
+    let lab = &Lab::prepare("compose-apps", 2)?;
+    // As on Bramble's image.
+    lab.add_to_cards("[labels]\n\"bramble.system\" = \"1\"")?;
+    lab.start_all()?;
+    lab.ready()?;
     let shop = &Shop {
         lab,
         board: lab.board(2),
@@ -124,6 +128,7 @@ fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
     part("changes", || only_changed_services_restart(shop))?;
     part("refusals", || conflicts_and_failures_are_explained(shop))?;
     part("removal", || data_and_secrets_outlast_the_app(shop))?;
+    part("absolute folders", || apps_share_the_volume_of_a_path(shop))?;
     part("ready apps", || a_ready_app_keeps_its_password(shop))
 }
 
@@ -249,6 +254,23 @@ fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
     )?;
     ensure!(left.is_empty(), "{left}");
     Ok(())
+}
+
+fn apps_share_the_volume_of_a_path(shop: &Shop<'_>) -> Result<()> {
+    for (app, line) in [("writer", "echo a film >/m/f"), ("reader", "cat /m/f")] {
+        let command = format!("sh -c '{line}; exec sleep 100000'");
+        let service =
+            format!("image: alpine, init: true, command: \"{command}\", volumes: ['/mnt/films:/m']");
+        shop.write("other.yaml", &format!("services:\n  a: {{{service}}}\n"))?;
+        contains(
+            &shop.app(&format!("deploy {app} --file other.yaml")).ok()?,
+            "volume folder_mnt.films",
+        )?;
+    }
+    until(shop.lab, shop.board, "service logs --raw reader_a", |log| {
+        log.contains("a film")
+    })
+    .map(drop)
 }
 
 fn a_ready_app_keeps_its_password(shop: &Shop<'_>) -> Result<()> {

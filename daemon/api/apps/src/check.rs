@@ -1,7 +1,7 @@
 //! Checks a source against a cluster, and says what deploying it would do.
 
 use crate::api::{Api, EmptyCluster};
-use crate::cluster::Cluster;
+use crate::cluster::{self, Cluster};
 use crate::kept::{self, Kept};
 use crate::load::{self, DOT_ENV, Loaded};
 use crate::loader::Loader;
@@ -31,12 +31,14 @@ pub struct Check {
     pub files: Vec<NamedFile>,
     /// All profiles of the file.
     pub profiles: Vec<String>,
-    /// The relative folders.
+    /// The folders that become volumes or files of the app.
     pub folders: Vec<Folder>,
     /// The problems, errors first.
     pub problems: Vec<Problem>,
     /// The steps of a deployment; empty if the file could not be loaded.
     pub plan: Vec<Step>,
+    /// The volumes and folders with the app's data that it would no longer mount.
+    abandoned: Vec<String>,
     pub(crate) wanted: Wanted,
     pub(crate) kept: Kept,
     pub(crate) cluster: Cluster,
@@ -57,10 +59,10 @@ pub struct NamedFile {
     pub line: Option<usize>,
 }
 
-/// A relative folder that a service mounts.
+/// A folder that a service mounts, and that is not on a board.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Folder {
-    /// Its relative path.
+    /// Its path.
     pub path: String,
     /// The volume that it becomes; empty if it has nothing but files of the source.
     pub volume: String,
@@ -112,6 +114,19 @@ impl Check {
         !has_error(&self.problems) && !self.plan.is_empty()
     }
 
+    /// Refuses a ready app in place of an app with other data. Its user has seen neither the file nor a plan, and expects the old files.
+    pub fn insist_on_data(&mut self) {
+        if self.abandoned.is_empty() {
+            return;
+        }
+        let (app, data) = (&self.name, model::first_names(&self.abandoned));
+        let text = format!(
+            "{app} has its data in {data}, and the ready app would start without that data. Edit the file of {app} instead, or remove \
+             {app} first."
+        );
+        self.problems.insert(0, Problem::error(None, text));
+    }
+
     /// True if a deployment would change an object, or store another source than the newest.
     pub fn changes_anything(&self) -> bool {
         let newest = self.cluster.versions.first();
@@ -141,7 +156,7 @@ impl Check {
         let api = if refusal.is_some() { &EmptyCluster } else { api };
         self.problems
             .extend(refusal.map(|text| Problem::error(None, text).of(Field::Name)));
-        self.cluster = Cluster::with_versions(api, &app).await?;
+        self.cluster = Cluster::read(api, &app).await?;
         let is_complete = self.source.files.contains_key(DOT_ENV);
         self.problems
             .extend(load::read_dot_env(loader, &mut self.source).await?);
@@ -166,7 +181,7 @@ impl Check {
             self.wanted = loaded
                 .project
                 .as_ref()
-                .map(|project| translate(app, &self.source, project))
+                .map(|project| translate(app, &self.source, project, &self.cluster))
                 .unwrap_or_default();
             loaded.needed.append(&mut self.wanted.needed);
             if rounds.next().is_none() || !self.sort_secrets(&loaded) {
@@ -257,7 +272,7 @@ impl Check {
     }
 
     async fn make_plan(&mut self, api: &dyn Api, app: &str) -> Result<(), Error> {
-        self.cluster.complete(api, app, &self.wanted).await?;
+        self.cluster.add_external_configs(api, &self.wanted).await?;
         self.kept = kept::keep(api, app, &self.source, &self.cluster).await?;
         self.problems.append(&mut self.kept.problems);
         for service in &mut self.wanted.services {
@@ -294,19 +309,27 @@ impl Check {
             self.plan.retain(|step| step.action != Action::Remove);
             return Ok(());
         }
-        let mounted = self
-            .cluster
-            .services_of(app)
-            .flat_map(|service| service.spec.task_template.volumes());
-        for name in mounted
-            .collect::<BTreeSet<_>>()
-            .difference(&plan::volumes(&self.wanted))
-        {
+        self.find_abandoned(app);
+        Ok(())
+    }
+
+    fn find_abandoned(&mut self, app: &str) {
+        let wanted = self.wanted.services.iter();
+        let wanted = wanted.flat_map(|service| cluster::data(&service.spec));
+        let wanted: BTreeSet<String> = wanted.map(|data| data.name).collect();
+        let current = self.cluster.services_of(app);
+        let current = current.flat_map(|service| cluster::data(&service.spec));
+        let current: BTreeSet<String> = current
+            .filter(|data| data.is_writable)
+            .map(|data| data.name)
+            .collect();
+        self.abandoned = current.difference(&wanted).cloned().collect();
+        for name in &self.abandoned {
+            let kind = if name.starts_with('/') { "folder" } else { "volume" };
             let text = format!(
-                "The app no longer uses the volume {name}. Its files stay until you remove the volume."
+                "The app no longer uses the {kind} {name}. Its files stay until you remove the {kind}."
             );
             self.problems.push(Problem::new(Severity::Warning, None, text));
         }
-        Ok(())
     }
 }

@@ -5,7 +5,7 @@ use crate::api::{self, Api, items, text};
 use crate::translate::Wanted;
 use crate::versions::{self, Version};
 use model::errdefs::Error;
-use model::{Node, Service};
+use model::{Mount, Node, Service, ServiceSpec};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,13 @@ pub(crate) struct Cluster {
     pub volumes: BTreeSet<String>,
     /// True if `docker compose` has containers by the app's name.
     pub is_project: bool,
+}
+
+/// A mount with data.
+pub(crate) struct Data {
+    /// A volume's name, or a folder's absolute path.
+    pub name: String,
+    pub is_writable: bool,
 }
 
 /// The name of a config, secret, network or volume.
@@ -64,6 +71,25 @@ pub(crate) fn volume_name(volume: &Json) -> &str {
     name(volume).rsplit('/').next().unwrap_or_default()
 }
 
+/// The volumes and folders that a service mounts.
+pub(crate) fn data(spec: &ServiceSpec) -> Vec<Data> {
+    let container = spec.task_template.container_spec.iter();
+    let mounts = container.flat_map(|container| container.mounts.iter().flatten());
+    let of_mount = |mount: &Mount| {
+        let source = mount.source.as_deref().filter(|source| !source.is_empty())?;
+        let name = match mount.kind.as_deref()? {
+            "volume" => source.to_owned(),
+            "bind" => spec::folder(source)?,
+            _ => return None,
+        };
+        Some(Data {
+            name,
+            is_writable: mount.read_only != Some(true),
+        })
+    };
+    mounts.filter_map(of_mount).collect()
+}
+
 /// The containers of `docker compose`, of one project or of all.
 pub(crate) async fn containers(api: &dyn Api, project: Option<&str>) -> Result<Vec<Json>, Error> {
     let label = project.map_or(PROJECT_LABEL.to_owned(), |name| format!("{PROJECT_LABEL}={name}"));
@@ -75,40 +101,36 @@ pub(crate) async fn containers(api: &dyn Api, project: Option<&str>) -> Result<V
 }
 
 impl Cluster {
-    /// Reads what loading a source needs.
-    pub async fn with_versions(api: &dyn Api, app: &str) -> Result<Self, Error> {
+    /// Reads all but the external configs.
+    pub async fn read(api: &dyn Api, app: &str) -> Result<Self, Error> {
         let configs = api::labelled(api, "configs", APP_LABEL, app).await?;
+        let services: Vec<Service> = api::get(api, "/services").await?;
+        let volumes: Json = api::get(api, "/volumes").await?;
+        let mounted = services
+            .iter()
+            .flat_map(|service| service.spec.task_template.volumes());
+        let volumes = items(&volumes["Volumes"]).iter().map(volume_name).chain(mounted);
+        let volumes = volumes.map(str::to_owned).collect();
         Ok(Self {
             versions: versions::among(&configs),
             configs,
-            ..Self::default()
+            secrets: api::get(api, "/secrets").await?,
+            services,
+            networks: api::get(api, "/networks").await?,
+            nodes: api::get(api, "/nodes").await?,
+            volumes,
+            is_project: !containers(api, Some(app)).await?.is_empty(),
         })
     }
 
-    /// Reads the rest.
-    pub async fn complete(&mut self, api: &dyn Api, app: &str, wanted: &Wanted) -> Result<(), Error> {
-        self.secrets = api::get(api, "/secrets").await?;
-        self.networks = api::get(api, "/networks").await?;
-        self.services = api::get(api, "/services").await?;
-        self.nodes = api::get(api, "/nodes").await?;
+    /// Adds the external configs that a project names.
+    pub async fn add_external_configs(&mut self, api: &dyn Api, wanted: &Wanted) -> Result<(), Error> {
         for (external, _) in wanted.configs.iter().filter(|(_, spec)| spec.is_none()) {
             let found: Vec<Json> =
                 api::get(api, &format!("/configs?{}", api::filter("name", external))).await?;
             self.configs
                 .extend(found.into_iter().filter(|config| name(config) == external));
         }
-        let volumes: Json = api::get(api, "/volumes").await?;
-        let mounted = self
-            .services
-            .iter()
-            .flat_map(|service| service.spec.task_template.volumes());
-        self.volumes = items(&volumes["Volumes"])
-            .iter()
-            .map(volume_name)
-            .chain(mounted)
-            .map(str::to_owned)
-            .collect();
-        self.is_project = !containers(api, Some(app)).await?.is_empty();
         Ok(())
     }
 

@@ -141,7 +141,7 @@ fn missing(file: &str, wanted: &Wanted, cluster: &Cluster) -> Vec<Problem> {
     );
     let problem = |(kind, name): (&str, &String)| {
         let text = format!(
-            "The {kind} {name} is external, but the cluster does not have it. Create it, or deploy the app that has it."
+            "The {kind} {name} is external, but the cluster does not have it. Deploy the app that has it first, or remove external: true."
         );
         Problem::error(lines::of_key(file, &[&format!("{kind}s")], name), text)
     };

@@ -11,6 +11,7 @@
 
 mod api;
 mod apply;
+mod board_paths;
 mod check;
 mod cluster;
 mod conflicts;

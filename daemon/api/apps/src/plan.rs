@@ -176,7 +176,7 @@ pub(crate) fn plan(app: &str, wanted: &Wanted, kept: &Kept, cluster: &Cluster) -
 }
 
 /// The volumes that the wanted services mount.
-pub(crate) fn volumes(wanted: &Wanted) -> BTreeSet<&str> {
+fn volumes(wanted: &Wanted) -> BTreeSet<&str> {
     wanted
         .services
         .iter()

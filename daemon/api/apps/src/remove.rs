@@ -1,10 +1,10 @@
 //! Removes an app. Its volumes always stay.
 
 use crate::APP_LABEL;
-use crate::api::{self, Api, items, text};
+use crate::api::{self, Api, items};
 use crate::cluster::{self, PROJECT_LABEL};
-use model::STACK_LABEL;
 use model::errdefs::Error;
+use model::{STACK_LABEL, Service};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,12 +17,13 @@ const NETWORK_PAUSES: [Duration; 3] = [
 ];
 
 /// Removes the services, containers, networks and mounted files of an app, a stack or a project of `docker compose`. Returns the volumes
-/// that stay. If there are any, the versions and secrets stay too: a database needs its old password.
+/// that stay. If the app has data anywhere, the versions and secrets stay too: a database needs its old password.
 ///
 /// # Errors
 /// [`Error::NotFound`], or the API's error.
 pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
-    let services = api::labelled(api, "services", STACK_LABEL, name).await?;
+    let query = api::filter("label", &format!("{STACK_LABEL}={name}"));
+    let services: Vec<Service> = api::get(api, &format!("/services?{query}")).await?;
     let containers = cluster::containers(api, Some(name)).await?;
     if services.is_empty()
         && containers.is_empty()
@@ -43,12 +44,21 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
         .collect();
     for service in &services {
         // The list lacks the volumes of a board that is down.
-        let mounts = items(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"]);
-        let own = mounts
-            .iter()
-            .filter(|mount| mount["VolumeOptions"]["Labels"][STACK_LABEL] == name);
-        volumes.extend(own.map(|mount| text(&mount["Source"]).to_owned()));
-        api::delete(api, "services", cluster::id(service)).await?;
+        let container = service.spec.task_template.container_spec.iter();
+        for mount in container.flat_map(|container| container.mounts.iter().flatten()) {
+            let labels = mount
+                .volume_options
+                .as_ref()
+                .and_then(|options| options.labels.as_ref());
+            let stack = labels.and_then(|labels| labels.get(STACK_LABEL));
+            volumes.extend(
+                mount
+                    .source
+                    .clone()
+                    .filter(|_| stack.is_some_and(|stack| stack == name)),
+            );
+        }
+        api::delete(api, "services", service.id.as_str()).await?;
     }
     for container in &containers {
         api.call(
@@ -74,7 +84,9 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
             tokio::time::sleep(pause).await;
         }
     }
-    if volumes.is_empty() {
+    // Without services, the app was removed before, and the board with its volumes may be down.
+    let has_data = |service: &Service| cluster::data(&service.spec).iter().any(|data| data.is_writable);
+    if volumes.is_empty() && !services.is_empty() && !services.iter().any(has_data) {
         forget(api, name).await?;
     }
     Ok(volumes.into_iter().collect())

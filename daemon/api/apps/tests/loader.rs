@@ -190,6 +190,10 @@ async fn mistakes_are_named_at_their_lines() {
             "    network_mode: container:vpn",
             "line 4: web: network_mode: container:vpn is not possible",
         ),
+        (
+            "    deploy: {restart_policy: {condition: never}}",
+            "line 4: web: never is none of the restart conditions",
+        ),
         ("    labels: {bramble.rout: a}", "bramble.rout: not known"),
         (
             "    env_file: /etc/absent.env",
@@ -242,6 +246,34 @@ async fn a_secret_in_a_label_becomes_plain_with_a_warning() {
         (warning.severity, &warning.field),
         (Severity::Warning, &Field::Variable("API_KEY".to_owned()))
     );
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn restart_conditions_of_compose_work_under_deploy() {
+    for (condition, wanted) in [("unless-stopped", None), ("always", None), ("'no'", Some("none"))] {
+        let policy = format!("restart: on-failure, deploy: {{restart_policy: {{condition: {condition}}}}}");
+        let file = format!("services: {{web: {{image: nginx, {policy}}}}}");
+        let check = preview("a", source(&file, &[])).await;
+        assert!(check.is_ready(), "{:?}", check.problems);
+        let all = settings(&check);
+        let restart = all.iter().find_map(|line| line.strip_prefix("a_web restart: "));
+        assert_eq!(restart, wanted);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn an_empty_password_is_pointed_out() {
+    let file = "services: {db: {image: postgres, env_file: db.env}}";
+    let check = preview(
+        "a",
+        source(file, &[("db.env", "POSTGRES_PASSWORD=\nPOSTGRES_DB=\n")]),
+    )
+    .await;
+    let problems: Vec<String> = check.problems.iter().map(ToString::to_string).collect();
+    assert!(check.is_ready() && problems.len() == 1, "{problems:?}");
+    assert!(problems[0].starts_with("POSTGRES_PASSWORD has an empty value."));
 }
 
 #[tokio::test]

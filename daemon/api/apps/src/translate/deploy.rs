@@ -49,21 +49,24 @@ impl Translator<'_> {
     }
 
     fn restart(&mut self, draft: &mut Draft, is_job: bool) {
-        let restart = draft.take("restart");
+        let mut keys = ["deploy.restart_policy.condition", "restart"]
+            .map(|key| (key, draft.take(key)))
+            .into_iter();
+        let (key, restart) = keys.find(|(_, value)| !value.is_null()).unwrap_or_default();
         let (name, attempts) = text(&restart).split_once(':').unwrap_or((text(&restart), ""));
-        if !draft.spec["TaskTemplate"]["RestartPolicy"]["Condition"].is_null() {
-            return;
-        }
         let condition = match name {
             "on-failure" => "on-failure",
+            "none" if key != "restart" => "none",
             // A failed job would keep the services that wait for it from ever starting.
             _ if is_job => "on-failure",
             "no" | "none" | "false" => "none",
             // Compose would not start it again, not even after a power cut.
             "" | "always" | "unless-stopped" | "any" => return,
             other => {
-                let text = format!("restart: {other} is none of no, always, on-failure and unless-stopped.");
-                return self.report(Severity::Error, draft, ("restart", ""), &text);
+                let text = format!(
+                    "{other} is none of the restart conditions no, always, on-failure and unless-stopped."
+                );
+                return self.report(Severity::Error, draft, (key, ""), &text);
             }
         };
         put(

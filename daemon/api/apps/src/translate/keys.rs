@@ -38,7 +38,7 @@ const CONTAINER: [(&str, &str, Convert); 22] = [
 ];
 
 /// Of two keys for one field, the later wins.
-const TASK: [(&str, &str, Convert); 18] = [
+const TASK: [(&str, &str, Convert); 17] = [
     ("sysctls", "ContainerSpec.Sysctls", same),
     ("cpus", "Resources.Limits.NanoCPUs", nano_cpus),
     ("mem_limit", "Resources.Limits.MemoryBytes", number),
@@ -71,7 +71,6 @@ const TASK: [(&str, &str, Convert); 18] = [
         "Placement.MaxReplicas",
         number,
     ),
-    ("deploy.restart_policy.condition", "RestartPolicy.Condition", same),
     ("deploy.restart_policy.delay", "RestartPolicy.Delay", nanoseconds),
     (
         "deploy.restart_policy.max_attempts",

@@ -11,6 +11,7 @@ mod mounts;
 mod networks;
 
 use crate::api::{members, text};
+use crate::cluster::Cluster;
 use crate::problem::{Problem, Severity};
 use crate::source::Source;
 use crate::{lines, secrets};
@@ -37,7 +38,7 @@ pub(crate) struct Wanted {
     pub configs: BTreeMap<String, Option<Json>>,
     pub external_secrets: BTreeSet<String>,
     pub external_volumes: BTreeSet<String>,
-    /// The volume of each relative folder; empty if the folder has only files of the source.
+    /// The volume of each folder that is not on a board; empty if the folder has only files of the source.
     pub folders: BTreeMap<String, String>,
     /// The files that containers read, whether the source has them or not.
     pub mounted: BTreeSet<String>,
@@ -64,9 +65,10 @@ pub(crate) struct WantedService {
 struct Translator<'a> {
     app: &'a str,
     source: &'a Source,
+    cluster: &'a Cluster,
     /// The project, after the steps that concern several services.
     project: Json,
-    /// The relative folders that services mount, and whether any service writes to them.
+    /// The folders that services mount and that are not on a board, and whether any service writes to them.
     folders: BTreeMap<String, bool>,
     wanted: Wanted,
 }
@@ -107,10 +109,17 @@ impl Draft {
     }
 }
 
-pub(crate) fn translate(app: &str, source: &Source, project: &Json) -> Wanted {
+/// The position is in the spec's JSON, which the user never sees.
+fn without_position(error: &serde_json::Error) -> String {
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    error.to_string().trim_end_matches(&position).to_owned()
+}
+
+pub(crate) fn translate(app: &str, source: &Source, project: &Json, cluster: &Cluster) -> Wanted {
     let mut translator = Translator {
         app,
         source,
+        cluster,
         project: project.clone(),
         folders: BTreeMap::new(),
         wanted: Wanted::default(),
@@ -203,7 +212,8 @@ impl Translator<'_> {
         if !has_image {
             return;
         }
-        let parsed = model::json::from_value::<ServiceSpec>(&draft.spec).map_err(|error| error.to_string());
+        let parsed =
+            model::json::from_value::<ServiceSpec>(&draft.spec).map_err(|error| without_position(&error));
         let valid = parsed.and_then(|spec| match controlapi::validate::service(&spec) {
             Ok(()) => Ok(spec),
             Err(error) => Err(error.to_string()),
@@ -287,6 +297,19 @@ impl Translator<'_> {
         if members(&project["services"]).next().is_none() {
             let text = "The file has no service to run. If its services have profiles, choose one.";
             self.report_at(Severity::Error, &["services"], "", text.to_owned());
+        }
+        self.passwords(project);
+    }
+
+    /// Points out passwords that are empty, or that are not kept as secrets.
+    fn passwords(&mut self, project: &Json) {
+        let variables =
+            members(&project["services"]).flat_map(|(_, service)| members(&service["environment"]));
+        for (name, _) in variables.filter(|(name, value)| *value == "" && name.ends_with("PASSWORD")) {
+            let text = format!(
+                "{name} has an empty value. Databases and some other programs do not start without a password."
+            );
+            self.report_at(Severity::Note, &[], name, text);
         }
         let exposed: BTreeSet<&str> = secrets::exposed(project)
             .into_iter()

@@ -4,15 +4,17 @@ use super::keys::{number, put, take};
 use super::{Draft, Translator};
 use crate::api::{items, members, text};
 use crate::problem::Severity;
-use crate::{names, paths};
+use crate::{board_paths, names, paths};
 use serde_json::{Value as Json, json};
 
 /// The beginning of paths that guides leave to their readers.
 const PLACEHOLDER: &str = "/path/to/";
+const NOT_LASTING: &str =
+    " On Bramble's image, that path is read-only or in memory: use a relative folder, or one below /data.";
 /// The longest chain of `volumes_from`.
 const MAX_CHAIN: usize = 4;
 
-/// The path of a bind mount's source that belongs to the app, and not to a board.
+/// The path of a source that is relative, or only an example.
 fn own_path(source: &str) -> Option<String> {
     paths::relative(source).or_else(|| {
         source
@@ -22,6 +24,13 @@ fn own_path(source: &str) -> Option<String> {
 }
 
 impl Translator<'_> {
+    /// The path of a bind mount's source that is not on a board.
+    fn kept_path(&self, source: &str) -> Option<String> {
+        own_path(source).or_else(|| {
+            spec::folder(source).filter(|folder| board_paths::is_volume(self.cluster, self.app, folder))
+        })
+    }
+
     /// Names anonymous volumes, resolves `volumes_from`, and finds the relative folders.
     pub(super) fn prepare_mounts(&mut self) {
         let Some(services) = self.project.get_mut("services").and_then(Json::as_object_mut) else {
@@ -62,7 +71,8 @@ impl Translator<'_> {
             }
         }
         for mount in members(&self.project["services"]).flat_map(|(_, service)| items(&service["volumes"])) {
-            let path = own_path(text(&mount["source"]))
+            let path = self
+                .kept_path(text(&mount["source"]))
                 .filter(|path| mount["type"] == "bind" && !self.is_file(path));
             if let Some(path) = path {
                 *self.folders.entry(path).or_default() |= mount["read_only"] != true;
@@ -127,7 +137,14 @@ impl Translator<'_> {
             target
         };
         let mut spec = json!({ "Type": kind, "Target": target, "ReadOnly": read_only });
-        match (text(&kind), own_path(source)) {
+        match (text(&kind), self.kept_path(source)) {
+            ("bind", Some(path)) if path.starts_with('/') && self.is_file(&path) => {
+                let name = path.rsplit('/').next().unwrap_or_default();
+                let text = format!(
+                    "no board can have {path}. Write ./{name} instead, and add that file or folder to the app."
+                );
+                return self.report(Severity::Error, draft, ("volumes", source), &text);
+            }
             ("bind", Some(path)) if self.is_file(&path) => {
                 return self.bind_file(draft, &path, target, read_only);
             }
@@ -174,15 +191,9 @@ impl Translator<'_> {
     }
 
     fn board_folder(&mut self, draft: &Draft, folder: &str) {
-        let is_lasting = ["/data", "/root", "/mnt", "/media"]
-            .iter()
-            .any(|top| std::path::Path::new(folder).starts_with(top));
-        let (severity, more) = match is_lasting {
+        let (severity, more) = match board_paths::is_lasting(folder) {
             true => (Severity::Note, ""),
-            false => (
-                Severity::Warning,
-                " On Bramble's image, that path is read-only or in memory: use a relative folder, or one below /data.",
-            ),
+            false => (Severity::Warning, NOT_LASTING),
         };
         let text = format!(
             "{folder} is a path on the service's board, so it is not backed up and never moves.{more}"
@@ -207,6 +218,9 @@ impl Translator<'_> {
             driver_options = Json::Null;
             let text = format!("{key}: the files are in the volume {name}, and not in the folder {device}.");
             self.report_at(Severity::Note, &["volumes", key], "device", text);
+        } else if text(&driver_options["o"]).contains("bind") && !board_paths::is_lasting(&device) {
+            let text = format!("{key}: {device} must exist on the service's board.{NOT_LASTING}");
+            self.report_at(Severity::Warning, &["volumes", key], "device", text);
         }
         put(&mut options, "DriverConfig.Name", take(&mut volume, "driver"));
         put(&mut options, "DriverConfig.Options", driver_options);
@@ -252,6 +266,22 @@ impl Translator<'_> {
                 at,
                 &format!("the files given for {shown} are read-only. Files that the service adds are kept."),
             );
+        } else if path.starts_with('/') {
+            let volume = board_paths::volume(path);
+            let text = format!(
+                "boards can't keep files at {path}, so the volume {volume} takes its place, in every app that names this path."
+            );
+            let is_empty = !self.is_written(path) && !self.cluster.volumes.contains(&volume);
+            self.report(
+                if is_empty {
+                    Severity::Warning
+                } else {
+                    Severity::Note
+                },
+                draft,
+                at,
+                &text,
+            );
         } else if self
             .wanted
             .folders
@@ -282,7 +312,10 @@ impl Translator<'_> {
             self.wanted.folders.insert(path.to_owned(), String::new());
             return;
         }
-        let mut name = names::folder_volume(self.app, path);
+        let mut name = match path.starts_with('/') {
+            true => board_paths::volume(path),
+            false => names::folder_volume(self.app, path),
+        };
         if members(&self.project["volumes"]).any(|(_, volume)| volume["name"] == name) {
             name += "-folder";
         }

@@ -5,7 +5,7 @@ use super::{EXAMPLES, report};
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};
-use apps::{Action, Kind, Loader, Severity, Source, Version, ready};
+use apps::{Action, Check, Kind, Loader, Severity, Source, Version, ready};
 use clap::{Args, Subcommand};
 use client::ApiClient;
 use model::first_names;
@@ -116,7 +116,8 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
     match command {
         Command::Deploy { app, project, how } => {
             let (name, source) = Box::pin(project.read(api, app)).await?;
-            if deploy(api, &name, source, &how).await? {
+            let check = check(api, &name, source).await?;
+            if deploy(api, &check, &how).await? {
                 wait(api, &name, &how).await?;
             }
         }
@@ -133,7 +134,8 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
             let number = number
                 .or(earlier)
                 .with_context(|| format!("{app} has only one version"))?;
-            if deploy(api, &app, numbered(all, &app, number)?.source, &how).await? {
+            let check = check(api, &app, numbered(all, &app, number)?.source).await?;
+            if deploy(api, &check, &how).await? {
                 wait(api, &app, &how).await?;
             }
         }
@@ -183,17 +185,22 @@ async fn show(api: &ApiClient, name: &str, number: Option<u32>, only_file: bool)
     Ok(())
 }
 
-/// Shows the plan and applies it. Returns false after a dry run.
-async fn deploy(api: &ApiClient, name: &str, source: Source, how: &How) -> anyhow::Result<bool> {
+async fn check(api: &ApiClient, name: &str, source: Source) -> anyhow::Result<Box<Check>> {
     show_progress("Checking the file and its images");
     let check = Box::new(apps::check(api, &Loader::unconfined(), name, source).await?);
     show_progress("");
+    Ok(check)
+}
+
+/// Shows the plan and applies it. Returns false after a dry run.
+async fn deploy(api: &ApiClient, check: &Check, how: &How) -> anyhow::Result<bool> {
+    let name = &check.name;
     let has_errors = check
         .problems
         .iter()
         .any(|problem| problem.severity == Severity::Error);
     if !has_errors {
-        report::print(report::plan(&check));
+        report::print(report::plan(check));
     }
     for line in report::problems(&check.problems) {
         eprintln!("{}", line.replace(char::is_control, " "));
@@ -210,7 +217,7 @@ async fn deploy(api: &ApiClient, name: &str, source: Source, how: &How) -> anyho
     if !removed.is_empty() && !how.yes {
         confirm(&format!("This removes {}. Continue?", first_names(&removed)))?;
     }
-    let number = Box::pin(apps::apply(api, &check)).await?;
+    let number = Box::pin(apps::apply(api, check)).await?;
     match check.changes_anything() {
         true => println!("Deployed version {number} of {name}."),
         false => println!("Version {number} of {name} is deployed already."),
@@ -309,7 +316,9 @@ async fn install(
                 .join(" ")
         )
     })?;
-    let deployed = deploy(api, name, filled.source, how).await;
+    let mut check = check(api, name, filled.source).await?;
+    check.insist_on_data();
+    let deployed = deploy(api, &check, how).await;
     // A deployment that fails half way has stored the passwords.
     let newest = apps::versions(api, name)
         .await
