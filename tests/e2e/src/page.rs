@@ -114,17 +114,30 @@ pub fn mistake(browser: &mut Browser, field: &str, text: &str) -> Result<()> {
     ))
 }
 
-/// Clicks a button, and waits for a download that has a text.
+/// Waits until the operation that a button has started is done.
+///
+/// # Errors
+/// If it is not done in time.
+pub fn is_done(browser: &mut Browser) -> Result<()> {
+    browser.until("location.hash.includes('/operation/') && document.querySelector('#head .state')?.innerText === 'Done'")
+}
+
+/// Clicks a button, and waits for a download that has a text. Returns the whole download.
 ///
 /// # Errors
 /// If there is no such download.
-pub fn download(browser: &mut Browser, button: &str, text: &str) -> Result<()> {
+pub fn download(browser: &mut Browser, button: &str, text: &str) -> Result<String> {
     browser.value("window.real ??= URL.createObjectURL; window.saved = null; URL.createObjectURL = (file) => real(saved = file); 0")?;
     browser.click(button)?;
     browser.until(&format!(
         "saved?.text().then((text) => text.includes({}))",
         json!(text)
-    ))
+    ))?;
+    Ok(browser
+        .value("saved.text()")?
+        .as_str()
+        .unwrap_or_default()
+        .to_owned())
 }
 
 /// The folder `node_modules` with the tools in the page's `package.json`.

@@ -56,6 +56,7 @@ mod outside_world;
 mod page;
 mod page_address;
 mod page_addresses;
+mod page_backups;
 mod page_hardware;
 mod page_lost;
 mod page_roles;

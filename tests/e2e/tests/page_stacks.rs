@@ -52,7 +52,9 @@ pub fn a_compose_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
     browser.sees("Kept as a secret")?;
     ensure!(browser.value("document.documentElement.outerHTML.includes('sesame')")? == false);
 
-    page::follow(browser, "/apps/shop/settings")?;
+    empty_values_and_hidden_passwords_survive_the_form(lab, browser, board)?;
+
+    page::go(browser, "/apps/shop/settings")?;
     remove(browser, "shop")?;
     contains(&docker(board, "volume ls -q")?, "shop_data")?;
     page::follow(browser, "/add")?;
@@ -88,6 +90,33 @@ fn variables_and_files_become_fields(browser: &mut Browser) -> Result<()> {
         browser.sees(text)?;
     }
     page::audit(browser, "editor-plan")
+}
+
+/// The values of a `.env` become fields, and come back from there when the app is started.
+fn empty_values_and_hidden_passwords_survive_the_form(
+    lab: &Lab,
+    browser: &mut Browser,
+    board: &Board,
+) -> Result<()> {
+    const FILE: &str = "services:\n  web:\n    image: nginx:1.10\n    environment: ['A=${SMTP_PASSWORD}', 'B=${MAP_TOKEN}', 'C=${DSN}']\n";
+    const ENV: &str = "SMTP_PASSWORD=\nDB_PASSWORD=correct-horse-battery\nDSN=\"password=${DB_PASSWORD}\"\n";
+    page::go(browser, "/add/file")?;
+    browser.click("#env summary")?;
+    page::fill(browser, "#editor", &[("name", "mail"), ("env", ENV)])?;
+    check(browser, FILE)?;
+    page::mistake(browser, "variable:MAP_TOKEN", "needs a value")?;
+    browser.click("[name='empty:MAP_TOKEN']")?;
+    page::audit(browser, "editor-variables")?;
+    browser.click("[value=check]")?;
+    browser.click("[data-plan] button")?;
+    browser.sees("Version 1 of mail is applied")?;
+    settled(lab, board, "mail_web", 1)?;
+    let spec = docker(board, "service inspect mail_web")?;
+    ensure!(
+        spec.contains("\"A=\"") && !spec.contains("correct-horse"),
+        "{spec}"
+    );
+    docker(board, "service rm mail_web").map(drop)
 }
 
 fn remove(browser: &mut Browser, name: &str) -> Result<()> {

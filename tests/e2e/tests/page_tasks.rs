@@ -56,19 +56,24 @@ const TASKS: [(&str, usize, Task); 20] = [
     ("move a volume", 4, move_a_volume),
     ("add a secret", 3, add_a_secret),
     ("log in to a registry", 4, log_in),
-    ("get alerts", 3, get_alerts),
-    ("add a board", 3, add_a_board),
+    ("get alerts, by ntfy and by a webhook", 5, get_alerts),
     ("see last night's events", 1, see_events),
     ("free disk space", 3, free_space),
+    ("add a board", 3, add_a_board),
 ];
 
 #[test]
 fn an_owner_runs_the_cluster_without_a_terminal() -> Result<()> {
     lab::packages::compose()?;
-    let lab = &Lab::prepare("page-tasks", 3)?;
+    let lab = &Lab::prepare("page-tasks", 4)?;
     lab.boards().iter().try_for_each(crate::page::become_a_pi)?;
-    lab.start_all()?;
-    lab.ready()?;
+    lab.boards()[..3].iter().try_for_each(Board::start)?;
+    until(
+        lab,
+        lab.board(1),
+        "node ls --format {{.Status}}={{.ManagerStatus}}",
+        |nodes| nodes.matches("Ready=Reachable").count() == 2,
+    )?;
     let board = lab.board(leader(lab, lab.board(1))? % 3 + 1);
     let mut owner = Owner {
         lab,
@@ -108,11 +113,6 @@ impl Owner<'_> {
             let board = self.lab.boards().iter().find(|board| place(board).exists());
             Ok(board.map(|board| (board, board.state_dir().join(NOTE))))
         })
-    }
-
-    /// Waits until the operation that a button has started is done.
-    fn is_done(&mut self) -> Result<()> {
-        self.browser.until("location.hash.includes('/operation/') && document.querySelector('#head .state')?.innerText === 'Done'")
     }
 }
 
@@ -161,7 +161,7 @@ fn read_a_log(owner: &mut Owner<'_>) -> Result<()> {
     browser.until(
         r"/^[^\n]*\d\d:\d\d:\d\d what a fine day\s*$/.test(document.querySelector('.log pre').innerText)",
     )?;
-    page::download(browser, ".log button", "another line")
+    page::download(browser, ".log button", "another line").map(drop)
 }
 
 fn scale_update_and_undo(owner: &mut Owner<'_>) -> Result<()> {
@@ -282,12 +282,12 @@ fn set_up_backups(owner: &mut Owner<'_>) -> Result<()> {
     browser.click("main .first")?;
     browser.sees("Daily at 03:00")?;
     browser.click("[value=run]")?;
-    owner.is_done()?;
+    page::is_done(&mut owner.browser)?;
     follow(&mut owner.browser, "/backups")?;
     owner.browser.sees("1 backup")?;
     audit(&mut owner.browser, "backups")?;
     owner.browser.click("[value=check]")?;
-    owner.is_done()
+    page::is_done(&mut owner.browser)
 }
 
 fn restore(owner: &mut Owner<'_>) -> Result<()> {
@@ -303,7 +303,7 @@ fn restore(owner: &mut Owner<'_>) -> Result<()> {
     browser.click("#replace summary")?;
     browser.click("#replace [value=scale]")?;
     browser.click("[value=replace]")?;
-    owner.is_done()?;
+    page::is_done(&mut owner.browser)?;
     owner.browser.click("[value=scale]")?;
     settled(owner.lab, owner.board, "blog_db", 1)?;
     ensure!(
@@ -325,7 +325,7 @@ fn move_a_volume(owner: &mut Owner<'_>) -> Result<()> {
     browser.click("#move summary")?;
     browser.value(&format!("[...document.querySelector('#move select').options].find(({{ text }}) => text === '{to}').selected = true"))?;
     browser.click("[value=move]")?;
-    owner.is_done()?;
+    page::is_done(&mut owner.browser)?;
     let has_note = |board: &Board| board.name() == to && board.state_dir().join(NOTE).exists();
     ensure!(owner.lab.boards().iter().any(has_note), "{to} lacks the file");
     Ok(())
@@ -384,18 +384,40 @@ fn get_alerts(owner: &mut Owner<'_>) -> Result<()> {
     browser.click("#ntfy button")?;
     browser.sees("its server took it")?;
     ensure!(!inboxes.topic("open-phone")?.is_empty(), "no message has arrived");
+    browser.click("#webhook summary")?;
+    fill(browser, "#webhook", &[("url", &inboxes.open_url("hook"))])?;
+    browser.click("#webhook button")?;
+    browser.sees("A test was sent to webhook")?;
+    ensure!(!inboxes.topic("open-hook")?.is_empty(), "no request has arrived");
     page::go(browser, "/apps")?;
     browser.until("document.querySelectorAll('.step.done').length === 2")
 }
 
 fn add_a_board(owner: &mut Owner<'_>) -> Result<()> {
-    let key = bramble(owner.board, &["swarm", "join-key", "-q"]).ok()?;
     let browser = &mut owner.browser;
     follow(browser, "/boards")?;
     follow(browser, "/boards/add")?;
-    browser.sees("--number 4")?;
     audit(browser, "add-a-board")?;
-    page::download(browser, "[value=join-key]", key.trim())
+    let settings = page::download(browser, "[value=card]", "hostname = \"page-tasks-4\"")?;
+    // Of its own card, the board keeps only what ties it to the lab.
+    let new = owner.lab.board(4);
+    let card = fs::read_to_string(new.config())?;
+    let is_replaced = |line: &str| {
+        ["cluster", "join-key", "boards", "hostname"]
+            .iter()
+            .any(|key| line.starts_with(key))
+    };
+    let of_lab: Vec<&str> = card.lines().filter(|line| !is_replaced(line)).collect();
+    fs::write(new.config(), settings + &of_lab.join("\n"))?;
+    new.start()?;
+    browser.sees("The cluster has 4 boards now.")?;
+    until(
+        owner.lab,
+        owner.board,
+        "node ls --format {{.Hostname}}={{.Status}}",
+        |nodes| nodes.contains("page-tasks-4=Ready"),
+    )
+    .map(drop)
 }
 
 fn see_events(owner: &mut Owner<'_>) -> Result<()> {

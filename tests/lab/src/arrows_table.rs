@@ -156,7 +156,16 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "web",
-        &["apps", "atomicfile", "cli", "client", "model", "server", "spec"],
+        &[
+            "apps",
+            "atomicfile",
+            "card",
+            "cli",
+            "client",
+            "model",
+            "server",
+            "spec",
+        ],
     ),
     ("bramble", EVERYTHING),
     // These install what the others need to build.

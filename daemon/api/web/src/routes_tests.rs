@@ -218,6 +218,7 @@ const ROUTES: &[[&str; 4]] = &[
     ["anybody", "GET /icons/{name}", "/icons/gitea", ""],
     ["deploy", "POST /act/{kind}", "/act/apps", "act=forget&name=a"],
     ["admin", "POST /act/{kind}", "/act/boards", "act=join-key"],
+    ["admin", "POST /act/{kind}", "/act/boards", "act=card&hostname=a"],
     ["admin", "POST /act/{kind}", "/act/boards", "act=take-over"],
     ["admin", "POST /act/{kind}", "/act/storage", "act=prune"],
     ["admin", "POST /act/{kind}", "/act/backups", "act=run"],

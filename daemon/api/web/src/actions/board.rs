@@ -1,13 +1,13 @@
 //! Actions on boards.
 
-use super::{Context, path};
+use super::{Context, new_board, path};
 use crate::form::{Fields, Reply};
 use crate::object::change;
 use crate::place::link;
 use crate::refusal::Refusal;
 use crate::removal;
 use axum::http::Method;
-use model::{Availability, KeyStatus, NodeSpec, TAKEOVER_ROUTE};
+use model::{Availability, NodeSpec, TAKEOVER_ROUTE};
 use server::{Engine, Error};
 
 pub(super) async fn on_board(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
@@ -46,17 +46,7 @@ async fn set_availability(engine: &Engine, path: &str, availability: Availabilit
 
 pub(super) async fn on_cluster(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     match form.act() {
-        "join-key" => {
-            let keys: KeyStatus = context.engine.get("/bramble/keys").await?;
-            let missing = || {
-                Error::Conflict(
-                    "This cluster was founded by hand, and has no join key: use docker swarm join-token."
-                        .to_owned(),
-                )
-            };
-            let key = format!("{}\n", keys.join_key.ok_or_else(missing)?.reveal());
-            Ok(Reply::File(format!("{}.key", keys.cluster), key.into()))
-        }
+        "join-key" | "card" => new_board::download(context, form).await,
         "take-over" => {
             let path = format!("{TAKEOVER_ROUTE}?accept-outdated={}", form.is_set("outdated"));
             context.engine.ask(Method::POST, &path, None).await?;

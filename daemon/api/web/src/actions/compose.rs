@@ -13,6 +13,10 @@ use server::{Engine, Error};
 
 /// The prefix of the fields with variables.
 pub(crate) const VARIABLE: &str = "variable:";
+/// The prefix of the fields that say that a variable's empty text is its value.
+pub(crate) const EMPTY: &str = "empty:";
+/// The prefix of the fields that keep a variable secret, though neither its name nor its text looks so.
+pub(crate) const SECRET: &str = "secret:";
 /// The prefix of the fields with the files that a compose file names.
 pub(crate) const FILE: &str = "file:";
 /// The prefix of the check boxes that declare such a path a folder.
@@ -106,19 +110,27 @@ fn edit(source: &mut Source, form: &Fields) {
         source.files.insert(".env".to_owned(), File::new(form.raw("env")));
     }
     for (name, text) in form.below(VARIABLE) {
-        let is_secret = matches!(source.variables.get(name), Some(Value::Kept(_)));
-        match (text, is_secret) {
-            ("", true) => None,
-            ("", false) => source.variables.remove(name),
-            (_, true) => source
-                .variables
-                .insert(name.to_owned(), Value::Secret(Hidden::new(text.to_owned()))),
-            (_, false) => source
-                .variables
-                .insert(name.to_owned(), Value::guess(name, text.to_owned())),
+        let is_kept = matches!(source.variables.get(name), Some(Value::Kept(_)));
+        let is = |prefix: &str| form.is_set(&format!("{prefix}{name}"));
+        let value = match text {
+            "" if is_kept => continue,
+            "" if !is(EMPTY) => {
+                source.variables.remove(name);
+                continue;
+            }
+            _ if is_kept || is(SECRET) => Value::Secret(Hidden::new(text.to_owned())),
+            _ => Value::guess(name, text.to_owned()),
         };
+        source.variables.insert(name.to_owned(), value);
     }
-    for (path, text) in form.below(FILE).filter(|(_, text)| !text.is_empty()) {
+    for (path, text) in form.below(FILE) {
+        if text.is_empty() {
+            // A file that was emptied is removed. The field of a secret is always empty.
+            source
+                .files
+                .retain(|known, file| known != path || file.text().is_none_or(str::is_empty));
+            continue;
+        }
         let mut file = File::new(text.replace("\r\n", "\n"));
         if let Some(old) = source.files.get(path) {
             file.executable |= old.executable;
@@ -144,7 +156,8 @@ async fn install(
         Ok(filled) => filled,
         Err(problems) => return Ok(Reply::Shown(html::file::problems(&problems, ""))),
     };
-    let check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
+    let mut check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
+    check.insist_on_data();
     if !check.is_ready() {
         return Ok(Reply::Shown(html::file::problems(&check.problems, "")));
     }
@@ -179,5 +192,23 @@ mod tests {
             assert!(matches!(get(name), Some(Value::Secret(_))), "{name}");
         }
         assert!(source.profiles.contains("debug"));
+    }
+
+    #[test]
+    fn an_emptied_file_is_removed_unless_it_is_secret() {
+        let secret = File {
+            content: Content::Kept("s".to_owned()),
+            executable: false,
+        };
+        let mut source = Source {
+            files: [
+                ("a.conf".to_owned(), File::new("old")),
+                ("key".to_owned(), secret),
+            ]
+            .into(),
+            ..Source::default()
+        };
+        edit(&mut source, &Fields::parse(b"file:a.conf=&file:key="));
+        assert_eq!(source.files.keys().collect::<Vec<_>>(), ["key"]);
     }
 }

@@ -4,6 +4,7 @@ mod alerts;
 pub(crate) mod backups;
 mod board;
 pub(crate) mod compose;
+mod new_board;
 mod operation;
 mod service;
 pub(crate) mod settings;

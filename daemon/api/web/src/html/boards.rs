@@ -1,8 +1,8 @@
-//! The boards: all of them, one in detail, adding one, and a standby's takeover.
+//! The boards: all of them, one in detail, and a standby's takeover.
 
 use super::forms::Target;
 use super::parts::{self, count, fact, head, section};
-use super::{conditions, graph};
+use super::{conditions, graph, new_board};
 use crate::app::{App, Object};
 use crate::boards::{Board, Gauge, Level};
 use crate::cluster::ClusterState;
@@ -14,7 +14,7 @@ use crate::view::View;
 use maud::{Markup, html};
 use model::{Availability, Node, NodeState, SubjectKind, TAKEOVER_ROUTE, TakeoverStatus, TaskState};
 
-const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
+pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/boards", "Boards"));
 /// Explains what removing a board does.
 const FORGOTTEN: &str = "Only for a board that is permanently lost. The cluster forgets the board, and all containers and \
      volumes that only it has. If the board returns, it does not rejoin until you run docker swarm join on it.";
@@ -39,7 +39,7 @@ pub(super) fn place(
 ) -> Option<Markup> {
     Some(match rest {
         [] => list(view),
-        ["add"] => add(view),
+        ["add"] => new_board::place(view),
         ["takeover"] if view.is_admin() => takeover(view),
         [id] => board(
             view,
@@ -152,42 +152,6 @@ fn actions(node: &Node, board: &Board) -> Markup {
         } @else {
             (target.confirm("restart", "The board will be offline for a minute or two.", ("restart", &format!("Restart {}", board.name))))
         }
-    }
-}
-
-fn add(view: &View<'_>) -> Markup {
-    let cluster = view.state.own.cluster.as_deref().unwrap_or("home");
-    let numbers = view.state.nodes.iter().filter_map(|node| {
-        node.description
-            .hostname
-            .rsplit('-')
-            .next()?
-            .parse::<usize>()
-            .ok()
-    });
-    let number = numbers
-        .max()
-        .unwrap_or_default()
-        .max(view.state.nodes.len())
-        .saturating_add(1);
-    html! {
-        (head("Add a board", ABOVE, html! {}))
-        ol.card.numbered {
-            li {
-                p { "Put the cluster's join key beside Bramble's image on your computer. Keep it secret: it gives full access." }
-                @if view.is_admin() {
-                    (Target("/act/boards", &[]).buttons("join-key", &[("join-key", "Download the join key")]))
-                } @else {
-                    p.quiet { "An administrator can download it here." }
-                }
-            }
-            li {
-                p { "Write the card. Put your own image and card in place of IMAGE and /dev/sdX." }
-                pre.text { "sudo hardware/flash IMAGE /dev/sdX --unmount --cluster " (cluster) " --hostname " (cluster) "-%n --number " (number) " --join-key-file " (cluster) ".key" }
-            }
-            li { p { "Put the card into the board, and connect it to the same network. It joins by itself within a few minutes." } }
-        }
-        p role="status" { "The cluster has " (count(view.state.nodes.len(), "board")) " now." }
     }
 }
 

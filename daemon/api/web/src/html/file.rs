@@ -3,7 +3,7 @@
 use super::difference;
 use super::forms::{Target, check_box, input};
 use super::parts::{self, fold};
-use crate::actions::compose::{FILE, FOLDER, PROFILE, VARIABLE};
+use crate::actions::compose::{EMPTY, FILE, FOLDER, PROFILE, SECRET, VARIABLE};
 use crate::form::Fields;
 use crate::lookups::Query;
 use crate::view::View;
@@ -104,15 +104,32 @@ fn variable(source: &Source, check: Option<&Check>, form: &Fields, name: &str) -
     let found = check.and_then(|check| check.variables.iter().find(|one| one.name == name));
     let key = format!("{VARIABLE}{name}");
     let field = input(name, &key).example(found.and_then(|one| one.default.as_deref()).unwrap_or_default());
-    let field = match source.variables.get(name) {
+    let value = source.variables.get(name);
+    let is_empty = matches!(value, Some(Value::Plain(text)) if text.is_empty());
+    let is_unset_secret = found.map_or(is_empty && apps::is_secret_name(name), |one| {
+        one.secret && !one.is_set
+    });
+    let may_stay_empty = found.is_none_or(|one| !one.required && one.default.is_none());
+    let field = match value {
+        _ if is_unset_secret => field.kind("password"),
         Some(Value::Plain(text)) if text.contains('\n') => field.kind("lines").value(text),
         Some(Value::Plain(text)) => field.value(text),
         Some(Value::Secret(text)) => field.kind("password").value(text.reveal()),
         Some(Value::Kept(_)) => field.kind("password").value(form.raw(&key)).hint(KEPT),
-        None if found.is_some_and(|one| one.secret) => field.kind("password"),
         None => field,
     };
-    html! { (field) }
+    html! {
+        div {
+            (field)
+            @if is_unset_secret && may_stay_empty {
+                (check_box(&format!("Leave {name} empty"), &format!("{EMPTY}{name}"), is_empty))
+            } @else if is_empty {
+                input type="hidden" name={ (EMPTY) (name) } value="on";
+            } @else if let Some(Value::Secret(_)) = value {
+                input type="hidden" name={ (SECRET) (name) } value="on";
+            }
+        }
+    }
 }
 
 fn named_file(source: &Source, check: Option<&Check>, form: &Fields, path: &str) -> Markup {

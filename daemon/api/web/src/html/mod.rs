@@ -15,6 +15,7 @@ pub(crate) mod file;
 mod forms;
 mod graph;
 mod member;
+mod new_board;
 mod parts;
 pub(crate) mod repository;
 mod secrets;
