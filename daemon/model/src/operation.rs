@@ -139,6 +139,7 @@ impl Move {
 }
 
 /// A move of replicated volumes.
+#[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct MoveReplicated {
@@ -148,6 +149,8 @@ pub struct MoveReplicated {
     pub to: NodeId,
     /// As in [`Move`].
     pub same_folders: bool,
+    /// As in [`Move`]. A copy that the board has elsewhere is made anew there.
+    pub disk: Option<String>,
 }
 
 /// The replication of a local volume.

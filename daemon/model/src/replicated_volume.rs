@@ -83,6 +83,8 @@ pub struct ReplicatedVolume {
     /// The board that a person has named for it: it gets a copy, and the tasks follow. None once that is done. Managers of releases that
     /// don't know this field drop it: then the volume stays where it is.
     pub move_to: Option<NodeId>,
+    /// The data disk, or [`crate::CARD`], for new files of the copy on that board.
+    pub move_disk: Option<String>,
     /// True until a writer has opened it for the first time: then all copies are empty alike.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_new: bool,
@@ -126,6 +128,7 @@ impl ReplicatedVolume {
             epoch: self.epoch.max(1),
             // Nobody waits for that any more.
             move_to: None,
+            move_disk: None,
             ..self.clone()
         }
     }
@@ -315,6 +318,8 @@ pub struct VolumeAssignment {
     pub is_new: bool,
     /// As in [`ReplicatedVolume::accepted`].
     pub accepted: bool,
+    /// As in [`ReplicatedVolume::move_disk`].
+    pub disk: Option<String>,
     /// The copy on another board, if there is one.
     pub peer: Option<VolumePeer>,
 }
@@ -368,6 +373,8 @@ pub struct VolumeReport {
     pub full: bool,
     /// True from when the board was to open the volume and could not, until it can.
     pub failed_to_open: bool,
+    /// The data disk with its files; none for the card.
+    pub disk: Option<String>,
     /// The reason why the copy can't be had or opened, and what to do.
     pub error: Option<String>,
 }

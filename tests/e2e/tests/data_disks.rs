@@ -4,8 +4,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, insist, manager_and_worker, part, refused, running, script, until,
-    words, words_with,
+    TIMEOUT, bramble, contains, docker, insist, manager_and_worker, part, refused, running, script, settled,
+    until, words, words_with,
 };
 use lab::data_disk::{LoopDisk, image};
 use lab::{Board, CommandOutput, Lab};
@@ -393,7 +393,8 @@ fn child_usb_disk_is_pulled_while_a_program_writes_and_goes_on_in_another_machin
     })?;
     assert_eq!(checksum(&stick)?, photos);
     docker(asked, "service rm db")?;
-    part("a replicated volume", || replicated(lab, name, &ssd))
+    part("a replicated volume", || replicated(lab, name, &ssd))?;
+    part("copies change their disks", || copies_change_their_disks(lab))
 }
 
 /// The copy of board 3 is on its disk. Board 2 has its copy on its card.
@@ -426,5 +427,36 @@ fn replicated(lab: &Lab, name: &str, ssd: &Path) -> Result<()> {
         asked,
         "service update -d --constraint-add node.hostname==board-3 db",
     )?;
-    writes_on(lab, asked, with_disk, rows)
+    writes_on(lab, asked, with_disk, rows)?;
+    docker(
+        asked,
+        "service update -d --constraint-rm node.hostname==board-3 db",
+    )
+    .map(drop)
+}
+
+/// Board 2 gets a disk, while board 3 has the volume open.
+fn copies_change_their_disks(lab: &Lab) -> Result<()> {
+    let (asked, two, three) = (lab.board(1), lab.board(2), lab.board(3));
+    plug_usb(two, "second", &raw(&image(lab, "second", 1024, false)?))?;
+    erase(asked, &disk(lab, two, "unused", "\"second\"")?).ok()?;
+    let name = field(&disk(lab, two, "in-use", "\"second\"")?, "Name");
+    let refused = command(asked, "volume move wiki board-3 --disk card").fails()?;
+    contains(&refused, "wiki is open on board-3")?;
+    let rows = synced(asked)?;
+    command(asked, &format!("volume move wiki board-2 --disk {name}")).ok()?;
+    writes_on(lab, asked, two, rows)?;
+    disk(lab, two, "in-use", "wiki")?;
+    let rows = synced(asked)?;
+    command(asked, "volume move wiki board-3 --disk card").ok()?;
+    writes_on(lab, asked, three, rows)?;
+    // Without its disk, board 3 has all that it needs.
+    monitor(three, &["device_del again"])?;
+    two.power_off()?;
+    until(lab, asked, "node ls", |nodes| nodes.contains("Down"))?;
+    // The service's whole log would need board 2.
+    let task = field(&settled(lab, asked, "db", 1)?[0], "ID");
+    let logs = format!("service logs --raw {task}");
+    let rows = last(&docker(asked, &logs)?, "synced");
+    until(lab, asked, &logs, |log| last(log, "synced") > rows + 2).map(drop)
 }

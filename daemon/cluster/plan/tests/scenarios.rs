@@ -279,7 +279,7 @@ fn request(simulated: &mut SimulatedCluster, words: &[&str]) -> Result<(), Strin
         ["start", "move-replicated", volumes, to] => OperationSpec::MoveReplicated(MoveReplicated {
             volumes: names(volumes),
             to: node(to),
-            same_folders: false,
+            ..MoveReplicated::default()
         }),
         ["start", "replicate", volume, board] => OperationSpec::Replicate(Replicate {
             volume: volume.to_owned(),

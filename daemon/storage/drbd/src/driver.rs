@@ -262,7 +262,7 @@ impl Driver {
         match step {
             Step::Rest | Step::Wait(_) | Step::Fail(_) => Ok(()),
             Step::Make => {
-                self.choose_place(want.size).await?;
+                self.choose_place(want).await?;
                 self.assigned = Some(Some(EMPTY));
                 self.copy.make(want.size, want.incarnation, &self.drbd).await
             }
@@ -274,6 +274,18 @@ impl Driver {
                 (self.address, self.peer) = (None, None);
                 self.drbd.down().await;
                 self.copy.renew(want.incarnation, &self.drbd).await
+            }
+            Step::Relocate => {
+                tracing::info!(
+                    volume = want.name,
+                    disk = want.disk,
+                    "making this copy anew on another disk"
+                );
+                (self.address, self.peer) = (None, None);
+                self.drbd.down().await;
+                self.copy.set_aside().await?;
+                self.assigned = Some(Some(EMPTY));
+                Ok(())
             }
             Step::SetAside => {
                 tracing::warn!(

@@ -5,6 +5,7 @@
 
 use crate::{board, kept};
 use fsutil::data_disks::{self, KnownDisk};
+use model::{CARD, VolumeAssignment};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -16,7 +17,9 @@ pub(crate) const FOLDER: &str = "replicated";
 pub(crate) struct Place {
     /// The folder of copies that has this one.
     pub copies: PathBuf,
-    /// The name of its data disk, while that is not open.
+    /// The name of its data disk; none for the card.
+    pub disk: Option<String>,
+    /// The same, while that disk is not open.
     pub missing_disk: Option<String>,
 }
 
@@ -33,6 +36,7 @@ impl Place {
     pub fn card(state: &Path) -> Self {
         Self {
             copies: state.join(FOLDER),
+            disk: None,
             missing_disk: None,
         }
     }
@@ -40,19 +44,46 @@ impl Place {
     pub fn of(state: &Path, id: &str) -> Self {
         disk(state, id).map_or(Self::card(state), |disk| Self {
             copies: disk.folder.join(FOLDER),
+            disk: Some(disk.name.clone()),
             missing_disk: (!disk.is_open).then_some(disk.name),
         })
     }
 }
 
-/// Chooses the place for the files of a new copy: a data disk, unless only the card has room.
-pub(crate) fn choose(state: &Path, id: &str, size: u64) -> io::Result<()> {
-    let has_room = |disk: &KnownDisk| board::room(&disk.folder.join(FOLDER)) >= size;
-    let Some(disk) = data_disks::roomiest(state).filter(has_room) else {
-        return forget(state, id);
+/// True if a data disk, or the card, is open and has room for a copy.
+fn has_room(state: &Path, name: &str, size: u64) -> bool {
+    let folder = match name {
+        CARD => Some(state.to_owned()),
+        _ => data_disks::find(state, name)
+            .filter(|disk| disk.is_open)
+            .map(|disk| disk.folder),
+    };
+    folder.is_some_and(|folder| board::room(&folder.join(FOLDER)) >= size)
+}
+
+/// True if a copy's files are not on the disk that a move names, and that disk could take new ones.
+pub(crate) fn is_misplaced(state: &Path, want: &VolumeAssignment) -> bool {
+    let current = disk(state, want.id.as_str()).map_or(CARD.to_owned(), |disk| disk.name);
+    (want.disk.as_ref()).is_some_and(|wanted| *wanted != current && has_room(state, wanted, want.size))
+}
+
+/// Chooses the place for the files of a new copy: the one that a move names, else a data disk, unless only the card has room.
+pub(crate) fn choose(state: &Path, want: &VolumeAssignment) -> io::Result<()> {
+    let roomiest = data_disks::roomiest(state).map(|disk| disk.name);
+    let chosen = want
+        .disk
+        .iter()
+        .chain(&roomiest)
+        .find(|name| has_room(state, name, want.size));
+    let Some(name) = chosen.filter(|name| *name != CARD) else {
+        return forget(state, want.id.as_str());
     };
     std::fs::create_dir_all(state.join(FOLDER))?;
-    atomicfile::write(&note(state, id), disk.name.as_bytes(), atomicfile::PRIVATE)
+    atomicfile::write(
+        &note(state, want.id.as_str()),
+        name.as_bytes(),
+        atomicfile::PRIVATE,
+    )
 }
 
 /// Forgets the disk of a copy that is gone.

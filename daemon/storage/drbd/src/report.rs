@@ -46,6 +46,7 @@ pub(crate) fn report(
         used: used.or(before.used).filter(|_| open),
         full: open && seen.full,
         failed_to_open: !seen.ready && (before.failed_to_open || want.writer && error.is_some()),
+        disk: seen.disk.clone(),
         error,
     }
 }

@@ -20,7 +20,11 @@ pub(crate) struct Seen {
     pub files: bool,
     /// True if those of an earlier copy are there instead.
     pub old_files: bool,
-    /// The data disk that has its files, while that is missing.
+    /// True if those are not on the disk that a move names, which has room for new ones.
+    pub is_misplaced: bool,
+    /// The data disk that has its files; none for the card.
+    pub disk: Option<String>,
+    /// The same, while that disk is missing.
     pub missing_disk: Option<String>,
     /// True if these files may be newer than the other board's, unknown to managers that were restored to an earlier state.
     pub is_overruled: bool,
@@ -78,6 +82,8 @@ pub(crate) enum Step {
     Make,
     /// Reuses an earlier copy's files for this copy, which then needs a full sync.
     Renew,
+    /// Removes an earlier copy's files, so that this copy is made on another disk. They stay for a day.
+    Relocate,
     /// Preserves an earlier copy's files for the user, without using them.
     SetAside,
     /// Makes its file larger.
@@ -170,11 +176,12 @@ fn without_device(want: &VolumeAssignment, seen: &Seen) -> Step {
             Step::Fail("its files are gone from this board's card".to_owned())
         }
         (false, true) if seen.is_overruled => Step::SetAside,
+        (false, true) if seen.is_misplaced => Step::Relocate,
         (false, true) => Step::Renew,
         (false, false) => Step::Make,
     };
     match step {
-        Step::Renew | Step::SetAside if seen.unconfirmed => Step::Wait(
+        Step::Renew | Step::Relocate | Step::SetAside if seen.unconfirmed => Step::Wait(
             "a majority of managers has not confirmed yet that this copy is to be overwritten".to_owned(),
         ),
         step => step,

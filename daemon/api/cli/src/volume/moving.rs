@@ -11,11 +11,6 @@ pub(super) async fn run(api_client: &ApiClient, asked: &Move) -> anyhow::Result<
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let to = board(&nodes, &asked.board)?;
     if asked.from.is_none() && are_replicated(api_client, &asked.volumes).await? {
-        if asked.disk.is_some() {
-            bail!(
-                "--disk is for local volumes: a new copy of a replicated volume goes to its board's data disk by itself"
-            );
-        }
         return move_replicated(api_client, asked, to).await;
     }
     let named = asked.from.as_ref().map(|from| board(&nodes, from)).transpose()?;
@@ -74,6 +69,7 @@ async fn move_replicated(api_client: &ApiClient, asked: &Move, to: &Node) -> any
         volumes: volumes.clone(),
         to: to.id.clone(),
         same_folders: asked.same_folders,
+        disk: asked.disk.clone(),
     });
     carry_out(api_client, &spec).await?;
     let board = &to.description.hostname;

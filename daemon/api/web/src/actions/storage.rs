@@ -47,6 +47,7 @@ fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
             volumes,
             to,
             same_folders,
+            disk,
         }),
         from => OperationSpec::Move(Move {
             volumes,

@@ -199,8 +199,10 @@ fn destinations(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed])
         .filter(|node| node.status.state == NodeState::Ready && !node.description.witness)
     {
         let board = &node.description.hostname;
+        // An open copy can't change its disk.
+        let is_open_here = one.is_replicated() && *board == one.status.board;
         let own = disks.iter().filter(|disk| {
-            disk.node_id == node.id.as_str() && disk.state == DiskState::InUse && !one.is_replicated()
+            disk.node_id == node.id.as_str() && disk.state == DiskState::InUse && !is_open_here
         });
         let mut own: Vec<(&str, String)> = own.map(|disk| (disk.id(), disk.summary())).collect();
         if !own.is_empty() {

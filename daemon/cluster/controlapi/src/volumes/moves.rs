@@ -22,7 +22,7 @@ pub fn move_to(
 ) -> Result<Transaction, Error> {
     let old = find(view, id)?;
     let mut volume = (**old).clone();
-    volume.move_to = None;
+    (volume.move_to, volume.move_disk) = (None, None);
     if !board.is_empty() {
         let is_named = |node: &&Arc<Node>| {
             node.id.as_str() == board || node.description.hostname.eq_ignore_ascii_case(board)

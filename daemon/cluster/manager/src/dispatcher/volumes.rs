@@ -33,6 +33,7 @@ pub(super) fn assignments(view: &View, node: &NodeId) -> Vec<VolumeAssignment> {
             incarnation: own.incarnation,
             is_new: volume.is_new,
             accepted: volume.accepted,
+            disk: (volume.move_disk.clone()).filter(|_| volume.move_to.as_ref() == Some(node)),
             peer: peer.map(|copy| VolumePeer {
                 node: copy.node.clone(),
                 address: SocketAddr::new(address(view, &copy.node), volume_port(volume.number)),

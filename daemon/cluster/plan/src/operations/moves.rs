@@ -13,7 +13,8 @@ use crate::draft::Draft;
 use crate::local_volumes::{self, Sharing};
 use crate::scheduler;
 use model::{
-    Action, Contents, Move, Node, Operation, OperationSpec, Phase, ServiceId, Step, Task, TaskState, Transfer,
+    Action, Contents, Move, Node, NodeId, Operation, OperationSpec, Phase, ServiceId, Step, Task, TaskState,
+    Transfer,
 };
 
 pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {
@@ -22,6 +23,19 @@ pub(super) fn title(draft: &Draft<'_>, spec: &Move) -> String {
     match &spec.disk {
         Some(disk) if spec.is_within_board() => format!("move {volumes} to {disk} of {to}"),
         _ => format!("move {volumes} from {from} to {to}"),
+    }
+}
+
+/// Checks that a board has the data disk that a move names.
+pub(super) fn check_disk(draft: &Draft<'_>, node: &NodeId, disk: Option<&String>) -> Result<(), String> {
+    let inventory = draft.reports.inventories.get(node);
+    let is_in_use = |disk| inventory.is_some_and(|inventory| inventory.data_disks.contains(disk));
+    match disk.filter(|disk| *disk != model::CARD && !is_in_use(*disk)) {
+        Some(disk) => Err(format!(
+            "{} has no disk {disk:?} in use: see bramble disk ls",
+            draft.node_name(node)
+        )),
+        None => Ok(()),
     }
 }
 
@@ -34,14 +48,7 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Move) -> Result<(), String> {
 pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> Result<(), String> {
     let (from, to) = (capable(draft, &spec.from)?, capable(draft, &spec.to)?);
     let board = draft.node_name(&to.id);
-    if let Some(disk) = spec.disk.as_ref().filter(|disk| *disk != model::CARD) {
-        let inventory = draft.reports.inventories.get(&to.id);
-        if !inventory.is_some_and(|inventory| inventory.data_disks.contains(disk)) {
-            return Err(format!(
-                "{board} has no disk {disk:?} in use: see bramble disk ls"
-            ));
-        }
-    }
+    check_disk(draft, &to.id, spec.disk.as_ref())?;
     if spec.is_within_board() {
         return Ok(());
     }

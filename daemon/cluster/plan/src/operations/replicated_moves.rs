@@ -3,12 +3,13 @@
 //! ```text
 //!  pulling → copying (until the board's copies are in step) → switching (until the tasks are there)
 //! ```
+//! A copy that the board has on another disk than the named one is made anew, as on a board without a copy.
 
-use super::{Next, Outcome, followers, present};
+use super::{Next, Outcome, followers, moves, present};
 use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::volumes;
-use model::{Action, MoveReplicated, NodeId, Operation, Phase, Protocol, ReplicatedVolume, Step};
+use model::{Action, CARD, MoveReplicated, Operation, Phase, Protocol, ReplicatedVolume, Step};
 use std::sync::Arc;
 
 pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, String> {
@@ -34,7 +35,17 @@ pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, 
         }
         followers::check_folders(&task, board, spec.same_folders)?;
     }
-    Ok(format!("move {} to {board}", spec.volumes.join(", ")))
+    let place = match &spec.disk {
+        Some(disk) => {
+            moves::check_disk(draft, &spec.to, Some(disk))?;
+            for volume in all_volumes(draft, spec)? {
+                aimed(draft, &volume, spec)?;
+            }
+            format!("{disk} of {board}")
+        }
+        None => board.clone(),
+    };
+    Ok(format!("move {} to {place}", spec.volumes.join(", ")))
 }
 
 fn all_volumes(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<Vec<Arc<ReplicatedVolume>>, String> {
@@ -47,10 +58,24 @@ fn all_volumes(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<Vec<Arc<Repli
     spec.volumes.iter().map(find).collect()
 }
 
-fn aim(draft: &mut Draft<'_>, old: &ReplicatedVolume, target: Option<&NodeId>) {
+/// True if the board has a copy, and has not reported it on the disk that the move names.
+fn is_misplaced(draft: &Draft<'_>, volume: &ReplicatedVolume, spec: &MoveReplicated) -> bool {
+    let disk = volumes::report(draft, volume, &spec.to).map(|report| report.disk.as_deref().unwrap_or(CARD));
+    spec.disk.is_some() && volume.copy_on(&spec.to).is_some() && disk != spec.disk.as_deref()
+}
+
+/// The volume as it begins to move.
+fn aimed(
+    draft: &Draft<'_>,
+    old: &ReplicatedVolume,
+    spec: &MoveReplicated,
+) -> Result<ReplicatedVolume, String> {
     let mut volume = old.clone();
-    volume.move_to = target.cloned();
-    volumes::put(draft, old, volume);
+    (volume.move_to, volume.move_disk) = (Some(spec.to.clone()), spec.disk.clone());
+    if is_misplaced(draft, old, spec) {
+        volumes::moves::renew(draft, &mut volume, &spec.to)?;
+    }
+    Ok(volume)
 }
 
 pub(super) fn next(
@@ -71,9 +96,10 @@ pub(super) fn next(
         }
         (Phase::Pulling, None) => return Ok(Next::Wait),
         (Phase::Pending | Phase::Pulling, _) => {
-            volumes
-                .iter()
-                .for_each(|volume| aim(draft, volume, Some(&spec.to)));
+            let new = volumes.iter().map(|old| aimed(draft, old, spec));
+            for (old, new) in volumes.iter().zip(new.collect::<Result<Vec<_>, _>>()?) {
+                volumes::put(draft, old, new);
+            }
             return Ok(Next::Phase(Phase::Copying, None));
         }
         _ => {}
@@ -95,10 +121,21 @@ pub(super) fn next(
         followers::assign_folders(draft, &followers::users(draft, &spec.volumes), &spec.to);
         return Ok(Next::Phase(Phase::Switching, None));
     }
-    Ok(match volumes.iter().any(is_moving) {
-        true => Next::Wait,
-        false => Next::Finish(Vec::new()),
-    })
+    let is_reported = |volume: &Arc<ReplicatedVolume>| {
+        volumes::report(draft, volume, &spec.to).is_some_and(|report| report.generation == volume.generation)
+    };
+    if volumes.iter().any(is_moving) || spec.disk.is_some() && !volumes.iter().all(is_reported) {
+        return Ok(Next::Wait);
+    }
+    match volumes.iter().find(|volume| is_misplaced(draft, volume, spec)) {
+        Some(volume) => Err(format!(
+            "{} has {} now, but not on {}, which lacks room or was unplugged: see bramble disk ls",
+            draft.node_name(&spec.to),
+            volume.spec.name,
+            spec.disk.as_deref().unwrap_or_default()
+        )),
+        None => Ok(Next::Finish(Vec::new())),
+    }
 }
 
 /// The volumes stay where they are by now.
@@ -108,7 +145,9 @@ pub(super) fn undo(draft: &mut Draft<'_>, spec: &MoveReplicated) -> Vec<Step> {
             .volume_named(name)
             .filter(|volume| volume.move_to.as_ref() == Some(&spec.to))
         {
-            aim(draft, &volume.clone(), None);
+            let (old, mut new) = (volume.clone(), (**volume).clone());
+            (new.move_to, new.move_disk) = (None, None);
+            volumes::put(draft, &old, new);
         }
     }
     Vec::new()

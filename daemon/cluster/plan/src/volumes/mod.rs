@@ -17,7 +17,7 @@
 
 pub(crate) mod copies;
 pub(crate) mod last_writer;
-mod moves;
+pub(crate) mod moves;
 mod placement;
 mod room;
 mod surplus;

@@ -10,7 +10,7 @@ use super::room::can_take;
 use super::surplus::{dispensable, has_failed, is_settled, leaves};
 use super::{users, wanted_copies};
 use crate::draft::Draft;
-use model::{NodeId, ReplicatedVolume};
+use model::{NodeId, ReplicatedVolume, VolumeCopy};
 
 /// Ends a move that is done, and one whose board can't make the copy, is drained, or stays away.
 pub(super) fn end(draft: &mut Draft<'_>, volume: &mut ReplicatedVolume) {
@@ -25,8 +25,42 @@ pub(super) fn end(draft: &mut Draft<'_>, volume: &mut ReplicatedVolume) {
     let copy = volume.copy_on(&target).cloned();
     let is_stuck = copy.is_some_and(|copy| has_failed(draft, volume, &copy));
     if is_done || is_stuck || leaves(draft, &target, true) {
-        volume.move_to = None;
+        (volume.move_to, volume.move_disk) = (None, None);
     }
+}
+
+/// Gives a board's copy up for a new one on the same board, which gets everything from the other copy.
+///
+/// # Errors
+/// The reason why the volume can't do without that copy now.
+pub(crate) fn renew(draft: &Draft<'_>, volume: &mut ReplicatedVolume, node: &NodeId) -> Result<(), String> {
+    let (name, board) = (&volume.spec.name, draft.node_name(node));
+    let other = volume.copies.iter().find(|copy| copy.node != *node);
+    let Some(other) = other.map(|copy| draft.node_name(&copy.node)) else {
+        return Err(format!(
+            "{board} has the only copy of {name}: move the volume to another board first"
+        ));
+    };
+    if volume.writer.as_ref() == Some(node) {
+        return Err(format!(
+            "{name} is open on {board}: stop its services, or move it away first (bramble volume move {name} {other})"
+        ));
+    }
+    let is_spare = dispensable(draft, volume, vec![node.clone()]).is_some() && is_settled(draft, volume);
+    if !is_spare || volume.is_new || !volume.is_in_step_on(node) {
+        return Err(format!(
+            "{name} must have been used, and be in step on both boards: see docker volume inspect {name}"
+        ));
+    }
+    let new = VolumeCopy {
+        node: node.clone(),
+        placed: Some(draft.now),
+        incarnation: volume.generation + 1,
+        ..VolumeCopy::default()
+    };
+    let own = volume.copies.iter_mut().filter(|copy| copy.node == *node);
+    own.for_each(|copy| *copy = new.clone());
+    Ok(())
 }
 
 /// Adds the copies that are given up for a move to those that leave their boards.
@@ -48,5 +82,69 @@ pub(super) fn make_room(draft: &Draft<'_>, volume: &ReplicatedVolume, leaving: &
         leaving.extend(others);
     } else if !has_copy && volume.copies.len() == 2 && leaving.is_empty() && is_settled(draft, volume) {
         leaving.extend(dispensable(draft, volume, others));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{NodeReport, NodeVolumes, Reports};
+    use model::{CopyState, Node, NodeState, Timestamp, VolumeReport};
+    use rand::SeedableRng as _;
+    use state::{Transaction, View};
+
+    /// Renews the copy on `b` of a volume that is in step and open on `a`, after a change.
+    fn renewed(change: fn(&mut ReplicatedVolume, &mut VolumeReport)) -> Result<VolumeCopy, String> {
+        let copy = |node: &str| VolumeCopy {
+            node: node.into(),
+            state: CopyState::InStep,
+            ..VolumeCopy::default()
+        };
+        let mut volume = ReplicatedVolume {
+            id: "v".into(),
+            copies: vec![copy("a"), copy("b")],
+            writer: Some("a".into()),
+            ..ReplicatedVolume::default()
+        };
+        let mut report = VolumeReport {
+            open: true,
+            ..VolumeReport::default()
+        };
+        change(&mut volume, &mut report);
+        let ready = NodeReport {
+            state: NodeState::Ready,
+            ..NodeReport::default()
+        };
+        let copies = [("v".into(), report)].into();
+        let reports = Reports {
+            nodes: [("a", ready)].into_iter().collect(),
+            volumes: [("a".into(), NodeVolumes { room: 0, copies })].into(),
+            ..Reports::default()
+        };
+        let node = Node {
+            id: "a".into(),
+            ..Node::default()
+        };
+        let view = View::default().apply(1, Transaction::new().create(node)).unwrap();
+        let mut rng = rand::rngs::StdRng::seed_from_u64(1);
+        let draft = Draft::new(&view, &reports, Timestamp::UNIX_EPOCH, &mut rng);
+        renew(&draft, &mut volume, &"b".into()).map(|()| volume.copies[1].clone())
+    }
+
+    #[test]
+    fn a_copy_is_made_anew_only_from_another_that_has_everything() {
+        let new = renewed(|_, _| {}).unwrap();
+        assert_eq!((new.state, new.incarnation), (CopyState::Outdated, 1));
+        let changes: [fn(&mut ReplicatedVolume, &mut VolumeReport); 6] = [
+            |volume, _| drop(volume.copies.remove(0)),
+            |volume, _| volume.copies[0].state = CopyState::Outdated,
+            |volume, _| volume.writer = Some("b".into()),
+            |volume, _| volume.generation = 1,
+            |_, report| report.behind = true,
+            |_, report| report.open = false,
+        ];
+        for (number, change) in changes.into_iter().enumerate() {
+            assert!(renewed(change).is_err(), "{number}");
+        }
     }
 }

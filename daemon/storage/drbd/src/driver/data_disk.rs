@@ -8,6 +8,7 @@ use crate::place::{self, Place};
 use crate::step::Seen;
 use exec::Error;
 use fsutil::threads::run_blocking;
+use model::VolumeAssignment;
 
 impl Driver {
     /// Finds out where the copy's files are now.
@@ -24,9 +25,9 @@ impl Driver {
     }
 
     /// Chooses the place for new files.
-    pub(super) async fn choose_place(&mut self, size: u64) -> Result<(), Error> {
-        let (state, id) = (self.shared.state.clone(), self.id.clone());
-        let chosen = run_blocking(move || place::choose(&state, id.as_str(), size)).await?;
+    pub(super) async fn choose_place(&mut self, want: &VolumeAssignment) -> Result<(), Error> {
+        let (state, want) = (self.shared.state.clone(), want.clone());
+        let chosen = run_blocking(move || place::choose(&state, &want)).await?;
         chosen.map_err(|error| Error::Temporary(format!("recording the disk of a copy: {error}")))?;
         self.locate().await
     }

@@ -3,8 +3,8 @@
 use super::Driver;
 use crate::device::{Connection, Device};
 use crate::drbd::devices;
-use crate::file_system;
 use crate::step::{Answer, Seen};
+use crate::{file_system, place};
 use exec::Error;
 use fsutil::threads::run_blocking;
 use model::{CopyFilesState, VolumeAssignment, VolumePeer};
@@ -62,6 +62,11 @@ impl Driver {
         if seen.is_overruled {
             (seen.files, seen.old_files) = (false, seen.files || seen.old_files);
         }
+        if let Some(want) = want.filter(|want| seen.old_files && want.disk.is_some()) {
+            let (state, want) = (self.shared.state.clone(), want.clone());
+            seen.is_misplaced = run_blocking(move || place::is_misplaced(&state, &want)).await?;
+        }
+        seen.disk.clone_from(&self.files.disk);
         seen.missing_disk.clone_from(&self.files.missing_disk);
         if seen.missing_disk.is_some() {
             (seen.files, seen.old_files, seen.is_overruled) = (true, false, false);

@@ -242,6 +242,19 @@ fn files_of_an_earlier_copy_get_all_from_the_other_board() {
 }
 
 #[test]
+fn files_leave_their_disk_only_for_a_copy_that_is_confirmed_as_outdated() {
+    let mut seen = Seen {
+        old_files: true,
+        is_misplaced: true,
+        ..Seen::default()
+    };
+    assert_eq!(next(&outdated(want(false)), &seen), Step::Relocate);
+    assert!(matches!(next(&want(false), &seen), Step::Fail(_)));
+    seen.unconfirmed = true;
+    assert!(matches!(next(&outdated(want(false)), &seen), Step::Wait(_)));
+}
+
+#[test]
 fn an_outdated_copy_is_opened_if_a_person_has_accepted_it() {
     let accepted = VolumeAssignment {
         accepted: true,

@@ -165,6 +165,7 @@ impl Pair {
             incarnation: store.incarnations[board],
             is_new: store.is_new,
             accepted: false,
+            disk: None,
             peer: Some(VolumePeer {
                 node: NodeId::from("other"),
                 address: ([127, 0, 0, 1], volume_port(NUMBERS[other])).into(),
