@@ -184,7 +184,10 @@ mod tests {
         let denied = error(403, None, "<html>");
         let text = "pull access denied for nginx, repository does not exist or may require 'docker login': denied: \
                     requested access to the resource is denied";
-        assert_eq!(denied, Error::Fatal(text.to_owned()));
+        assert_eq!(
+            denied,
+            Error::Because(errdefs::Reason::PullDenied, text.to_owned())
+        );
     }
 
     #[test]

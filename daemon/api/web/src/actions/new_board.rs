@@ -81,10 +81,10 @@ mod tests {
 
     #[test]
     fn typed_text_stays_a_value() {
-        let text = of("hostname=home-4&ssid=a%22%0Aboards=1&passphrase=+pass%5Cword+&country=de").unwrap();
+        let text = of("hostname=home-4&ssid=a%22+boards=1&passphrase=+pass%5Cword+&country=de").unwrap();
         let card = card::read(&text).card;
         let wifi = card.wifi.unwrap();
-        assert_eq!((card.boards, wifi.ssid.as_str()), (None, "a\"\nboards=1"));
+        assert_eq!((card.boards, wifi.ssid.as_str()), (None, "a\" boards=1"));
         assert_eq!(wifi.passphrase.unwrap().reveal(), " pass\\word ");
         assert_eq!(card.join_key.unwrap().reveal(), "a long \"join\" key");
     }
@@ -95,6 +95,7 @@ mod tests {
             ("hostname=my+board", "hostname"),
             ("ssh-keys=hello", "ssh-keys"),
             ("passphrase=long+enough", "ssid"),
+            ("ssid=a%0Aboards=1", "ssid"),
             ("ssid=Attic&passphrase=short", "passphrase"),
             ("ssid=Attic&country=Germany", "country"),
         ] {
