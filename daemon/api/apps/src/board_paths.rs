@@ -8,8 +8,8 @@ use crate::names;
 use model::{Node, Service};
 use std::path::Path;
 
-/// The folders in which the image keeps files.
-const LASTING: [&str; 5] = [
+/// The image's persistent folders.
+const PERSISTENT: [&str; 5] = [
     "/data",
     "/mnt/usb",
     "/root",
@@ -37,15 +37,15 @@ const SYSTEM: [&str; 15] = [
 ];
 
 /// True if Bramble's image keeps the files below this path.
-pub(crate) fn is_lasting(folder: &str) -> bool {
-    LASTING.iter().any(|top| Path::new(folder).starts_with(top))
+pub(crate) fn is_persistent(folder: &str) -> bool {
+    PERSISTENT.iter().any(|top| Path::new(folder).starts_with(top))
 }
 
 /// True if Bramble's image has nothing at this path, and could keep nothing there.
 fn is_absent(folder: &str) -> bool {
     let is_related =
         |known: &&str| Path::new(folder).starts_with(known) || Path::new(known).starts_with(folder);
-    !LASTING.iter().chain(&SYSTEM).any(is_related)
+    !PERSISTENT.iter().chain(&SYSTEM).any(is_related)
 }
 
 /// The name of the volume that stands in for an absolute folder.
@@ -69,6 +69,6 @@ pub(crate) fn is_volume(cluster: &Cluster, app: &str, folder: &str) -> bool {
         .iter()
         .filter(|node| !node.description.witness)
         .peekable();
-    let is_nowhere = workers.peek().is_some() && workers.all(Node::runs_image);
-    is_nowhere || cluster.volumes.contains(&volume(folder))
+    let all_run_image = workers.peek().is_some() && workers.all(Node::runs_image);
+    all_run_image || cluster.volumes.contains(&volume(folder))
 }

@@ -115,7 +115,7 @@ impl Check {
     }
 
     /// Refuses a ready app in place of an app with other data. Its user has seen neither the file nor a plan, and expects the old files.
-    pub fn insist_on_data(&mut self) {
+    pub fn refuse_abandoning_data(&mut self) {
         if self.abandoned.is_empty() {
             return;
         }

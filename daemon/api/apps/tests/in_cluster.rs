@@ -141,7 +141,7 @@ async fn a_ready_app_does_not_part_an_app_of_its_name_from_its_data() {
     ] {
         let cluster = Cluster::default().with("/services", service("gitea", &mount));
         let mut check = cluster.check("gitea", filled.source.clone()).await;
-        check.insist_on_data();
+        check.refuse_abandoning_data();
         assert!(!check.is_ready(), "{mount}");
         assert_eq!(check.problems[0].severity, Severity::Error);
         has(&check.problems[0].text, "gitea_mine");

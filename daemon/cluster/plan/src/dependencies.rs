@@ -16,7 +16,7 @@ pub(crate) struct Unmet {
     pub(crate) exists: bool,
 }
 
-/// The message why tasks of the service can't be placed yet; none if they can. Only a wait that can end by itself has a [`Reason`].
+/// The unmet dependency that blocks the service's tasks, as a message. A missing service or a cycle is an error, and has no [`Reason`].
 pub(crate) fn waits_for(
     draft: &Draft<'_>,
     spec: &ServiceSpec,

@@ -56,10 +56,10 @@ impl Translator<'_> {
         let (name, attempts) = text(&restart).split_once(':').unwrap_or((text(&restart), ""));
         let condition = match name {
             "on-failure" => "on-failure",
-            "none" if key != "restart" => "none",
+            "none" => "none",
             // A failed job would keep the services that wait for it from ever starting.
             _ if is_job => "on-failure",
-            "no" | "none" | "false" => "none",
+            "no" | "false" => "none",
             // Compose would not start it again, not even after a power cut.
             "" | "always" | "unless-stopped" | "any" => return,
             other => {

@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 
 /// The beginning of paths that guides leave to their readers.
 const PLACEHOLDER: &str = "/path/to/";
-const NOT_LASTING: &str =
+const NOT_PERSISTENT: &str =
     " On Bramble's image, that path is read-only or in memory: use a relative folder, or one below /data.";
 /// The longest chain of `volumes_from`.
 const MAX_CHAIN: usize = 4;
@@ -191,9 +191,9 @@ impl Translator<'_> {
     }
 
     fn board_folder(&mut self, draft: &Draft, folder: &str) {
-        let (severity, more) = match board_paths::is_lasting(folder) {
+        let (severity, more) = match board_paths::is_persistent(folder) {
             true => (Severity::Note, ""),
-            false => (Severity::Warning, NOT_LASTING),
+            false => (Severity::Warning, NOT_PERSISTENT),
         };
         let text = format!(
             "{folder} is a path on the service's board, so it is not backed up and never moves.{more}"
@@ -218,8 +218,8 @@ impl Translator<'_> {
             driver_options = Json::Null;
             let text = format!("{key}: the files are in the volume {name}, and not in the folder {device}.");
             self.report_at(Severity::Note, &["volumes", key], "device", text);
-        } else if text(&driver_options["o"]).contains("bind") && !board_paths::is_lasting(&device) {
-            let text = format!("{key}: {device} must exist on the service's board.{NOT_LASTING}");
+        } else if text(&driver_options["o"]).contains("bind") && !board_paths::is_persistent(&device) {
+            let text = format!("{key}: {device} must exist on the service's board.{NOT_PERSISTENT}");
             self.report_at(Severity::Warning, &["volumes", key], "device", text);
         }
         put(&mut options, "DriverConfig.Name", take(&mut volume, "driver"));

@@ -317,7 +317,7 @@ async fn install(
         )
     })?;
     let mut check = check(api, name, filled.source).await?;
-    check.insist_on_data();
+    check.refuse_abandoning_data();
     let deployed = deploy(api, &check, how).await;
     // A deployment that fails half way has stored the passwords.
     let newest = apps::versions(api, name)

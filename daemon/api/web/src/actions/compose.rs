@@ -157,7 +157,7 @@ async fn install(
         Err(problems) => return Ok(Reply::Shown(html::file::problems(&problems, ""))),
     };
     let mut check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
-    check.insist_on_data();
+    check.refuse_abandoning_data();
     if !check.is_ready() {
         return Ok(Reply::Shown(html::file::problems(&check.problems, "")));
     }

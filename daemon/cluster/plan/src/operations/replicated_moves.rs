@@ -3,7 +3,7 @@
 //! ```text
 //!  pulling → copying (until the board's copies are in step) → switching (until the tasks are there)
 //! ```
-//! A copy that the board has on another disk than the named one is made anew, as on a board without a copy.
+//! A copy that the board has on another disk than the named one is recreated, as on a board without a copy.
 
 use super::{Next, Outcome, followers, moves, present};
 use crate::draft::Draft;

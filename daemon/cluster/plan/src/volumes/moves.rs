@@ -8,7 +8,7 @@
 
 use super::room::can_take;
 use super::surplus::{dispensable, has_failed, is_settled, leaves};
-use super::{users, wanted_copies};
+use super::{report, users, wanted_copies};
 use crate::draft::Draft;
 use model::{NodeId, ReplicatedVolume, VolumeCopy};
 
@@ -29,7 +29,7 @@ pub(super) fn end(draft: &mut Draft<'_>, volume: &mut ReplicatedVolume) {
     }
 }
 
-/// Gives a board's copy up for a new one on the same board, which gets everything from the other copy.
+/// Replaces a board's copy with an empty one on the same board, which is resynced from the other copy.
 ///
 /// # Errors
 /// The reason why the volume can't do without that copy now.
@@ -47,19 +47,21 @@ pub(crate) fn renew(draft: &Draft<'_>, volume: &mut ReplicatedVolume, node: &Nod
         ));
     }
     let is_spare = dispensable(draft, volume, vec![node.clone()]).is_some() && is_settled(draft, volume);
-    if !is_spare || volume.is_new || !volume.is_in_step_on(node) {
+    // Without its board's report, the copy may be on the right disk already.
+    let is_reported = report(draft, volume, node).is_some();
+    if !is_spare || !is_reported || volume.is_new || !volume.is_in_step_on(node) {
         return Err(format!(
             "{name} must have been used, and be in step on both boards: see docker volume inspect {name}"
         ));
     }
-    let new = VolumeCopy {
-        node: node.clone(),
-        placed: Some(draft.now),
-        incarnation: volume.generation + 1,
-        ..VolumeCopy::default()
-    };
-    let own = volume.copies.iter_mut().filter(|copy| copy.node == *node);
-    own.for_each(|copy| *copy = new.clone());
+    if let Some(copy) = volume.copies.iter_mut().find(|copy| copy.node == *node) {
+        *copy = VolumeCopy {
+            node: node.clone(),
+            placed: Some(draft.now),
+            incarnation: volume.generation + 1,
+            ..VolumeCopy::default()
+        };
+    }
     Ok(())
 }
 
@@ -92,33 +94,45 @@ mod tests {
     use model::{CopyState, Node, NodeState, Timestamp, VolumeReport};
     use rand::SeedableRng as _;
     use state::{Transaction, View};
+    use std::collections::BTreeMap;
+
+    /// Changes the volume, and the reports of its copies by their boards.
+    type Change = fn(&mut ReplicatedVolume, &mut BTreeMap<&str, VolumeReport>);
 
     /// Renews the copy on `b` of a volume that is in step and open on `a`, after a change.
-    fn renewed(change: fn(&mut ReplicatedVolume, &mut VolumeReport)) -> Result<VolumeCopy, String> {
-        let copy = |node: &str| VolumeCopy {
-            node: node.into(),
-            state: CopyState::InStep,
-            ..VolumeCopy::default()
-        };
+    fn renewed(change: Change) -> Result<VolumeCopy, String> {
         let mut volume = ReplicatedVolume {
             id: "v".into(),
-            copies: vec![copy("a"), copy("b")],
             writer: Some("a".into()),
             ..ReplicatedVolume::default()
         };
-        let mut report = VolumeReport {
-            open: true,
-            ..VolumeReport::default()
-        };
-        change(&mut volume, &mut report);
+        let mut reported = BTreeMap::new();
+        for node in ["a", "b"] {
+            volume.copies.push(VolumeCopy {
+                node: node.into(),
+                state: CopyState::InStep,
+                ..VolumeCopy::default()
+            });
+            reported.insert(
+                node,
+                VolumeReport {
+                    open: node == "a",
+                    ..VolumeReport::default()
+                },
+            );
+        }
+        change(&mut volume, &mut reported);
         let ready = NodeReport {
             state: NodeState::Ready,
             ..NodeReport::default()
         };
-        let copies = [("v".into(), report)].into();
+        let of_node = |(node, report): (&str, VolumeReport)| {
+            let copies = [("v".into(), report)].into();
+            (node.into(), NodeVolumes { room: 0, copies })
+        };
         let reports = Reports {
             nodes: [("a", ready)].into_iter().collect(),
-            volumes: [("a".into(), NodeVolumes { room: 0, copies })].into(),
+            volumes: reported.into_iter().map(of_node).collect(),
             ..Reports::default()
         };
         let node = Node {
@@ -132,16 +146,17 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_made_anew_only_from_another_that_has_everything() {
+    fn a_copy_is_recreated_only_from_an_up_to_date_peer() {
         let new = renewed(|_, _| {}).unwrap();
         assert_eq!((new.state, new.incarnation), (CopyState::Outdated, 1));
-        let changes: [fn(&mut ReplicatedVolume, &mut VolumeReport); 6] = [
+        let changes: [Change; 7] = [
             |volume, _| drop(volume.copies.remove(0)),
             |volume, _| volume.copies[0].state = CopyState::Outdated,
             |volume, _| volume.writer = Some("b".into()),
             |volume, _| volume.generation = 1,
-            |_, report| report.behind = true,
-            |_, report| report.open = false,
+            |_, reports| reports.get_mut("a").unwrap().behind = true,
+            |_, reports| reports.get_mut("a").unwrap().open = false,
+            |_, reports| drop(reports.remove("b")),
         ];
         for (number, change) in changes.into_iter().enumerate() {
             assert!(renewed(change).is_err(), "{number}");
