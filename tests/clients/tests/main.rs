@@ -4,6 +4,7 @@ mod ansible;
 mod buildx;
 mod compose;
 mod docker_py;
+mod docker_releases;
 mod manual;
 mod prometheus;
 

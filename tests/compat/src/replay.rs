@@ -5,7 +5,7 @@ use crate::session::{Command, CommandResult, ask, gather};
 use crate::shape::Shape;
 use crate::tap::Tap;
 use anyhow::{Context, Result};
-use lab::{Board, docker_command};
+use lab::{Board, docker_releases};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::process::Stdio;
@@ -86,7 +86,7 @@ impl<'a> Replay<'a> {
         let limit = lab::patience(if ends { LIMITS.0 } else { LIMITS.1 });
         let output = std::process::Command::new("timeout")
             .args(["--kill-after=2", &limit.as_secs().to_string()])
-            .arg(docker_command())
+            .arg(docker_releases::recorded()?)
             .args(words(&command.args, &self.node))
             .current_dir(self.dir.path())
             .env_remove("DOCKER_CONTEXT")

@@ -254,11 +254,14 @@ fn containers_of_images(board: &Board) -> Result<()> {
 fn pruned(lab: &Lab, board: &Board) -> Result<()> {
     docker(board, "service create -d --name gone nginx:1.10")?;
     settled(lab, board, "gone", 1)?;
-    contains(&docker(board, "images nginx")?, "<none>")?;
+    contains(
+        &docker(board, "images --all --format {{.Repository}}:{{.Tag}} nginx")?,
+        "nginx:<none>",
+    )?;
     docker(board, "service rm gone")?;
     until(lab, board, "ps -aq", str::is_empty)?;
     contains(&docker(board, "image prune -f")?, "untagged: nginx@sha256:")?;
-    assert_eq!(docker(board, "images -q nginx")?, "");
+    assert_eq!(docker(board, "images --all -q nginx")?, "");
     Ok(())
 }
 

@@ -54,7 +54,7 @@ fn unused_images_go_when_a_card_gets_full() -> Result<()> {
     let left = until(
         &lab,
         worker,
-        "image ls --format {{.Repository}}={{.Tag}}",
+        "image ls --all --format {{.Repository}}={{.Tag}}",
         |said| !said.contains("nginx=1.10"),
     )?;
     contains(&left, "nginx=<none>")?;

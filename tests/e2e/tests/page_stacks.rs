@@ -43,9 +43,13 @@ pub fn a_compose_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
     browser.click("[data-plan] button")?;
     browser.sees("Version 1 of shop is applied")?;
     settled(lab, board, "shop_web", 1)?;
-    let spec = docker(board, "service inspect shop_web")?;
+    let spec = board
+        .api("GET", "/services/shop_web", None)?
+        .ok()?
+        .json()?
+        .to_string();
     ensure!(
-        spec.contains(r"COLOUR=\u003ci\u003ered") && spec.contains("SIZE=9") && !spec.contains("sesame"),
+        spec.contains("COLOUR=<i>red") && spec.contains("SIZE=9") && !spec.contains("sesame"),
         "{spec}"
     );
     page::follow(browser, "/apps/shop/file")?;

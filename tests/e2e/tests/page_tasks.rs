@@ -434,7 +434,7 @@ fn free_space(owner: &mut Owner<'_>) -> Result<()> {
     owner.browser.click("#prune summary")?;
     owner.browser.click("[value=prune]")?;
     owner.browser.sees("Unused images are deleted")?;
-    let images = docker(owner.board, "images")?;
+    let images = docker(owner.board, "images --all --format {{.Repository}}")?;
     ensure!(!images.contains("ubuntu"), "{images}");
     contains(&images, "busybox")
 }

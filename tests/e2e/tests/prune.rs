@@ -42,7 +42,10 @@ pub fn prunes_keep_what_a_resting_service_names(lab: &Lab, home: &Board, other: 
     docker(home, "service rm rests never")?;
     until(lab, home, "ps -aq", str::is_empty)?;
     script(other, PRUNE)?;
-    assert_eq!(script(home, "docker images -q rests; docker volume ls -q")?, "");
+    assert_eq!(
+        script(home, "docker images --all -q rests; docker volume ls -q")?,
+        ""
+    );
     Ok(())
 }
 

@@ -163,11 +163,8 @@ fn the_certificate_authority_changes(lab: &Lab) -> Result<()> {
 
 /// The docker command's answer to an unlock key that is typed, and true if the key was right.
 fn unlock(board: &Board, key: &str) -> Result<(bool, String)> {
-    let line = format!(
-        "echo '{key}' | docker -H {} swarm unlock 2>&1",
-        board.docker_host()
-    );
-    let out = std::process::Command::new("sh").args(["-c", &line]).output()?;
+    let line = format!("echo '{key}' | docker swarm unlock 2>&1");
+    let out = board.command(&["sh", "-c", &line])?.output()?;
     Ok((
         out.status.success(),
         String::from_utf8_lossy(&out.stdout).into_owned(),

@@ -23,7 +23,7 @@ use crate::{
     clock::{patience, wait_for},
     command::{CommandOutput, run},
     docker::{self, Running},
-    down,
+    docker_releases, down,
     faketime::{NO_SHARED_MEMORY, preload},
     faults::disk,
     http::{Request, Response},
@@ -350,6 +350,7 @@ impl Board {
         let here = std::env::current_dir().context("no current folder")?;
         let mut whole = self.sandbox.command(&here)?;
         whole.args(command).env("DOCKER_HOST", self.docker_host());
+        whole.env("PATH", docker::path_with(docker_releases::folder())?);
         Ok(whole)
     }
 

@@ -17,7 +17,8 @@ use self::engine::Engine;
 use crate::{
     cargo::{building, cargo},
     command::run,
-    docker::{docker_command, on_path},
+    docker::on_path,
+    docker_releases,
     packages::once,
     paths::{repository, tools},
     setup,
@@ -54,7 +55,8 @@ impl Environment {
         setup::setup(&mut tell)?;
         let engine = Engine::start(&mut tell)?;
         base_image::load(&engine, &mut tell)?;
-        let programs = [cross_program(&mut tell)?, docker_command()];
+        // The engine's own release of the command, which builds images without buildx.
+        let programs = [cross_program(&mut tell)?, docker_releases::oldest()?];
         let mut path: Vec<PathBuf> = programs
             .iter()
             .filter_map(|file| Some(file.parent()?.into()))

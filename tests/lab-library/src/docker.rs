@@ -1,6 +1,7 @@
-//! The docker command: where it is, and running it against a board.
+//! Runs the docker command against a board.
 
 use std::{
+    ffi::OsString,
     io::Read,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -14,7 +15,7 @@ use anyhow::{Context, Result};
 use crate::{
     clock::patience,
     command::{CommandOutput, TIMED_OUT, run, typed},
-    paths::tools,
+    docker_command,
 };
 
 /// Time after which a command that is still waiting has failed.
@@ -32,13 +33,15 @@ pub(crate) fn on_path(program: &str) -> Option<PathBuf> {
         .find(|file| file.is_file())
 }
 
-/// The docker command: the machine's own, or else the one that `cargo lab setup` unpacked.
-pub fn docker_command() -> PathBuf {
-    on_path("docker").unwrap_or_else(|| tools().join("docker/usr/bin/docker"))
+/// The value of `PATH` with a folder before all others.
+pub(crate) fn path_with(folder: PathBuf) -> Result<OsString> {
+    let others = std::env::var_os("PATH").unwrap_or_default();
+    let folders = std::iter::once(folder).chain(std::env::split_paths(&others));
+    Ok(std::env::join_paths(folders)?)
 }
 
 /// Points docker commands at an engine, and hides the user's own settings from them.
-pub(crate) fn without_user_settings(command: &mut Command, host: &str, config: &Path) {
+pub fn without_user_settings(command: &mut Command, host: &str, config: &Path) {
     for theirs in [
         "DOCKER_CONTEXT",
         "DOCKER_TLS",

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::{
     command::{call, run},
-    docker::on_path,
+    docker::{on_path, path_with},
     paths::tools,
     setup,
 };
@@ -172,7 +172,7 @@ pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
     if let Some(installed) = on_path(name) {
         return Ok(installed);
     }
-    Ok(conda(name, by_hand)?.join("bin").join(name))
+    Ok(conda_or_advice(name, by_hand)?.join("bin").join(name))
 }
 
 /// A command for npm or a script of Node.js. A machine without npm gets conda-forge's.
@@ -182,17 +182,16 @@ pub fn program(name: &str, by_hand: &str) -> Result<PathBuf> {
 pub fn with_node(program: &Path) -> Result<Command> {
     let mut command = Command::new(program);
     if on_path("npm").is_none() {
-        let own = conda("nodejs", "apt-get install npm")?.join("bin");
-        let others = std::env::var_os("PATH").unwrap_or_default();
-        let folders = std::iter::once(own).chain(std::env::split_paths(&others));
-        command.env("PATH", std::env::join_paths(folders)?);
+        let own = conda_or_advice("nodejs", "apt-get install npm")?.join("bin");
+        command.env("PATH", path_with(own)?);
     }
     Ok(command)
 }
 
-/// The folder of an environment with a package of conda-forge.
-fn conda(name: &str, by_hand: &str) -> Result<PathBuf> {
-    let folder = once(&format!("conda-{name}"), name, |folder| {
+/// The folder of an environment with a package of conda-forge: `NAME` or `NAME=VERSION`.
+pub(crate) fn conda(package: &str) -> Result<PathBuf> {
+    let name = package.replace('=', "-");
+    once(&format!("conda-{name}"), package, |folder| {
         // micromamba refuses an existing folder that is not an environment.
         fs::remove_dir(folder)?;
         let mut create = Command::new("micromamba");
@@ -203,9 +202,14 @@ fn conda(name: &str, by_hand: &str) -> Result<PathBuf> {
             "--override-channels",
             "--channel=conda-forge",
         ]);
-        run(create.arg("--prefix").arg(folder).arg(name)).ok().map(drop)
-    });
-    match folder {
+        run(create.arg("--prefix").arg(folder).arg(package))
+            .ok()
+            .map(drop)
+    })
+}
+
+fn conda_or_advice(name: &str, by_hand: &str) -> Result<PathBuf> {
+    match conda(name) {
         Err(_) if on_path("micromamba").is_none() => {
             bail!("{name} not found: run `{by_hand}`, or install micromamba")
         }
@@ -218,13 +222,20 @@ fn conda(name: &str, by_hand: &str) -> Result<PathBuf> {
 /// # Errors
 /// Those of `fill`, or when the folder can't be made.
 pub fn once(name: &str, stamp: &str, fill: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
+    let (folder, done) = (tools().join(name), tools().join(format!("{name}.stamp")));
+    let is_filled =
+        || fs::read_to_string(&done).is_ok_and(|filled_for| filled_for == stamp) && folder.is_dir();
+    // Every lab asks for its tools when it starts, and must not wait for other downloads.
+    if is_filled() {
+        return Ok(folder);
+    }
     fs::create_dir_all(tools())?;
     let lock = fs::File::create(tools().join("lock"))?;
     lock.lock()?;
-    let (folder, done) = (tools().join(name), tools().join(format!("{name}.stamp")));
-    if fs::read_to_string(&done).is_ok_and(|filled_for| filled_for == stamp) && folder.is_dir() {
+    if is_filled() {
         return Ok(folder);
     }
+    fs::write(&done, "")?;
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
     }

@@ -11,7 +11,8 @@ use anyhow::{Context, Result, bail};
 
 use crate::{
     command::run,
-    docker::{docker_command, on_path},
+    docker::on_path,
+    docker_command, docker_releases,
     paths::{repository, tools},
 };
 
@@ -121,8 +122,6 @@ const BOARDS: [(&str, Sign); 2] = [
 /// Packages that make a container image of Debian.
 const BASE_IMAGE: [(&str, Sign); 1] = [("mmdebstrap", Sign::Program("mmdebstrap"))];
 
-/// The packages that Debian has the docker command in, the newer first.
-const DOCKER: [&str; 2] = ["docker-cli", "docker.io"];
 /// Packages that Docker's engine links to or calls; containerd and runc are among [`NEEDED`].
 const ENGINE_NEEDS: [&str; 2] = ["iptables", "libdevmapper1.02.1"];
 const POLICY: &str = "/usr/sbin/policy-rc.d";
@@ -147,12 +146,12 @@ pub fn require_root() -> Result<()> {
 pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
     require_root()?;
     let installed = install_missing(&NEEDED, &mut tell)?;
-    let docker = docker_command().is_file();
-    if !docker {
-        tell("fetching Debian's docker command, without its engine, into target/lab/tools");
-        unpack(&DOCKER, "docker", &tools().join("docker/usr/bin/docker"))?;
+    let is_first = !docker_command().is_file();
+    if is_first {
+        tell("fetching the docker command into target/lab/tools");
     }
-    Ok(!docker || installed)
+    docker_releases::choose()?;
+    Ok(is_first || installed)
 }
 
 /// Installs what the project's tests need beside the rest.
@@ -304,20 +303,20 @@ pub(crate) fn engine(mut tell: impl FnMut(&str)) -> Result<PathBuf> {
     let engine = tools().join("engine/usr/sbin/dockerd");
     if !engine.is_file() {
         tell("fetching Debian's Docker engine into target/lab/tools");
-        unpack(&["docker.io"], "engine", &engine)?;
+        unpack("docker.io", "engine", &engine)?;
     }
     Ok(engine)
 }
 
 /// Unpacks a package into a folder of that name below the tools, with the libraries that it needs and the machine lacks. Nothing is installed.
 pub(crate) fn unpack_with_libraries(package: &str, folder: &str, file: &Path) -> Result<()> {
-    unpack(&[package], folder, file)?;
+    unpack(package, folder, file)?;
     let needs = run(Command::new("apt-cache").args(["depends", package])).ok()?;
     let needs = needs
         .lines()
         .filter_map(|line| line.trim().strip_prefix("Depends: "));
     let mut missing = needs.filter(|name| name.starts_with("lib") && !installed(name));
-    missing.try_for_each(|library| unpack(&[library], folder, file))
+    missing.try_for_each(|library| unpack(library, folder, file))
 }
 
 /// A folder below the tools with these packages of the machine's release, of which the first has `file`. Nothing is installed.
@@ -326,22 +325,18 @@ pub(crate) fn unpacked(folder: &str, packages: &[&str], file: &str) -> Result<Pa
         let file = root.join(file);
         packages
             .iter()
-            .try_for_each(|package| unpack(&[*package], folder, &file))
+            .try_for_each(|package| unpack(package, folder, &file))
     })
 }
 
-/// Unpacks the first of the packages that Debian has into a folder of that name below the tools, where `file` must then be.
-fn unpack(packages: &[&str], folder: &str, file: &Path) -> Result<()> {
-    let attempt = || packages.iter().find_map(|package| download(package).ok());
-    let archive = match attempt() {
-        Some(archive) => archive,
-        None => {
-            run(&mut apt(&["update"]))
-                .ok()
-                .context("cannot get Debian's lists of packages")?;
-            attempt().with_context(|| format!("cannot download any of {}", packages.join(", ")))?
-        }
-    };
+/// Unpacks a package into a folder of that name below the tools, where `file` must then be.
+fn unpack(package: &str, folder: &str, file: &Path) -> Result<()> {
+    let archive = download(package).or_else(|_| {
+        run(&mut apt(&["update"]))
+            .ok()
+            .context("cannot get Debian's lists of packages")?;
+        download(package).with_context(|| format!("cannot download {package}"))
+    })?;
     run(Command::new("dpkg")
         .arg("--extract")
         .arg(&archive)

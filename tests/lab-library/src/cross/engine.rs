@@ -15,11 +15,7 @@ use nix::{
 };
 
 use crate::{
-    clock::wait_for,
-    command::run,
-    docker::{docker_command, without_user_settings},
-    paths::tools,
-    setup,
+    clock::wait_for, command::run, docker::without_user_settings, docker_command, paths::tools, setup,
 };
 
 /// The API's socket in the engine's own mounts. The repository's path may be too long for a socket's address.

@@ -35,17 +35,9 @@ impl Demo {
         .make()?;
         heading(since, "a session with the docker command");
         let shown = session::show(&lab, since);
-        let docker = lab::docker_command();
         println!("\nThe cluster is up. To use it yourself:\n");
         println!("    export DOCKER_HOST={}", lab.board(1).docker_host());
-        println!(
-            "    {} node ls",
-            if docker.is_absolute() && !on_path(&docker) {
-                docker.display().to_string()
-            } else {
-                "docker".into()
-            }
-        );
+        println!("    {} node ls", lab::docker_command().display());
         println!("    cargo lab power-off board-2 --name {name}      # and what else `cargo lab --help` has");
         let daemon = lab::cargo::daemon_binary().display().to_string();
         if let Ok(password) = lab.board(1).sh(&[&daemon, "password"]).ok() {
@@ -56,12 +48,6 @@ impl Demo {
         println!("\nTo end it:\n\n    cargo lab down --name {name}");
         shown.context("the session failed; the cluster was left as it is")
     }
-}
-
-/// True if a person can call it by its bare name.
-fn on_path(program: &std::path::Path) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|dir| Some(dir.as_path()) == program.parent())
 }
 
 fn heading(since: Stopwatch, what: &str) {

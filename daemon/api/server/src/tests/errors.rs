@@ -18,6 +18,7 @@ async fn errors_have_dockers_code_and_form() {
         r#"POST /networks/create {"name":"onet","driver":"overlay"} -> 409 network with name onet already exists"#,
         "POST /services/web/update {} -> 400 invalid version",
         "POST /services/web/update?version=1 {} -> 500 out of sequence",
+        "POST /services/web/update?version=1&rollback=none {} -> 500 out of sequence",
         "POST /services/web/update?version=7&rollback=next {} -> 400 rollback option",
         "POST /swarm/leave -> 503 a manager",
         "POST /containers/create {} -> 400 no image",

@@ -239,7 +239,8 @@ pub(crate) async fn update(
 ) -> Result<Json<Value>, HttpError> {
     let version = query.version()?;
     let source = match query.text("rollback") {
-        None => SpecSource::Given,
+        // The docker command sends "none" with every update since 29.0.
+        None | Some("none") => SpecSource::Given,
         Some("previous") => SpecSource::Previous,
         Some(other) => return Err(Error::Invalid(format!("unrecognized rollback option {other}")).into()),
     };
