@@ -16,6 +16,7 @@
 //!
 //! `placement` and `dirty` compare tasks with such values: whether a board [`fits`] a task, and whether a task is still what its service
 //! wants ([`is_dirty`]). `references` collects the images and volumes that specs name ([`ServiceReferences`]).
+//! [`validate`] checks a whole spec, for the leader and for clients that plan ahead of it.
 //! `confinement` says which volumes the role `deploy` does not get ([`ReservedVolume`]), and `features` what needs a recent release ([`Feature`]).
 //!
 //! Pure: results depend on the arguments alone. This crate must not know clocks or the cluster.
@@ -37,6 +38,7 @@ mod schedule;
 mod size;
 pub mod template;
 mod timestamp;
+pub mod validate;
 
 pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is_privileged};
 pub use constraint::{Constraint, ConstraintError};

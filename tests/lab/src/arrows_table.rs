@@ -137,7 +137,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "volumes",
         ],
     ),
-    ("apps", &["client", "controlapi", "model", "spec"]),
+    ("apps", &["client", "model", "spec"]),
     ("builder", &["images", "model", "server"]),
     ("cli", &["apps", "client", "model"]),
     ("client", &["model"]),

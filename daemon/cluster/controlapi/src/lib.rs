@@ -21,7 +21,7 @@
 //! image_names                                                names that users give to images
 //! node_images                                                images that a node keeps for its services
 //! adoption                                                   containers and networks that a board has and the store has not
-//! validate, container_spec, subnets, size_limits             checks that several of them share
+//! subnets, size_limits                                       checks that several of them share
 //! ```
 
 pub mod access;
@@ -33,14 +33,12 @@ pub mod certificates;
 pub mod cluster;
 mod cluster_view;
 pub mod conditions;
-pub mod container_spec;
 pub mod events;
 pub mod founding;
 pub mod history;
 pub mod image_names;
 pub mod key_rotation;
 pub mod local_volumes;
-mod mounts;
 mod name_conflict;
 pub mod networks;
 pub mod node_images;
@@ -62,19 +60,11 @@ pub mod standalone;
 pub mod standby;
 pub mod subnets;
 pub mod takeover;
-pub mod validate;
 pub mod volumes;
 
 pub use cluster_view::ClusterView;
 pub use public_view::PublicView;
 pub use request::{CommitMode, ContainerChange, Request};
-
-use model::errdefs::Error;
-
-/// The error for an invalid container spec, with swarmkit's prefix.
-fn invalid_container(text: impl std::fmt::Display) -> Error {
-    Error::Invalid(format!("ContainerSpec: {text}"))
-}
 
 #[cfg(test)]
 #[path = "../../../model/tests/malformed/mod.rs"]

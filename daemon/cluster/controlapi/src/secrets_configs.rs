@@ -2,7 +2,7 @@
 
 mod references;
 
-pub use references::{exist, references};
+pub use references::exist;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use model::errdefs::Error;

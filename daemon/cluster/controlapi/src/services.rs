@@ -3,7 +3,7 @@
 use crate::name_conflict::name_conflict;
 use crate::{
     networks, port_ranges, registry_logins, routes, secrets_configs, service_names, size_limits, standalone,
-    validate, volumes,
+    volumes,
 };
 use model::errdefs::Error;
 use model::{
@@ -11,6 +11,7 @@ use model::{
     Timestamp, UpdateState, UpdateStatus, Version,
 };
 use rand::Rng;
+use spec::validate;
 use spec::{LabelOptions, touches_tasks};
 use state::{Transaction, View};
 

@@ -8,12 +8,12 @@ pub use networks::{connect, disconnect};
 pub(super) use networks::{attachable, lose_network};
 
 use crate::name_conflict::name_conflict;
-use crate::validate;
 use model::errdefs::Error;
 use model::{
     Node, NodeId, RestartName, Service, ServiceId, ServiceSpec, Standalone, StandaloneChange, Task, TaskSpec,
     Timestamp,
 };
+use spec::validate;
 use state::{Transaction, View};
 
 /// The task of a standalone container, once it has one.

@@ -214,7 +214,7 @@ impl Translator<'_> {
         }
         let parsed =
             model::json::from_value::<ServiceSpec>(&draft.spec).map_err(|error| without_position(&error));
-        let valid = parsed.and_then(|spec| match controlapi::validate::service(&spec) {
+        let valid = parsed.and_then(|spec| match spec::validate::service(&spec) {
             Ok(()) => Ok(spec),
             Err(error) => Err(error.to_string()),
         });

@@ -1,9 +1,10 @@
 //! Validation of a joining board's containers and networks: they must fit into this cluster, and belong to that board.
 
-use crate::{networks, standalone, subnets, validate};
+use crate::{networks, standalone, subnets};
 use model::errdefs::Error;
 use model::{FileKey, Network, NetworkId, Node, NodeId, Service, Task};
 use plan::ipam::TakenSubnets;
+use spec::validate;
 use state::{Format, View};
 use std::collections::BTreeMap;
 

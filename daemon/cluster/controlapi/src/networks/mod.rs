@@ -8,13 +8,14 @@ pub(crate) use attachments::for_services;
 pub use attachments::resolve;
 pub use ports::ports;
 
-use crate::{standalone, subnets, validate};
+use crate::{standalone, subnets};
 use attachments::publishes;
 use driver::{driver, encryption};
 use model::errdefs::Error;
 use model::{
     Cluster, Meta, Network, NetworkAttachmentConfig, NetworkId, NetworkSpec, PREDEFINED, TaskState, Timestamp,
 };
+use spec::validate;
 use state::{Transaction, View};
 
 /// Creates a network with this ID. A no-op if it exists: an earlier leader created it but could not reply.

@@ -1,7 +1,6 @@
 //! Volumes that are created implicitly by the service that mounts them.
 
 use super::{create, update};
-use crate::invalid_container;
 use model::errdefs::Error;
 use model::{
     Labels, Mount, Node, REPLICATED, ReplicatedVolumeSpec, Service, ServiceSpec, Timestamp, VolumeDriver,
@@ -9,6 +8,7 @@ use model::{
 };
 use plan::Reports;
 use rand::Rng;
+use spec::validate::invalid_container;
 use state::{Change, Object, Transaction, View};
 use std::sync::Arc;
 

@@ -1,11 +1,11 @@
 //! Checks of the mounts in a container's spec.
 
-use crate::invalid_container;
+use super::invalid_container;
 use model::errdefs::Error;
 use model::{BindOptions, Labels, Mount, REPLICATED, TmpfsOptions};
 
 /// Checks one mount.
-pub(crate) fn mount(mount: &Mount) -> Result<(), Error> {
+pub(super) fn mount(mount: &Mount) -> Result<(), Error> {
     let target = mount.target.as_deref().unwrap_or_default();
     let source = mount.source.as_deref().unwrap_or_default();
     let templated = |text: &str| text.contains("{{");
@@ -115,7 +115,7 @@ fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Error> {
                 "a replicated volume needs a fixed name, the same for all tasks",
             ));
         }
-        let spec = spec::replicated_volume(source, Labels::new(), driver.options.unwrap_or_default());
+        let spec = crate::replicated_volume(source, Labels::new(), driver.options.unwrap_or_default());
         return spec.map(drop).map_err(invalid_container);
     }
     if let Some(name) = driver.name.filter(|name| !matches!(name.as_str(), "" | "local")) {

@@ -1,19 +1,18 @@
 //! Validation of a container's spec. Errors that managers can detect are rejected when the service is created, in the wording of
 //! Docker's engine; errors that only a board can detect fail the task.
 
-use crate::invalid_container;
-use crate::mounts::mount;
-use crate::secrets_configs;
+use super::mounts::mount;
+use super::{file_references, invalid_container};
+use crate::template::{self, TemplateBoard};
 use model::errdefs::{Error, Reason};
 use model::{ContainerSpec, HealthConfig, Privileges, ResourceRequirements, Task, Ulimit};
-use spec::template::{self, TemplateBoard};
 use std::collections::BTreeSet;
 
 /// Checks a container's spec, its templates too.
 ///
 /// # Errors
 /// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
-pub fn container(spec: &ContainerSpec) -> Result<(), Error> {
+pub(super) fn container(spec: &ContainerSpec) -> Result<(), Error> {
     literal(spec)?;
     // Expand the templates with an empty task, as swarmkit does, so that their errors are rejected early.
     let nobody = template::fields(&Task::default(), &TemplateBoard::default());
@@ -24,7 +23,7 @@ pub fn container(spec: &ContainerSpec) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Invalid`] or [`Error::Unimplemented`], with what is wrong.
-pub fn literal(spec: &ContainerSpec) -> Result<(), Error> {
+pub(super) fn literal(spec: &ContainerSpec) -> Result<(), Error> {
     let image = spec.image.as_deref().unwrap_or_default();
     if image.is_empty() {
         return Err(invalid_container("image reference must be provided"));
@@ -34,7 +33,7 @@ pub fn literal(spec: &ContainerSpec) -> Result<(), Error> {
             "\"{image}\" is not a valid repository/tag"
         )));
     }
-    secrets_configs::references(spec)?;
+    file_references::references(spec)?;
     if let Some(check) = &spec.healthcheck {
         health(check)?;
     }
@@ -195,7 +194,7 @@ fn health(check: &HealthConfig) -> Result<(), Error> {
 ///
 /// # Errors
 /// [`Error::Invalid`]
-pub fn swap(resources: &ResourceRequirements) -> Result<(), Error> {
+pub(super) fn swap(resources: &ResourceRequirements) -> Result<(), Error> {
     let limit = resources.limits.as_ref().and_then(|limits| limits.memory_bytes);
     if resources.swap_bytes.is_some_and(|bytes| bytes < -1) {
         return Err(Error::invalid(

@@ -2,13 +2,16 @@
 //!
 //! Everything in a spec takes effect or is rejected with an explanation.
 
-use super::container_spec;
+mod container_spec;
+mod file_references;
+mod mounts;
+
+use crate::{Constraint, LabelOptions};
 use model::errdefs::{Error, Reason};
 use model::{
     ContainerSpec, EndpointMode, EndpointSpec, Placement, PortConfig, ResourceRequirements, RestartPolicy,
     ServiceSpec, TaskSpec, UpdateConfig,
 };
-use spec::{Constraint, LabelOptions};
 use std::collections::BTreeSet;
 
 /// The number of TCP and UDP ports. Responses list every port, so ranges must not expand without bound.
@@ -66,7 +69,10 @@ fn checked(spec: &ServiceSpec, container: impl Fn(&ContainerSpec) -> Result<(), 
 }
 
 /// Letters, digits, `-`, `_` and inner dots, as swarmkit has it (its own made-up names hold `_`).
-pub(super) fn name(name: &str) -> Result<(), Error> {
+///
+/// # Errors
+/// [`Error::Invalid`], with what is wrong.
+pub fn name(name: &str) -> Result<(), Error> {
     let edge = |c: char| c.is_ascii_alphanumeric();
     let inner = |c: char| edge(c) || "-_.".contains(c);
     if name.is_empty() {
@@ -84,7 +90,10 @@ pub(super) fn name(name: &str) -> Result<(), Error> {
 }
 
 /// Docker's rule for networks of a board's own drivers: nearly everything. Compose makes their names of a project's and a network's.
-pub(super) fn network_name(name: &str) -> Result<(), Error> {
+///
+/// # Errors
+/// [`Error::Invalid`], with what is wrong.
+pub fn network_name(name: &str) -> Result<(), Error> {
     match name.trim().is_empty() || name.contains(char::is_control) || name.len() > NETWORK_NAME_LENGTH {
         true => Err(Error::invalid(format!("invalid name: {name:?}"))),
         false => Ok(()),
@@ -92,7 +101,10 @@ pub(super) fn network_name(name: &str) -> Result<(), Error> {
 }
 
 /// Docker's rule for container names, which is more lenient: Compose prefixes an ID to a name while it recreates a container.
-pub(super) fn container_name(name: &str) -> Result<(), Error> {
+///
+/// # Errors
+/// [`Error::Invalid`], with what is wrong.
+pub fn container_name(name: &str) -> Result<(), Error> {
     let fits = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let begins = name.starts_with(|c: char| c.is_ascii_alphanumeric());
     match begins && name.chars().all(fits) && name.len() <= model::CONTAINER_NAME_LENGTH {
@@ -244,7 +256,11 @@ fn ranges(ports: &[PortConfig]) -> Result<(), Error> {
     Ok(())
 }
 
-pub(crate) fn ports(endpoint: &EndpointSpec) -> Result<(), Error> {
+/// Checks the ports that an endpoint publishes.
+///
+/// # Errors
+/// [`Error::Invalid`], with what is wrong.
+pub fn ports(endpoint: &EndpointSpec) -> Result<(), Error> {
     ranges(endpoint.ports.as_deref().unwrap_or_default())?;
     let mut seen = BTreeSet::new();
     for port in endpoint.ports.iter().flatten().flat_map(PortConfig::unfolded) {
@@ -263,4 +279,9 @@ pub(crate) fn ports(endpoint: &EndpointSpec) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+/// The error for an invalid container spec, with swarmkit's prefix.
+pub fn invalid_container(text: impl std::fmt::Display) -> Error {
+    Error::Invalid(format!("ContainerSpec: {text}"))
 }
