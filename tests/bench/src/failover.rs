@@ -41,8 +41,6 @@ fn lose(lab: &Lab, number: usize) -> Result<f64> {
     task.context("the board has no task")?;
     measure::rest(lab, REST)?;
 
-    // Without its cable first, as the kernel of a lab's board would answer.
-    lost.cut()?;
     let since = Stopwatch::now();
     lost.power_off()?;
     lab.wait_for("its tasks elsewhere", TIMEOUT, || {
@@ -52,7 +50,6 @@ fn lose(lab: &Lab, number: usize) -> Result<f64> {
     })?;
     let seconds = since.seconds();
 
-    lost.heal()?;
     lost.start()?;
     system::whole(lab, BOARDS)?;
     docker(other, "service rm lost")?;

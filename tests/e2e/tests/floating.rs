@@ -365,10 +365,7 @@ fn holders_lose_power(lab: &Lab) -> Result<()> {
         let holder = one_holder(lab, &on, address)?;
         on.retain(|number| *number != holder);
         let holder = lab.board(holder);
-        answers_despite(lab, address, event, || {
-            holder.cut()?;
-            holder.power_off()
-        })?;
+        answers_despite(lab, address, event, || holder.power_off())?;
     }
     let last = lab.board(one_holder(lab, &on, address)?);
     last.power_off()?;
@@ -387,10 +384,7 @@ fn holders_lose_power(lab: &Lab) -> Result<()> {
     lab.wait_for("the page", TIMEOUT, || {
         lab.get((address, 2378).into(), "/").map(Some)
     })?;
-    for board in lab.boards().iter().filter(|board| board.name() != last.name()) {
-        board.heal()?;
-        board.start()?;
-    }
+    lab.start_all()?;
     lab.ready()?;
     one_holder(lab, &[1, 2, 3], address).map(drop)
 }

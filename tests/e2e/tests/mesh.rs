@@ -268,6 +268,7 @@ fn a_board_that_starts_gets_no_connections_before_its_daemon_is_there(lab: &Lab,
     let others: Vec<usize> = (1..=3).filter(|number| *number != cut).collect();
     let load = lab.load(&at(lab, &others), Style::connecting())?;
     lab.board(cut).power_off()?;
+    lab.board(cut).power_on()?;
     lab.board(cut).heal()?;
     let status = format!("node inspect board-{cut} --format {{{{.Status.State}}}}:{{{{.Status.Message}}}}");
     let said = until(lab, lab.board(others[0]), &status, |said| {

@@ -1,6 +1,6 @@
 //! The web page's buttons for hardware that comes and goes: a data disk, and a manager that is lost.
 
-use crate::two_boards::{lose, start_pair};
+use crate::two_boards::start_pair;
 use anyhow::Result;
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, follow};
@@ -22,7 +22,7 @@ fn an_owner_uses_a_disk_and_takes_over_on_the_page() -> Result<()> {
     part("a takeover", || {
         browser.click("[data-act=sign-out]")?;
         browser.sees("Sign in")?;
-        lose(manager)?;
+        manager.power_off()?;
         lab.wait_for("the loss of the manager", TIMEOUT, || {
             let conditions = standby.api("GET", "/bramble/conditions", None)?.ok()?.body;
             contains(&conditions, "manager-lost").map(Some)

@@ -49,17 +49,6 @@ fn stands_by(lab: &Lab, standby: &Board, manager: &Board) -> Result<u64> {
     })
 }
 
-/// A power cut, after which the board is as silent as a real one.
-pub fn lose(board: &Board) -> Result<()> {
-    board.cut()?;
-    board.power_off()
-}
-
-fn bring_back(board: &Board) -> Result<()> {
-    board.heal()?;
-    board.start()
-}
-
 /// Takes over as soon as the standby misses its manager. Gives the command's output.
 fn take_over(lab: &Lab, standby: &Board) -> Result<String> {
     lab.wait_for("a takeover to be possible", TIMEOUT, || {
@@ -142,7 +131,9 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
     })?;
     part("the manager is lost", || {
         create_secret(first, "last")?;
+        // Its kernel answers, and its daemon does not.
         first.power_off()?;
+        first.power_on()?;
         // The lab's board has a kernel that answers until its cable is pulled.
         lab.wait_for("the refusal for an address that answers", TIMEOUT, || {
             Ok((status(second)?["Forceable"] == true).then_some(()))
@@ -151,7 +142,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
             &bramble(second, &words("takeover --yes")).fails()?,
             "A machine answers",
         )?;
-        first.cut()?;
+        first.power_off()?;
         // The copy outlasts a power cut, but its age is unknown then.
         second.power_off()?;
         second.start()?;
@@ -168,11 +159,11 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
         create_secret(second, "after")
     })?;
     part("the manager returns while the second board is off", || {
-        lose(second)?;
-        bring_back(first)?;
+        second.power_off()?;
+        first.start()?;
         has_condition(lab, first, "standby-awaited", true)?;
         create_secret(first, "dropped")?;
-        bring_back(second)?;
+        second.start()?;
         stands_by(lab, first, second)?;
         assert_eq!(secrets(lab, first)?, "after last");
         contains(&docker(second, "ps --all --format {{.Names}}")?, "camera")
@@ -193,7 +184,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
             "is a witness",
         )?;
         assert_eq!(status(second)?["Standby"], false);
-        lose(first)?;
+        first.power_off()?;
         ensure!(
             lab.board(leader(lab, second)?).name() != first.name(),
             "the lost board leads"
@@ -284,14 +275,14 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
 
     part("the manager is lost for good", || {
         note(lab, first, "two")?;
-        lose(first)?;
+        first.power_off()?;
         contains(&take_over(lab, second)?, "Replicated volumes that continue: db")?;
         assert_eq!(notes(lab, second)?, "one two");
         note(lab, second, "three")
     })?;
     part("the manager returns while the second board is off", || {
-        lose(second)?;
-        bring_back(first)?;
+        second.power_off()?;
+        first.start()?;
         // The board has tried to open the volume alone, which its own store would allow.
         lab.wait_for("the refusal to open the volume", TIMEOUT, || {
             Ok(std::fs::read_to_string(first.log())?
@@ -303,7 +294,7 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
             ask_db(lab, first, "/notes/second-writer").is_err(),
             "the former manager writes"
         );
-        bring_back(second)?;
+        second.start()?;
         stands_by(lab, first, second)?;
         in_step(lab, second)?;
         assert_eq!(notes(lab, second)?, "one two three");
@@ -328,7 +319,7 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
         add_witness(lab, first)?;
         in_step(lab, first)?;
         note(lab, first, "five")?;
-        lose(first)?;
+        first.power_off()?;
         assert_eq!(notes(lab, second)?, "one two three four five");
         note(lab, second, "six")
     })

@@ -30,6 +30,7 @@ use crate::{
     net,
     paths::Name,
     sandbox::{Sandbox, runs},
+    silence,
 };
 
 /// The time that an answer of the API or of a published port may take.
@@ -221,7 +222,7 @@ impl Board {
         if let Some(pid) = self.daemon_pid() {
             bail!("{}'s daemon is running already (process {pid})", self.name());
         }
-        self.sandbox.open()?;
+        self.power_on()?;
         let config = self.config();
         // As a board reads its card: leniently, and it takes the join key off.
         let args = ["daemon".as_ref(), "--card".as_ref(), config.as_os_str()];
@@ -258,7 +259,8 @@ impl Board {
         self.end(Signal::SIGTERM)
     }
 
-    /// Cuts the power: the daemon, containerd and all containers end in one moment, and `/run` and all mounts are lost.
+    /// Cuts the power: the daemon, containerd and all containers end in one moment, and `/run` and all mounts are lost. The board is silent
+    /// on the network until its next start.
     ///
     /// # Errors
     /// When something would not die.
@@ -354,12 +356,16 @@ impl Board {
         Ok(whole)
     }
 
-    /// Makes the board's namespaces without starting anything. For tests of the lab itself.
+    /// Switches the board on without starting its daemon: its kernel answers, and commands run on it.
     ///
     /// # Errors
     /// When they cannot be made.
     pub fn power_on(&self) -> Result<()> {
-        self.sandbox.open()
+        if self.root().is_none() {
+            self.sandbox.open()?;
+            silence::end(&self.lab, self.number)?;
+        }
+        Ok(())
     }
 
     /// Names the daemon of a board that has another one than the rest of the lab.

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::{
     Board, Lab, Options, claim::Claim, config::Config, down, images, janitor::Janitor, net, paths::Name,
-    prerequisites, registry,
+    prerequisites, registry, silence,
 };
 
 impl Lab {
@@ -175,6 +175,7 @@ fn create(lab: &Lab) -> Result<()> {
 fn create_board(lab: &Lab, number: usize, key: &str) -> Result<()> {
     let (name, board) = (lab.name(), lab.board(number));
     net::make_board(name, number, lab.options().routed)?;
+    silence::begin(name, number)?;
     let (socket, state_dir) = (name.real_socket(number), board.state_dir());
     fs::create_dir_all(&state_dir)?;
     if socket != name.socket(number) {

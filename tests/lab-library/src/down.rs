@@ -14,6 +14,7 @@ use crate::{
     faults::disk,
     logs, net,
     paths::Name,
+    silence,
 };
 
 /// Cuts the power of some boards, in the same moment.
@@ -26,6 +27,10 @@ pub fn power_off(lab: &Name, numbers: &[usize]) -> Result<()> {
         .map(|number| Group::new(lab, &format!("board-{number}")))
         .collect::<Result<Vec<_>>>()?;
     ensure_outside(&groups)?;
+    // First, or the kernel would close the connections of the processes that die.
+    numbers
+        .iter()
+        .try_for_each(|number| silence::begin(lab, *number))?;
     kill_all(&groups)?;
     for (number, group) in numbers.iter().zip(&groups) {
         kill_processes(&lab.board(*number));

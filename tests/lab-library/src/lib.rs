@@ -48,6 +48,7 @@ pub mod ready_images;
 mod registry;
 mod sandbox;
 pub mod setup;
+mod silence;
 mod ssh_server;
 pub mod stores;
 mod timeout;

@@ -143,7 +143,7 @@ fn a_lab_leaves_only_logs() {
 }
 
 #[test]
-fn a_board_without_its_cable_is_out_of_reach() {
+fn a_board_without_its_cable_or_power_is_silent() {
     let stage = TestLab::new("t-cable", 2);
     let (one, two) = (stage.lab().board(1), stage.lab().board(2));
     one.power_on().unwrap();
@@ -153,11 +153,17 @@ fn a_board_without_its_cable_is_out_of_reach() {
             Ok((ping(two.address().to_string()).success() == wanted).then_some(()))
         })
     };
+    reached(false).unwrap();
+    two.power_on().unwrap();
     reached(true).unwrap();
     two.cut().unwrap();
     reached(false).unwrap();
     ping("10.9.0.1".to_owned()).ok().unwrap();
     two.heal().unwrap();
+    reached(true).unwrap();
+    two.power_off().unwrap();
+    reached(false).unwrap();
+    two.power_on().unwrap();
     reached(true).unwrap();
 }
 

@@ -12,6 +12,7 @@ use crate::{
     command::call,
     load::inside,
     net::{self, ip},
+    silence,
 };
 
 /// The interface that every board has.
@@ -57,6 +58,9 @@ impl Board {
         let port = port(self, link);
         if !links(self)?.iter().any(|known| known == link) {
             net::add_cable(&switch, &port, board, link, self.is_routed())?;
+            if self.root().is_none() {
+                silence::begin(self.lab(), self.number())?;
+            }
         }
         net::add_router(&switch, if self.is_routed() { &port } else { "br0" }, router)?;
         ip(

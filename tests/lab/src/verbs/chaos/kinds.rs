@@ -115,15 +115,15 @@ impl Kind {
     pub fn outage(self) -> Outage {
         match self {
             Kind::DiskSlow | Kind::LargeObjects | Kind::Busy => Outage::None,
-            Kind::Kill | Kind::Stop | Kind::Hang | Kind::DiskFull | Kind::DiskReadOnly | Kind::Clock => {
-                Outage::Daemon
-            }
-            // A lab's board keeps its network without power.
-            Kind::PowerAll | Kind::SwapCards => Outage::Daemon,
+            Kind::Kill | Kind::Stop | Kind::Hang | Kind::DiskFull | Kind::Clock => Outage::Daemon,
+            // A power cut ends this fault.
+            Kind::DiskReadOnly => Outage::Network,
             Kind::Cut
             | Kind::LoseSent
             | Kind::LoseReceived
             | Kind::Power
+            | Kind::PowerAll
+            | Kind::SwapCards
             | Kind::Address
             | Kind::AddressAll => Outage::Network,
         }
@@ -159,8 +159,7 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
         Kind::Cut => board.cut(),
         Kind::LoseSent => one_way::begin(board, one_way::Way::Sent),
         Kind::LoseReceived => one_way::begin(board, one_way::Way::Received),
-        // A lab's board keeps its network without power. It would answer the others' probes, which no real one does.
-        Kind::Power => board.cut().and_then(|()| board.power_off()),
+        Kind::Power => board.power_off(),
         Kind::PowerAll => lab.power_off_all(),
         Kind::Address => move_to(board, event.board, event.random),
         Kind::AddressAll => {
@@ -184,8 +183,7 @@ pub fn begin(lab: &Lab, event: &Event) -> Result<()> {
 pub fn end(lab: &Lab, event: &Event) -> Result<()> {
     let board = lab.board(event.board);
     match event.kind {
-        Kind::Kill | Kind::Stop => board.start(),
-        Kind::Power => board.heal().and_then(|()| board.start()),
+        Kind::Kill | Kind::Stop | Kind::Power => board.start(),
         Kind::Hang => {
             hang::end(board);
             Ok(())
