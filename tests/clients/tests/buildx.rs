@@ -6,7 +6,7 @@ use anyhow::{Result, bail, ensure};
 use bramble_clients::{buildkit, docker_config};
 use lab::{
     Board, Lab,
-    ask::{docker, manager_and_worker, part},
+    ask::{docker, manager_and_worker},
     docker_command, run, with_time_limit,
 };
 
@@ -24,13 +24,13 @@ const BUILDKITD: &str =
     "[registry.\"docker.io\"]\nmirrors = [\"10.9.0.1:5000\"]\n[registry.\"10.9.0.1:5000\"]\nhttp = true\n";
 
 pub fn images_are_built_by_the_boards_and_by_builders_of_users(lab: &Lab) -> Result<()> {
-    part("by the boards", || images_are_built_by_the_boards_themselves(lab))?;
+    lab.part("by the boards", || images_are_built_by_the_boards_themselves(lab))?;
     // Images of the same names are built anew.
     let built = ["mine:1", "10.9.0.1:5000/composed:1"];
     lab.board(1)
         .docker(&[&["rmi", "--force"][..], &built].concat())
         .ok()?;
-    part("by a container", || images_are_built_by_a_container_and_run(lab))
+    lab.part("by a container", || images_are_built_by_a_container_and_run(lab))
 }
 
 /// Has BuildKit start on the manager, which has its image. That is large: to copy it to the other board takes half a minute.

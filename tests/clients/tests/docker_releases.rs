@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use anyhow::{Result, ensure};
 use lab::{
     Lab, Style,
-    ask::{TIMEOUT, part, running, settled, words},
+    ask::{TIMEOUT, running, settled, words},
     docker_command, docker_releases, run, with_time_limit,
 };
 
@@ -21,7 +21,7 @@ fn services_are_updated_and_rolled_back() -> Result<()> {
     ];
     for (port, (name, program)) in (8080..).step_by(2).zip(&releases) {
         let client = Client { lab, name, program };
-        part(name, || {
+        lab.part(name, || {
             println!("{}", client.docker("--version")?);
             client.updates_a_service(port)?;
             client.updates_a_stack(port + 1)

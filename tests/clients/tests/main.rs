@@ -9,14 +9,14 @@ mod manual;
 mod prometheus;
 
 use anyhow::Result;
-use lab::{Lab, ask::part};
+use lab::Lab;
 
 /// They share a cluster, as the start of one takes time.
 #[test]
 fn prometheus_and_builders() -> Result<()> {
     let lab = &Lab::up("build", 2)?;
-    part("Prometheus", || prometheus::finds_what_runs_in_the_cluster(lab))?;
-    part("builders", || {
+    lab.part("Prometheus", || prometheus::finds_what_runs_in_the_cluster(lab))?;
+    lab.part("builders", || {
         buildx::images_are_built_by_the_boards_and_by_builders_of_users(lab)
     })
 }

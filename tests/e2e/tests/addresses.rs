@@ -3,7 +3,7 @@
 //! After each change the whole cluster must be there again by itself, and no task may have been touched.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, docker, leader, part, settled, until};
+use bramble_e2e::{TIMEOUT, docker, leader, settled, until};
 use lab::{Board, Lab, Stopwatch};
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -103,7 +103,7 @@ fn boards_move_to_lans_with_the_subnets_of_their_networks() -> Result<()> {
     until(&lab, board, "exec ask cat /etc/hosts", |said| {
         said.contains(own.trim())
     })?;
-    part("boards were off meanwhile", || {
+    lab.part("boards were off meanwhile", || {
         boards_that_were_off_find_each_other_at_new_addresses(&lab)
     })
 }

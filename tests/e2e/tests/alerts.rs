@@ -1,7 +1,7 @@
 //! Alerts reach real servers: each problem once, and its all-clear once.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, part, settled, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, settled, words};
 use lab::inboxes::{Inboxes, Message, PASSWORD, USER};
 use lab::{Board, CommandOutput, Lab, Repository};
 use serde_json::Value;
@@ -35,25 +35,25 @@ fn problems_are_sent_once_and_so_is_their_end() -> Result<()> {
         silent.local_addr()?
     ))
     .ok()?;
-    part("targets", || targets_get_a_test(site))?;
+    lab.part("targets", || targets_get_a_test(site))?;
     let repository = Repository::init(lab, board)?;
-    part("idle", || idle_leader_writes_nothing(site))?;
+    lab.part("idle", || idle_leader_writes_nothing(site))?;
 
     // The backup takes up to a minute to fail: the next part runs meanwhile.
     let away = repository.folder().with_extension("away");
     std::fs::rename(repository.folder(), &away)?;
     let soon = board.sh(&["date", "-d", "+65 seconds", "+%H:%M"]).ok()?;
     site.command(&format!("backup --schedule {soon}")).ok()?;
-    part("a full card, while the line is down", || full_card(site))?;
-    part("a failed backup", || site.got("backup-failed", "", [1, 0]))?;
-    part("a lost leader", || lost_leader(site))?;
-    part("a backup that works", || {
+    lab.part("a full card, while the line is down", || full_card(site))?;
+    lab.part("a failed backup", || site.got("backup-failed", "", [1, 0]))?;
+    lab.part("a lost leader", || lost_leader(site))?;
+    lab.part("a backup that works", || {
         std::fs::rename(&away, repository.folder())?;
         lab.wait_for("a backup", TIMEOUT, || site.command("backup").ok().map(Some))?;
         site.got("backup-failed", "", [1, 1])
     })?;
-    part("a board without a quorum", || no_quorum(site))?;
-    part("a server that hangs", || {
+    lab.part("a board without a quorum", || no_quorum(site))?;
+    lab.part("a server that hangs", || {
         lab.wait_for("the failure of the target", TIMEOUT, || {
             contains(&site.command("alert").ok()?, "no answer within 20 seconds").map(Some)
         })?;

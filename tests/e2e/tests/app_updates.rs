@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, refused, settled};
 use lab::inboxes::Inboxes;
-use lab::{Board, Lab, Postgres, Repository, Stopwatch, run};
+use lab::{Board, Lab, Postgres, Repository, run};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
@@ -29,15 +29,15 @@ fn postgresql_updates_itself_and_comes_back_from_a_bad_release() -> Result<()> {
     let create = "service create -d --name stuck --replicas 0 --no-resolve-image --label bramble.update=auto";
     docker(site.board, &format!("{create} {image}"))?;
 
-    part("labels", || misplaced_labels_are_reported(site))?;
-    part("only telling", || newer_image_is_announced(site))?;
-    part("a good release", || {
+    lab.part("labels", || misplaced_labels_are_reported(site))?;
+    lab.part("only telling", || newer_image_is_announced(site))?;
+    lab.part("a good release", || {
         update_needs_a_backup_and_survives_its_leader(site)
     })?;
-    part("a bad release", || bad_release_is_rolled_back(site))?;
-    part("the owner is told", || owner_is_told(site))?;
-    part("the data of before", || offered_restore_works_after_a_prune(site))?;
-    part("registries that refuse or hang", || {
+    lab.part("a bad release", || bad_release_is_rolled_back(site))?;
+    lab.part("the owner is told", || owner_is_told(site))?;
+    lab.part("the data of before", || offered_restore_works_after_a_prune(site))?;
+    lab.part("registries that refuse or hang", || {
         std::fs::write(&site.passwords, PASSWORDS.replace("ali:", "other:"))?;
         contains(&bramble(site.board, &["app", "check", "db"]).fails()?, "db")?;
         contains(&site.condition("db", "app-check-failed")?, "pull access denied")?;
@@ -56,13 +56,6 @@ fn owner_is_told(site: &Site<'_>) -> Result<()> {
         )
         .map(Some)
     })
-}
-
-fn part(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
-    let since = Stopwatch::now();
-    bramble_e2e::part(name, act)?;
-    println!("{name}: {:.1?}", since.elapsed());
-    Ok(())
 }
 
 impl<'a> Site<'a> {

@@ -1,7 +1,7 @@
 //! Backups of volumes: saved by every board to a disk on one of them or to a server, read by restic, restored.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use bramble_e2e::{bramble, contains, docker, insist, leader, manager_and_worker, part, until, words_with};
+use bramble_e2e::{bramble, contains, docker, insist, leader, manager_and_worker, until, words_with};
 use lab::{Board, Lab, SshServer, clients, run, run_with};
 use nix::fcntl::OFlag;
 use nix::sys::signal::{Signal, kill};
@@ -99,8 +99,8 @@ fn volumes_of_all_boards_come_back() -> Result<()> {
     bramble(manager, &["restore", "--volume", "photos", "--as", "before"]).ok()?;
     assert_eq!(with_volume(worker, "before", "cat /data/photo")?, "one");
     replaced(worker)?;
-    part("a writer ends", || writer_ends_during_backup(manager, &folder))?;
-    part("damage", || damage_is_named_and_healed(manager, &folder, &key))?;
+    lab.part("a writer ends", || writer_ends_during_backup(manager, &folder))?;
+    lab.part("damage", || damage_is_named_and_healed(manager, &folder, &key))?;
     after_one_that_hangs(&lab, manager, &folder)?;
     without_its_disk(manager, &folder)
 }
@@ -256,8 +256,8 @@ const BUCKET: &str =
 #[test]
 fn backups_go_to_servers() -> Result<()> {
     let lab = &Lab::up("backup-servers", 1)?;
-    part("S3", || backups_go_to_an_s3_server(lab))?;
-    part("ssh", || backups_go_to_a_server_by_ssh(lab))
+    lab.part("S3", || backups_go_to_an_s3_server(lab))?;
+    lab.part("ssh", || backups_go_to_a_server_by_ssh(lab))
 }
 
 /// An S3 server takes backups, and restic reads them there. Its keys are kept where nobody sees them.

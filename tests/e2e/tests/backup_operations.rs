@@ -2,7 +2,7 @@
 
 use crate::backup::{create_with_data, interrupt, key, runs_with_data, with_volume};
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, notice_soon, part, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, notice_soon, until};
 use lab::{Board, Lab};
 use serde_json::Value;
 use std::path::PathBuf;
@@ -114,10 +114,10 @@ fn backups_and_restores_outlive_clients_leaders_and_boards() -> Result<()> {
     let key = key(&bramble(lab.board(1), &["backup", "init", place]).ok()?)?;
     let site = &Site { lab, repository, key };
     with_volume(lab.board(2), "notes", "echo saved > /data/note")?;
-    part("a backup", || backup_outlives_crashes(site))?;
-    part("restores", || restore_ends_done_or_undone(site))?;
-    part("the schedule", || missed_backup_is_made_up_for(site))?;
-    part("a lost board", || service_goes_on_from_its_backup(site))
+    lab.part("a backup", || backup_outlives_crashes(site))?;
+    lab.part("restores", || restore_ends_done_or_undone(site))?;
+    lab.part("the schedule", || missed_backup_is_made_up_for(site))?;
+    lab.part("a lost board", || service_goes_on_from_its_backup(site))
 }
 
 fn backup_outlives_crashes(site: &Site<'_>) -> Result<()> {

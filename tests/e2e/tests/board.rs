@@ -1,7 +1,7 @@
 //! Containers of tasks, by the docker command of their board.
 
 use anyhow::{Context, Result};
-use bramble_e2e::{contains, docker, part, refused, script, settled, until, words, words_with};
+use bramble_e2e::{contains, docker, refused, script, settled, until, words, words_with};
 use lab::{Board, Lab};
 
 fn first(board: &Board, filter: &str) -> Result<String> {
@@ -20,9 +20,9 @@ fn sh(board: &Board, container: &str, script: &str) -> Result<String> {
 #[test]
 fn images_and_containers_are_handled_as_on_any_docker_host() -> Result<()> {
     let lab = &Lab::up("board", 1)?;
-    part("images", || images(lab))?;
+    lab.part("images", || images(lab))?;
     docker(lab.board(1), "service rm made mine")?;
-    part("containers of tasks", || containers(lab))
+    lab.part("containers of tasks", || containers(lab))
 }
 
 /// Containers of tasks are looked at, entered and ended on their board; what ends is replaced.

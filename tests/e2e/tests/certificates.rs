@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::browser::Browser;
 use lab::acme::{KEY, KEY_NAME, Servers};
-use lab::ask::{TIMEOUT, bramble, contains, docker, leader, part, settled, words};
+use lab::ask::{TIMEOUT, bramble, contains, docker, leader, settled, words};
 use lab::{Board, CommandOutput, Lab, Stopwatch, call, wait_for};
 use serde_json::Value;
 use std::fs;
@@ -46,12 +46,12 @@ pub fn certificates(lab: &Lab) -> Result<()> {
     )?;
     settled(lab, lab.board(1), "album", 1)?;
     let parts = || {
-        part("the local authority", || site.local_authority())?;
-        part("ACME", || site.acme())?;
+        site.lab.part("the local authority", || site.local_authority())?;
+        site.lab.part("ACME", || site.acme())?;
         let first = [site.expiry(BY_HTTP)?, site.expiry(BY_DNS)?];
-        part("clients", || site.clients())?;
-        part("failover", || site.failover())?;
-        part("renewal", || site.renewal(&first))
+        site.lab.part("clients", || site.clients())?;
+        site.lab.part("failover", || site.failover())?;
+        site.lab.part("renewal", || site.renewal(&first))
     };
     parts().with_context(|| {
         let status = bramble(lab.board(1), &["https"]).ok().unwrap_or_default();

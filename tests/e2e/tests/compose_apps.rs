@@ -1,7 +1,7 @@
 //! An app's life by `bramble app`: a folder with a compose file is deployed, changed, rolled back, removed and deployed again.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, part, script, until};
+use bramble_e2e::{TIMEOUT, contains, docker, script, until};
 use lab::{Board, CommandOutput, Lab, patience};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -123,13 +123,13 @@ fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
         folder: lab.name().dir().join("project"),
     };
     fs::create_dir_all(shop.folder.join("conf"))?;
-    part("what is missing", || missing_inputs_are_named(shop))?;
-    part("the first version", || it_runs_with_its_files_and_secrets(shop))?;
-    part("changes", || only_changed_services_restart(shop))?;
-    part("refusals", || conflicts_and_failures_are_explained(shop))?;
-    part("removal", || data_and_secrets_outlast_the_app(shop))?;
-    part("absolute folders", || apps_share_the_volume_of_a_path(shop))?;
-    part("ready apps", || a_ready_app_keeps_its_password(shop))
+    lab.part("what is missing", || missing_inputs_are_named(shop))?;
+    lab.part("the first version", || it_runs_with_its_files_and_secrets(shop))?;
+    lab.part("changes", || only_changed_services_restart(shop))?;
+    lab.part("refusals", || conflicts_and_failures_are_explained(shop))?;
+    lab.part("removal", || data_and_secrets_outlast_the_app(shop))?;
+    lab.part("absolute folders", || apps_share_the_volume_of_a_path(shop))?;
+    lab.part("ready apps", || a_ready_app_keeps_its_password(shop))
 }
 
 fn missing_inputs_are_named(shop: &Shop<'_>) -> Result<()> {

@@ -5,7 +5,7 @@ use crate::page_roles::send;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, manager_and_worker, notice_soon, page, part, settled, until, words,
+    TIMEOUT, bramble, contains, docker, manager_and_worker, notice_soon, page, settled, until, words,
     words_with,
 };
 use lab::{Board, Lab};
@@ -82,15 +82,15 @@ fn every_board_shows_the_same_conditions() -> Result<()> {
     let (manager, worker) = (lab.board(manager), lab.board(worker));
     let browser = &mut page::open(lab, worker)?;
     browser.sees("2 boards, all healthy")?;
-    part("a hot board", || {
+    lab.part("a hot board", || {
         a_hot_board_is_shown_and_not_stored(lab, manager, worker, browser)
     })?;
     // The worker will lose power.
     *browser = page::open(lab, manager)?;
-    part("no backup", || {
+    lab.part("no backup", || {
         files_without_a_backup_get_a_hint(lab, manager, browser)
     })?;
-    part("an operation", || {
+    lab.part("an operation", || {
         the_page_follows_and_cancels_a_move(lab, manager, worker, browser)
     })?;
 
@@ -101,19 +101,19 @@ fn every_board_shows_the_same_conditions() -> Result<()> {
     std::fs::remove_dir_all(place)?;
     let soon = manager.sh(&["date", "-d", "+70 seconds", "+%H:%M"]).ok()?;
     bramble(manager, &["backup", "--schedule", soon.trim()]).ok()?;
-    part("a failing service", || {
+    lab.part("a failing service", || {
         a_failing_service_names_its_error(lab, manager, browser)
     })?;
-    part("a lost board", || {
+    lab.part("a lost board", || {
         a_service_waits_for_its_lost_board(lab, manager, worker, browser)
     })?;
-    part("a failed backup", || {
+    lab.part("a failed backup", || {
         listed(lab, manager, "backup-failed", BACKUP_TIMEOUT)?;
         shown_everywhere(lab, "backup-failed", "backups: ")?;
         led_blinks(lab, worker, "2000")?;
         browser.sees("The backup needs attention")
     })?;
-    part("no leader", || {
+    lab.part("no leader", || {
         a_board_without_a_leader_shows_its_own(lab, manager, worker)
     })?;
     Ok(())

@@ -1,7 +1,7 @@
 //! Network settings of `docker run` and of public compose files, over all boards of a cluster.
 
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, part, refused, until};
+use bramble_e2e::{TIMEOUT, contains, docker, refused, until};
 use lab::{Board, Lab, patience};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -9,18 +9,18 @@ use std::time::Duration;
 pub fn containers_have_the_networks_that_they_ask_for(lab: &Lab) -> Result<()> {
     docker(lab.board(1), "pull -q busybox")?;
     docker(lab.board(1), "pull -q nginx:1.10")?;
-    part("ports at one address", || ports_at_one_address(lab))?;
-    part("the default network", || {
+    lab.part("ports at one address", || ports_at_one_address(lab))?;
+    lab.part("the default network", || {
         crate::default_network::containers_reach_each_other_on_all_boards(lab)
     })?;
-    part("the tunnels' ports", || {
+    lab.part("the tunnels' ports", || {
         crate::networks::containers_do_not_reach_the_tunnels(lab)
     })?;
-    part("names for others", || names_for_others(lab))?;
-    part("the network of another container", || the_network_of_another(lab))?;
-    part("addresses of their own", || addresses_of_their_own(lab))?;
-    part("an address on the LAN", || an_address_on_the_lan(lab))?;
-    part("connecting and disconnecting", || {
+    lab.part("names for others", || names_for_others(lab))?;
+    lab.part("the network of another container", || the_network_of_another(lab))?;
+    lab.part("addresses of their own", || addresses_of_their_own(lab))?;
+    lab.part("an address on the LAN", || an_address_on_the_lan(lab))?;
+    lab.part("connecting and disconnecting", || {
         containers_are_connected_to_networks(lab)
     })
 }

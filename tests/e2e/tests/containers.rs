@@ -1,14 +1,14 @@
 //! Options of services for their containers take effect.
 
 use anyhow::Result;
-use bramble_e2e::{contains, docker, part, settled, tasks, until, words_with};
+use bramble_e2e::{contains, docker, settled, tasks, until, words_with};
 use lab::Lab;
 
 pub fn options_for_containers_take_effect(lab: &Lab) -> Result<()> {
-    part("health, init process and logs", || health_init_and_logs(lab))?;
+    lab.part("health, init process and logs", || health_init_and_logs(lab))?;
     // Checks that run three times a second would slow down what follows.
     docker(lab.board(1), "service rm well ill slow init chatty odd")?;
-    part("as the kernel has it", || what_is_asked_for_is_so(lab))
+    lab.part("as the kernel has it", || what_is_asked_for_is_so(lab))
 }
 
 /// A service with a health check runs once it is well, fails when it is not any more, and says why.

@@ -2,9 +2,7 @@
 
 use crate::operations;
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, insist, part, running, script, until, words, words_with,
-};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, running, script, until, words, words_with};
 use lab::{Board, Lab};
 
 const PORT: u16 = 8827;
@@ -12,12 +10,12 @@ const PORT: u16 = 8827;
 #[test]
 fn programs_keep_their_data() -> Result<()> {
     let lab = &Lab::up("data", 3)?;
-    part("updates and drains", || {
+    lab.part("updates and drains", || {
         database_keeps_its_rows_without_a_constraint(lab)
     })?;
-    part("folders", || container_is_recreated_where_its_folder_is(lab))?;
-    part("faults in a move", || operations::move_ends_done_or_undone(lab))?;
-    part("a lost board", || {
+    lab.part("folders", || container_is_recreated_where_its_folder_is(lab))?;
+    lab.part("faults in a move", || operations::move_ends_done_or_undone(lab))?;
+    lab.part("a lost board", || {
         service_of_a_lost_board_waits_for_a_decision(lab)
     })
 }

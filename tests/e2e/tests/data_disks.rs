@@ -4,8 +4,8 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, insist, manager_and_worker, part, refused, running, script, settled,
-    until, words, words_with,
+    TIMEOUT, bramble, contains, docker, insist, manager_and_worker, refused, running, script, settled, until,
+    words, words_with,
 };
 use lab::data_disk::{LoopDisk, image};
 use lab::{Board, CommandOutput, Lab};
@@ -120,7 +120,7 @@ fn a_disk_is_used_with_consent_and_brings_its_services_along() -> Result<()> {
     let (first, second) = manager_and_worker(lab);
     let (manager, worker) = (lab.board(first), lab.board(second));
     let ssd = &LoopDisk::new(image(lab, "ssd", 3 << 20, false)?)?;
-    part("somebody's files", || somebodys_files(lab, manager, worker))?;
+    lab.part("somebody's files", || somebodys_files(lab, manager, worker))?;
     start_writer(lab, manager, worker, "source=db")?;
     worker.plug(ssd)?;
     contains(
@@ -130,18 +130,18 @@ fn a_disk_is_used_with_consent_and_brings_its_services_along() -> Result<()> {
     let used = &disk(lab, worker, "in-use", &ssd.name)?;
     ensure!(used["Free"].as_u64() > Some(3_000_000_000_000), "{used}");
     let name = &field(used, "Name");
-    part("volumes and backups", || {
+    lab.part("volumes and backups", || {
         volumes_and_backups(lab, manager, worker, used)
     })?;
-    part("unplugged", || unplugged(lab, manager, worker, ssd, used))?;
-    part("a power cut", || {
+    lab.part("unplugged", || unplugged(lab, manager, worker, ssd, used))?;
+    lab.part("a power cut", || {
         let rows = synced(manager)?;
         worker.power_off()?;
         worker.start()?;
         writes_on(lab, manager, worker, rows)
     })?;
-    part("a file system that fails", || fails(lab, manager, worker, used))?;
-    part("another board", || {
+    lab.part("a file system that fails", || fails(lab, manager, worker, used))?;
+    lab.part("another board", || {
         command(manager, &format!("disk eject {name}")).ok()?;
         let rows = waits(lab, manager, name)?;
         worker.unplug(ssd)?;
@@ -154,8 +154,8 @@ fn a_disk_is_used_with_consent_and_brings_its_services_along() -> Result<()> {
         condition(lab, manager, "disk-missing", false)?;
         until(lab, manager, "volume ls -q", |said| said == "db\nphotos").map(drop)
     })?;
-    part("another cluster", || another_cluster(lab, manager, ssd, name))?;
-    part("gone for good", || {
+    lab.part("another cluster", || another_cluster(lab, manager, ssd, name))?;
+    lab.part("gone for good", || {
         manager.unplug(ssd)?;
         waits(lab, manager, name)?;
         command(worker, &format!("disk forget {name}")).ok()?;
@@ -364,7 +364,7 @@ fn child_usb_disk_is_pulled_while_a_program_writes_and_goes_on_in_another_machin
     let (asked, one, other) = (lab.board(1), lab.board(2), lab.board(3));
     let (ssd, stick) = (image(lab, "ssd", 1024, false)?, image(lab, "stick", 80, true)?);
     let photos = checksum(&stick)?;
-    part("disks that are left alone", || {
+    lab.part("disks that are left alone", || {
         plug_usb(one, "stick", &raw(&stick))?;
         disk(lab, one, "unused", "PHOTOS")?;
         contains(
@@ -383,7 +383,7 @@ fn child_usb_disk_is_pulled_while_a_program_writes_and_goes_on_in_another_machin
     let name = &field(&disk(lab, one, "in-use", "\"ssd\"")?, "Name");
     start_writer(lab, asked, one, "source=db")?;
     println!("{}", command(asked, "disk ls").ok()?);
-    part("pulled, and plugged into another machine", || {
+    lab.part("pulled, and plugged into another machine", || {
         monitor(one, &["device_del ssd"])?;
         let rows = waits(lab, asked, name)?;
         condition(lab, asked, "disk-missing", true)?;
@@ -393,8 +393,8 @@ fn child_usb_disk_is_pulled_while_a_program_writes_and_goes_on_in_another_machin
     })?;
     assert_eq!(checksum(&stick)?, photos);
     docker(asked, "service rm db")?;
-    part("a replicated volume", || replicated(lab, name, &ssd))?;
-    part("copies change their disks", || copies_change_their_disks(lab))
+    lab.part("a replicated volume", || replicated(lab, name, &ssd))?;
+    lab.part("copies change their disks", || copies_change_their_disks(lab))
 }
 
 /// The copy of board 3 is on its disk. Board 2 has its copy on its card.

@@ -1,7 +1,7 @@
 //! PostgreSQL in a stack file without constraints keeps its rows, whatever happens to its task, its board and the cluster.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, docker, manager_and_worker, notice_soon, part, running, settled, until};
+use bramble_e2e::{TIMEOUT, bramble, docker, manager_and_worker, notice_soon, running, settled, until};
 use lab::{Board, Lab, Postgres, Repository, run, run_with};
 use serde_json::Value;
 use std::fs;
@@ -37,20 +37,20 @@ fn postgresql_keeps_its_rows() -> Result<()> {
     let (manager, worker) = (lab.board(manager), lab.board(worker));
     let mut database = Database::start(lab, manager, worker)?;
 
-    part("an update", || {
+    lab.part("an update", || {
         let old = settled(lab, manager, SERVICE, 1)?;
         deploy(manager, 2)?;
         replaced(lab, manager, &old[0])?;
         database.check()
     })?;
-    part("stack rm and deploy", || {
+    lab.part("stack rm and deploy", || {
         docker(manager, "stack rm app")?;
         until(lab, worker, "ps -aq --filter name=app_", str::is_empty)?;
         until(lab, manager, "network ls -q --filter name=app_", str::is_empty)?;
         deploy(manager, 3)?;
         database.check()
     })?;
-    part("a power cut", || {
+    lab.part("a power cut", || {
         notice_soon(manager)?;
         worker.power_off()?;
         until(lab, manager, "node ls", |nodes| nodes.contains("Down"))?;
@@ -61,7 +61,7 @@ fn postgresql_keeps_its_rows() -> Result<()> {
         worker.start()?;
         database.check()
     })?;
-    part("a drain", || {
+    lab.part("a drain", || {
         let old = settled(lab, manager, SERVICE, 1)?;
         docker(
             manager,
@@ -71,7 +71,7 @@ fn postgresql_keeps_its_rows() -> Result<()> {
         ensure!(new["NodeID"] != old[0]["NodeID"], "it stays on the drained board");
         database.check()
     })?;
-    part("a fire", || {
+    lab.part("a fire", || {
         let repository = Repository::init(lab, manager)?;
         bramble(manager, &["backup"]).ok()?;
         repository.check()?;

@@ -1,7 +1,7 @@
 //! Boards in subnets without multicast between them find each other by lists, files and DNS names. `discovery_stores` has the servers.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, insist, part, until};
+use bramble_e2e::{TIMEOUT, contains, docker, insist, until};
 use lab::{Board, Lab, must_become};
 use std::collections::BTreeSet;
 use std::fs;
@@ -27,7 +27,7 @@ fn boards_form_a_cluster_by_ranges_and_skip_bad_input() -> Result<()> {
     lab.ready()?;
     publish_a_port(&lab)?;
 
-    part("bad input is named", || {
+    lab.part("bad input is named", || {
         let board = lab.board(1);
         for mistake in ["gopher", "1000000"] {
             has_condition(board, "settings", mistake)?;
@@ -43,7 +43,7 @@ fn boards_form_a_cluster_by_ranges_and_skip_bad_input() -> Result<()> {
             contains(&named, &format!("strangers: {not_a_board} (not a board)"))
         })
     })?;
-    part("all boards change their addresses", || {
+    lab.part("all boards change their addresses", || {
         readdress(&lab, |number| Ipv4Addr::new(10, 9, number, 19))?;
         is_whole(&lab)
     })
@@ -78,7 +78,7 @@ fn boards_wait_for_a_file_that_names_only_a_seed() -> Result<()> {
     publish_a_port(&lab)?;
     has_condition(lab.board(3), "discovery-entries", "no address!")?;
 
-    part("all boards start at other addresses", || {
+    lab.part("all boards start at other addresses", || {
         let nodes = || docker(lab.board(1), "node ls -q").map(|ids| ids.lines().map(str::to_owned).collect());
         let before: BTreeSet<String> = nodes()?;
         lab.power_off_all()?;
@@ -89,7 +89,7 @@ fn boards_wait_for_a_file_that_names_only_a_seed() -> Result<()> {
         ensure!(nodes()? == before, "the cluster has other nodes than before");
         Ok(())
     })?;
-    part("the file is lost", || {
+    lab.part("the file is lost", || {
         fs::remove_file(&file)?;
         has_condition(lab.board(1), "discovery-down", "the cluster keeps running")?;
         is_whole(&lab)

@@ -2,7 +2,7 @@
 
 use crate::discovery::{conditions, has_condition, is_whole, publish_a_port};
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, part};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker};
 use lab::stores::{Access, Kind, PREFIX, SECRET, Server, USER};
 use lab::{Board, CommandOutput, Lab, Style, must_become};
 use std::collections::BTreeSet;
@@ -34,14 +34,26 @@ fn story(name: &str, kind: Kind) -> Result<()> {
     let lab = Lab::prepare_routed(name, 3)?;
     let server = Server::prepare(&lab, kind)?;
     let story = Story { lab, server, kind };
-    part("the server is down at the first start", || story.first_start())?;
-    part("the listing command", || story.listing_command())?;
-    part("wrong credentials and TLS options", || story.mistakes_are_named())?;
-    part("the server is killed and emptied", || story.outage())?;
-    part("a board changes its address", || story.new_address())?;
-    part("garbage and a stranger", || story.bad_entries())?;
-    part("a daemon restarts", || story.restart())?;
-    part("no TLS and no credentials", || story.open_server())?;
+    story
+        .lab
+        .part("the server is down at the first start", || story.first_start())?;
+    story
+        .lab
+        .part("the listing command", || story.listing_command())?;
+    story
+        .lab
+        .part("wrong credentials and TLS options", || story.mistakes_are_named())?;
+    story
+        .lab
+        .part("the server is killed and emptied", || story.outage())?;
+    story
+        .lab
+        .part("a board changes its address", || story.new_address())?;
+    story.lab.part("garbage and a stranger", || story.bad_entries())?;
+    story.lab.part("a daemon restarts", || story.restart())?;
+    story
+        .lab
+        .part("no TLS and no credentials", || story.open_server())?;
     for board in story.lab.boards() {
         let log = fs::read_to_string(board.log())?;
         ensure!(!log.contains(SECRET), "{} logs the secret", board.name());

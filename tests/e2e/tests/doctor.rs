@@ -3,7 +3,7 @@
 use crate::hardware::{UNDER_VOLTAGE, WATCHDOG, become_a_pi, put};
 use anyhow::{Context as _, Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, part, words_with};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, words_with};
 use lab::{Board, CommandOutput, Lab, Repository, must_become};
 use serde_json::json;
 use std::fs;
@@ -23,12 +23,12 @@ fn doctor_finds_faults_and_leaves_nothing() -> Result<()> {
     lab.start_all()?;
     lab.ready()?;
 
-    part("Ctrl-C", || interrupted_run_cleans_up(lab))?;
-    part("a good cluster", || good_cluster_passes(lab))?;
+    lab.part("Ctrl-C", || interrupted_run_cleans_up(lab))?;
+    lab.part("a good cluster", || good_cluster_passes(lab))?;
     let mut secrets = add_secrets(lab)?;
     secrets.push(join_key.to_owned());
-    part("faults", || faults_are_named(lab))?;
-    part("the report", || {
+    lab.part("faults", || faults_are_named(lab))?;
+    lab.part("the report", || {
         let report = fs::read_to_string(report_file(lab))?;
         for expected in [
             "PROBLEM  path",

@@ -1,7 +1,7 @@
 //! Faults while services run, and the recovery from them.
 
 use anyhow::{Context, Result, bail, ensure};
-use bramble_e2e::{TIMEOUT, docker, leader, mdns, notice_soon, part, running, script, settled, until};
+use bramble_e2e::{TIMEOUT, docker, leader, mdns, notice_soon, running, script, settled, until};
 use lab::{Board, Lab};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -27,13 +27,13 @@ fn three_boards(name: &str) -> Result<Lab> {
 #[test]
 fn services_go_on_while_managers_fail() -> Result<()> {
     let lab = &three_boards("managers")?;
-    part("the leader is killed", || the_leader_is_killed(lab))?;
-    part("the leader is killed while a container is created", || {
+    lab.part("the leader is killed", || the_leader_is_killed(lab))?;
+    lab.part("the leader is killed while a container is created", || {
         a_container_outlives_the_leader_that_began_it(lab)
     })?;
-    part("a store is damaged", || a_store_is_damaged(lab))?;
-    part("the quorum is lost and found", || quorum_is_lost_and_found(lab))?;
-    part("the last manager goes on alone", || {
+    lab.part("a store is damaged", || a_store_is_damaged(lab))?;
+    lab.part("the quorum is lost and found", || quorum_is_lost_and_found(lab))?;
+    lab.part("the last manager goes on alone", || {
         the_last_manager_goes_on_alone(lab)
     })
 }
@@ -41,13 +41,13 @@ fn services_go_on_while_managers_fail() -> Result<()> {
 #[test]
 fn services_go_on_while_boards_are_off_or_out_of_reach() -> Result<()> {
     let lab = &three_boards("boards")?;
-    part("all boards lose power", || all_boards_lose_power(lab))?;
-    part("containerd is killed", || containerd_is_killed(lab))?;
-    part("a board is cut off", || a_board_is_cut_off(lab))?;
-    part("the board with the cluster's name is off", || {
+    lab.part("all boards lose power", || all_boards_lose_power(lab))?;
+    lab.part("containerd is killed", || containerd_is_killed(lab))?;
+    lab.part("a board is cut off", || a_board_is_cut_off(lab))?;
+    lab.part("the board with the cluster's name is off", || {
         the_cluster_s_name_leads_to_a_board_that_is_on(lab)
     })?;
-    part("a leader is removed while it is cut off", || {
+    lab.part("a leader is removed while it is cut off", || {
         a_leader_is_removed_while_it_is_cut_off(lab)
     })
 }

@@ -1,7 +1,7 @@
 //! The floating address, as a client on the boards' LAN sees it.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, mdns, part, script, settled, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, mdns, script, settled, words};
 use lab::faults::one_way::{self, Way};
 use lab::{Board, Lab, Stopwatch};
 use serde_json::Value;
@@ -40,15 +40,15 @@ pub fn address_survives_boards_and_quorum(lab: &Lab) -> Result<()> {
         board,
         &format!("service create -d --name floating --mode global {ports} {route} whoami:latest"),
     )?;
-    part("bad addresses", || bad_addresses_are_refused(lab))?;
+    lab.part("bad addresses", || bad_addresses_are_refused(lab))?;
     contains(&address(board, &format!("set {FLOATING}"))?, "Holder:  board-")?;
     settled(lab, board, "floating", 3)?;
-    part("what answers", || everything_answers_at_the_address(lab))?;
-    part("partition", || healed_partition_leaves_one_holder(lab))?;
-    part("DHCP", || every_holder_renews_the_same_lease(lab))?;
-    part("another DHCP range", || refused_lease_is_replaced(lab))?;
-    part("power loss", || holders_lose_power(lab))?;
-    part("removal", || {
+    lab.part("what answers", || everything_answers_at_the_address(lab))?;
+    lab.part("partition", || healed_partition_leaves_one_holder(lab))?;
+    lab.part("DHCP", || every_holder_renews_the_same_lease(lab))?;
+    lab.part("another DHCP range", || refused_lease_is_replaced(lab))?;
+    lab.part("power loss", || holders_lose_power(lab))?;
+    lab.part("removal", || {
         let leased = address_of(board)?;
         lab.wait_for("the removal", TIMEOUT, || address(board, "remove").map(Some))?;
         lab.wait_for("no holder", TIMEOUT, || {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use bramble_e2e::{
-    contains, docker, insist, leader, manager_and_worker, nginx_answers, notice_soon, part, refused, settled,
+    contains, docker, insist, leader, manager_and_worker, nginx_answers, notice_soon, refused, settled,
     until, words,
 };
 use lab::{Board, Lab};
@@ -64,7 +64,7 @@ fn founders_that_were_alone() -> Result<()> {
             said.trim() == "2"
         })?;
     }
-    part("one of them is removed", || a_removed_node_is_locked_out(&lab))
+    lab.part("one of them is removed", || a_removed_node_is_locked_out(&lab))
 }
 
 /// The first board that is on founds the cluster alone, with a join key that was mistyped on its card. Both boards say what is wrong, and are in

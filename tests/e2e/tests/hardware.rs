@@ -1,7 +1,7 @@
 //! The board itself: what it is becomes labels, a board that is not well gets no new tasks, its LED and its watchdog.
 
 use anyhow::{Context as _, Result};
-use bramble_e2e::{contains, docker, part, settled, until};
+use bramble_e2e::{contains, docker, settled, until};
 use lab::{Board, Lab};
 use std::fs;
 use std::io::Write as _;
@@ -112,7 +112,7 @@ pub fn a_board_that_is_not_well_is_spared(lab: &Lab) -> Result<()> {
     put(pi, TEMPERATURE, "74000\n")?;
     settled(lab, asked, "web", 3)?;
     assert_eq!(docker(asked, &message)?.trim(), "");
-    part("its power supply is too weak", || {
+    lab.part("its power supply is too weak", || {
         a_board_with_a_weak_supply_is_spared(lab, asked, pi)
     })?;
 

@@ -2,7 +2,7 @@
 
 use crate::hardware::{TEMPERATURE, become_a_pi, put};
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, leader, part, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, leader, words};
 use lab::{Board, Lab, Stopwatch, must_become};
 use serde_json::json;
 use std::fs;
@@ -20,11 +20,11 @@ fn history_outlives_leaders_and_power_within_its_budget() -> Result<()> {
     lab.boards().iter().try_for_each(become_a_pi)?;
     lab.start_all()?;
     lab.ready()?;
-    part("the leader is lost", || entries_outlive_their_leader(lab))?;
-    part("all boards lose power", || entries_outlive_a_power_cut(lab))?;
-    part("a crash", || last_lines_outlive_a_crash(lab))?;
-    part("idle", || idle_managers_write_nothing(lab))?;
-    part("a flood", || flood_stays_within_the_budget(lab))
+    lab.part("the leader is lost", || entries_outlive_their_leader(lab))?;
+    lab.part("all boards lose power", || entries_outlive_a_power_cut(lab))?;
+    lab.part("a crash", || last_lines_outlive_a_crash(lab))?;
+    lab.part("idle", || idle_managers_write_nothing(lab))?;
+    lab.part("a flood", || flood_stays_within_the_budget(lab))
 }
 
 /// Waits until `bramble history` with these options shows all texts.

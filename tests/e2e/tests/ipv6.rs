@@ -1,7 +1,7 @@
 //! Published ports and the web page at the boards' IPv6 addresses, for a client on the LAN and one beyond its router.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, part, settled};
+use bramble_e2e::{TIMEOUT, contains, docker, settled};
 use lab::{Board, Lab};
 use nix::sys::socket::{
     self, AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn6, sockopt,
@@ -50,7 +50,7 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
     let addresses = boards.collect::<Result<Vec<_>>>()?;
     settled(lab, first, "six", 2)?;
 
-    part("a client on the LAN is answered, and seen", || {
+    lab.part("a client on the LAN is answered, and seen", || {
         for address in &addresses {
             answers(lab, NEIGHBOUR, *address, 8600)?;
             answers(lab, NEIGHBOUR, *address, 8601)?;
@@ -59,7 +59,7 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
         }
         Ok(())
     })?;
-    part("a stranger is refused", || {
+    lab.part("a stranger is refused", || {
         for address in &addresses {
             for port in [8600, 8601] {
                 refused(lab, STRANGER, *address, port)?;
@@ -72,7 +72,7 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
         }
         Ok(())
     })?;
-    part("the label opens one service, and closes it again", || {
+    lab.part("the label opens one service, and closes it again", || {
         docker(first, "service update -d --label-add bramble.reach=internet six")?;
         for address in &addresses {
             answers(lab, STRANGER, *address, 8600)?;
@@ -87,10 +87,10 @@ pub fn ports_and_the_page_answer_by_ipv6(lab: &Lab) -> Result<()> {
         }
         Ok(())
     })?;
-    part("a board that forwards still follows its router", || {
+    lab.part("a board that forwards still follows its router", || {
         advertised_address(lab, first, NEXT_PREFIX).map(drop)
     })?;
-    part("a container has the label too", || {
+    lab.part("a container has the label too", || {
         docker(
             first,
             "run -d --name six-open --label bramble.reach=internet -p 8602:80 whoami",

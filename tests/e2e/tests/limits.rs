@@ -1,7 +1,7 @@
 //! The limits of the daemon's listeners, with many clients on the lab's own network. Also the IPv6 addresses of names.
 
 use anyhow::{Context as _, Result, anyhow, ensure};
-use bramble_e2e::{TIMEOUT, mdns, page, part, until};
+use bramble_e2e::{TIMEOUT, mdns, page, until};
 use lab::{Board, Lab};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::socket::{self, AddressFamily, SockFlag, SockType, SockaddrIn};
@@ -61,13 +61,10 @@ fn a_board_at_its_limits_lets_a_board_join_and_an_owner_sign_in() -> Result<()> 
     let password = lab.wait_for("the password", TIMEOUT, || page::password(board, &[]).map(Some))?;
     let pid = board.daemon_pid();
     let cluster = card.split('"').nth(1).context("no cluster on the card")?;
-    let names = part("IPv6", || names_have_no_ipv6_addresses(lab, cluster));
-    let head = part("a large head", || a_large_head_is_refused(lab, board));
-    let crowd = part("a crowd", || a_crowd_locks_nobody_out(lab, password.trim()));
-    let failures = [names, head, crowd].into_iter().filter_map(Result::err);
-    let failures: Vec<String> = failures.map(|error| format!("{error:#}")).collect();
-    ensure!(failures.is_empty(), "{failures:#?}");
-    part("mDNS", || a_flood_of_records_is_flushed(lab, board))?;
+    lab.part("IPv6", || names_have_no_ipv6_addresses(lab, cluster))?;
+    lab.part("a large head", || a_large_head_is_refused(lab, board))?;
+    lab.part("a crowd", || a_crowd_locks_nobody_out(lab, password.trim()))?;
+    lab.part("mDNS", || a_flood_of_records_is_flushed(lab, board))?;
     ensure!(board.daemon_pid() == pid, "the daemon was killed");
     Ok(())
 }

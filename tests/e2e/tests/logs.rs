@@ -1,13 +1,13 @@
 //! `docker service logs` while boards and tasks come and go.
 
 use anyhow::Result;
-use bramble_e2e::{TIMEOUT, contains, docker, leader, part, settled};
+use bramble_e2e::{TIMEOUT, contains, docker, leader, settled};
 use lab::Lab;
 
 pub fn who_follows_a_service_misses_nothing(lab: &Lab) -> Result<()> {
-    part("later tasks", || who_follows_a_service_sees_its_later_tasks(lab))?;
+    lab.part("later tasks", || who_follows_a_service_sees_its_later_tasks(lab))?;
     docker(lab.board(1), "service rm web")?;
-    part("a dead board", || a_dead_board_hides_nobodys_lines(lab))
+    lab.part("a dead board", || a_dead_board_hides_nobodys_lines(lab))
 }
 
 /// The docker command stops at the first error that it is sent: what one board can't tell must come after all others' lines.

@@ -3,7 +3,7 @@
 use crate::node_calls;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::page::password;
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, manager_and_worker, notice_soon, part, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, manager_and_worker, notice_soon, until};
 use lab::{Board, Lab, must_become};
 use serde_json::Value;
 use std::fs;
@@ -73,10 +73,10 @@ fn removed_nodes_and_lost_cards_are_locked_out() -> Result<()> {
     let (manager, worker) = (lab.board(manager), lab.board(worker));
     let (_, first_key) = lab.wait_for("the saved key", TIMEOUT, || kept_key(manager).map(Some))?;
     let first_password = password(manager, &[])?;
-    part("calls between nodes", || {
+    lab.part("calls between nodes", || {
         node_calls::calls_are_answered_as_the_table_says(lab, manager, worker)
     })?;
-    part("a key in the settings", || {
+    lab.part("a key in the settings", || {
         has_all_keys(manager)?;
         worker.stop()?;
         write_key(worker, &first_key)?;
@@ -91,12 +91,12 @@ fn removed_nodes_and_lost_cards_are_locked_out() -> Result<()> {
         );
         Ok(())
     })?;
-    part("a card with the old key", || an_old_card_is_refused(lab, manager))?;
+    lab.part("a card with the old key", || an_old_card_is_refused(lab, manager))?;
     notice_soon(manager)?;
-    part("a manager is off", || {
+    lab.part("a manager is off", || {
         a_manager_that_was_off_gets_the_key(lab, manager, worker)
     })?;
-    part("a manager's card is lost", || {
+    lab.part("a manager's card is lost", || {
         a_manager_is_locked_out(lab, manager, lab.board(3), lab.board(4))
     })
 }

@@ -4,7 +4,7 @@
 //! into overlays that only its own mount namespace has.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, part, script, settled, tasks, until};
+use bramble_e2e::{TIMEOUT, contains, docker, script, settled, tasks, until};
 use lab::{Board, Lab};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -37,7 +37,7 @@ fn a_pc_joins_by_its_package_and_gets_the_images_that_only_it_can_run() -> Resul
     )?;
     let install = format!("--install '{}'", package.trim());
 
-    part("installation", || {
+    lab.part("installation", || {
         pc.power_on()?;
         script(pc, PRIVATE_SYSTEM)?;
         contains(&dpkg(pc, &install)?, "systemctl enable --now bramble")?;
@@ -50,10 +50,10 @@ fn a_pc_joins_by_its_package_and_gets_the_images_that_only_it_can_run() -> Resul
     })?;
     lab.add_image_for("both", &["386", "amd64"])?;
     lab.add_image_for("exotic", &["riscv64"])?;
-    part("images of one architecture", || one_architecture(&lab))?;
-    part("an image of both architectures", || both_architectures(&lab))?;
-    part("images that no node can run", || no_architecture(&lab))?;
-    part("upgrade and removal", || upgrade_and_removal(pc, &install))
+    lab.part("images of one architecture", || one_architecture(&lab))?;
+    lab.part("an image of both architectures", || both_architectures(&lab))?;
+    lab.part("images that no node can run", || no_architecture(&lab))?;
+    lab.part("upgrade and removal", || upgrade_and_removal(pc, &install))
 }
 
 /// Makes a shell command the board's daemon.

@@ -1,7 +1,7 @@
 //! The routing mesh: exact turns, the client's own address, and nothing dropped while things change.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{TIMEOUT, docker, leader, part, settled, tasks, until, words_with};
+use bramble_e2e::{TIMEOUT, docker, leader, settled, tasks, until, words_with};
 use lab::{Lab, Stopwatch, Style, Tally};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -54,19 +54,19 @@ fn serving(lab: &Lab, options: &str) -> Result<()> {
 #[test]
 fn a_published_port_leads_to_all_tasks_from_every_board() -> Result<()> {
     let lab = &Lab::up("mesh", 3)?;
-    part("connections take turns", || {
+    lab.part("connections take turns", || {
         boards_take_exact_turns_and_tasks_see_the_client_itself(lab)
     })?;
     docker(lab.board(1), "service rm web")?;
-    part("datagrams from one port", || {
+    lab.part("datagrams from one port", || {
         datagrams_from_one_port_go_on_while_tasks_change(lab)
     })?;
     docker(lab.board(1), "service rm web")?;
-    part("another target port", || {
+    lab.part("another target port", || {
         a_port_that_is_to_lead_elsewhere_is_served_until_it_does(lab)
     })?;
     docker(lab.board(1), "service rm web")?;
-    part("datagrams came before", || {
+    lab.part("datagrams came before", || {
         datagrams_that_came_before_their_port_was_published_find_it(lab)
     })
 }
@@ -74,18 +74,18 @@ fn a_published_port_leads_to_all_tasks_from_every_board() -> Result<()> {
 #[test]
 fn a_published_port_is_served_while_tasks_and_boards_change() -> Result<()> {
     let lab = &Lab::up("mesh-load", 3)?;
-    part("tasks, daemons and the leader change", || {
+    lab.part("tasks, daemons and the leader change", || {
         nothing_is_dropped_while_things_change(lab)
     })?;
     docker(lab.board(1), "service rm web")?;
-    part("new tasks start first", || {
+    lab.part("new tasks start first", || {
         services_reach_each_other_also_while_tasks_are_replaced(lab)
     })?;
     docker(lab.board(1), "service rm web client")?;
-    part("a board is cut off", || {
+    lab.part("a board is cut off", || {
         a_board_that_is_cut_off_takes_only_its_own_connections_along(lab)
     })?;
-    part("a board returns while there is no leader", || {
+    lab.part("a board returns while there is no leader", || {
         a_returning_board_gets_connections_without_a_leader(lab)
     })
 }

@@ -1,7 +1,7 @@
 //! Names, as containers ask for them.
 
 use anyhow::{Context, Result};
-use bramble_e2e::{TIMEOUT, contains, docker, notice_soon, part, running, settled, until, words_with};
+use bramble_e2e::{TIMEOUT, contains, docker, notice_soon, running, settled, until, words_with};
 use lab::{Board, Lab};
 use std::collections::BTreeSet;
 
@@ -21,11 +21,11 @@ fn answering(board: &Board) -> Option<i32> {
 }
 
 pub fn names_are_answered_in_each_network(lab: &Lab) -> Result<()> {
-    part("a service changes its network", || {
+    lab.part("a service changes its network", || {
         a_service_on_its_way_to_another_network_is_still_reached(lab)
     })?;
     docker(lab.board(1), "service rm web both caller")?;
-    part("the server of a container's own network", || {
+    lab.part("the server of a container's own network", || {
         a_container_asks_in_its_own_network(lab)
     })
 }
@@ -151,7 +151,7 @@ fn agreed(lab: &Lab, boards: &[usize], ask: &Board, count: usize) -> Result<()> 
 /// are gone.
 pub fn services_find_each_other(lab: &Lab) -> Result<()> {
     let board = lab.board(1);
-    part("by host name", || tasks_find_each_other_by_host_name(lab))?;
+    lab.part("by host name", || tasks_find_each_other_by_host_name(lab))?;
     notice_soon(board)?;
     docker(board, "network create -d overlay shop")?;
     let create = "service create -d --stop-grace-period 1s --network";

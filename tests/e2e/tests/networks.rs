@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use bramble_e2e::{
-    TIMEOUT, contains, docker, leader, nginx_answers, part, refused, settled, tasks, until, words_with,
+    TIMEOUT, contains, docker, leader, nginx_answers, refused, settled, tasks, until, words_with,
 };
 use lab::{Board, Lab};
 use serde_json::Value;
@@ -189,7 +189,7 @@ pub fn networks_are_made_shown_and_removed_as_with_docker(lab: &Lab) -> Result<(
             .map_or(0, |places| places.len());
         Ok(Some(()).filter(|()| places == 1))
     })?;
-    part("ports of the board", || ports_of_the_board_lead_to_the_task(lab))
+    lab.part("ports of the board", || ports_of_the_board_lead_to_the_task(lab))
 }
 
 /// A task may have a port of its board, or all of the board's network.

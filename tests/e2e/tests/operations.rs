@@ -2,7 +2,7 @@
 
 use crate::data::next_task;
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, leader, part, until, words_with};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, leader, until, words_with};
 use lab::faults::hang;
 use lab::{Board, Lab};
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ pub fn move_ends_done_or_undone(lab: &Lab) -> Result<()> {
             to,
             id,
         };
-        part(&format!("{phase}: {name}"), || one.run(round, phase, fault))?;
+        lab.part(&format!("{phase}: {name}"), || one.run(round, phase, fault))?;
     }
     docker(manager, "service rm writer")?;
     until(lab, manager, "volume rm rows", |_| true).map(drop)

@@ -3,7 +3,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{
-    TIMEOUT, contains, docker, manager_and_worker, page, part, refused, script, settled, until, words,
+    TIMEOUT, contains, docker, manager_and_worker, page, refused, script, settled, until, words,
 };
 use lab::{Board, Lab, Running};
 use std::fs;
@@ -32,18 +32,12 @@ fn two_boards_meet_registries_of_the_outside_world() -> Result<()> {
     lab.ready()?;
     let (manager, worker) = manager_and_worker(lab);
     let (page, board) = (&Page::open(lab, lab.board(manager))?, lab.board(worker));
-    // All parts run, as none needs what another leaves.
-    let results = [
-        part("certificates", || registries_have_their_own_certificates(board)),
-        part("a proxy", || a_proxy_leads_out_of_the_lan(board, &servers[2])),
-        part("newer images", || {
-            only_a_registry_says_what_is_newest(page, board, folder)
-        }),
-        part("a name server", || a_name_server_is_updated(page, board)),
-    ];
-    let errors = results.iter().filter_map(|result| result.as_ref().err());
-    errors.for_each(|error| println!("{error:#}"));
-    results.into_iter().collect()
+    lab.part("certificates", || registries_have_their_own_certificates(board))?;
+    lab.part("a proxy", || a_proxy_leads_out_of_the_lan(board, &servers[2]))?;
+    lab.part("newer images", || {
+        only_a_registry_says_what_is_newest(page, board, folder)
+    })?;
+    lab.part("a name server", || a_name_server_is_updated(page, board))
 }
 
 /// Starts two registries and a proxy on the first board, and tells all boards of them.

@@ -1,7 +1,7 @@
 //! What telephone servers, small boards and home networks bring along: ranges of ports, lack of memory, limits of open files, `.local` names.
 
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, part, refused, settled, until, words_with};
+use bramble_e2e::{TIMEOUT, contains, docker, refused, settled, until, words_with};
 use lab::{Board, Lab};
 use std::net::SocketAddr;
 
@@ -9,14 +9,14 @@ use std::net::SocketAddr;
 fn two_boards_take_the_outside_world_as_it_is() -> Result<()> {
     let lab = &Lab::prepare_by_hand("outside", 2)?;
     lab.start_all()?;
-    part("joining by name", || a_board_joins_by_a_local_name(lab))?;
-    part("names", || containers_resolve_local_names(lab))?;
-    part("ranges of containers", || a_container_publishes_ranges(lab))?;
-    part("ranges of services", || a_service_publishes_ranges(lab))?;
-    part("memory and files", || {
+    lab.part("joining by name", || a_board_joins_by_a_local_name(lab))?;
+    lab.part("names", || containers_resolve_local_names(lab))?;
+    lab.part("ranges of containers", || a_container_publishes_ranges(lab))?;
+    lab.part("ranges of services", || a_service_publishes_ranges(lab))?;
+    lab.part("memory and files", || {
         a_killed_child_is_reported_and_open_files_are_limited(lab)
     })?;
-    part("a folder", || a_folder_that_excludes_a_constraint_is_named(lab))
+    lab.part("a folder", || a_folder_that_excludes_a_constraint_is_named(lab))
 }
 
 fn a_board_joins_by_a_local_name(lab: &Lab) -> Result<()> {

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, fill, follow};
-use bramble_e2e::{bramble, contains, docker, part, script};
+use bramble_e2e::{bramble, contains, docker, script};
 use lab::data_disk::{LoopDisk, image};
 
 use lab::{Board, Lab, SshServer};
@@ -19,12 +19,12 @@ fn backups_go_to_a_server_and_to_a_disk() -> Result<()> {
     let browser = &mut page::open(lab, board)?;
     let folder = tempfile::tempdir()?;
     let server = SshServer::start(board, folder.path())?;
-    part("a server", || set_up_on_a_server(browser, &server))?;
-    part("a schedule", || change_the_schedule(browser, board))?;
-    part("a new volume", || restore_as_a_new_volume(browser, board))?;
+    lab.part("a server", || set_up_on_a_server(browser, &server))?;
+    lab.part("a schedule", || change_the_schedule(browser, board))?;
+    lab.part("a new volume", || restore_as_a_new_volume(browser, board))?;
     let disk = LoopDisk::new(image(lab, "stick", 200, false)?)?;
     board.plug(&disk)?;
-    part("a disk", || move_to_a_disk(browser, board))?;
+    lab.part("a disk", || move_to_a_disk(browser, board))?;
     page::has_no_complaints(browser)
 }
 

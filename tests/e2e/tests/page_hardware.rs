@@ -4,7 +4,7 @@ use crate::two_boards::start_pair;
 use anyhow::Result;
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, follow};
-use bramble_e2e::{TIMEOUT, bramble, contains, part, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, until};
 use lab::data_disk::{LoopDisk, image};
 use lab::{Board, Lab};
 
@@ -16,10 +16,10 @@ fn an_owner_uses_a_disk_and_takes_over_on_the_page() -> Result<()> {
     let browser = &mut page::open_with(lab, standby, &password)?;
     let disk = LoopDisk::new(image(lab, "stick", 200, true)?)?;
     standby.plug(&disk)?;
-    part("a disk", || use_a_disk(lab, standby, browser))?;
+    lab.part("a disk", || use_a_disk(lab, standby, browser))?;
     page::has_no_complaints(browser)?;
 
-    part("a takeover", || {
+    lab.part("a takeover", || {
         browser.click("[data-act=sign-out]")?;
         browser.sees("Sign in")?;
         manager.power_off()?;

@@ -4,7 +4,7 @@
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
 use bramble_e2e::page::{self, audit, fill, follow};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, part, settled, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, settled, until};
 use lab::inboxes::Inboxes;
 use lab::{Board, Lab};
 use std::fs;
@@ -80,23 +80,18 @@ fn an_owner_runs_the_cluster_without_a_terminal() -> Result<()> {
         board,
         browser: page::open(lab, board)?,
     };
-    let mut failures = Vec::new();
     for (name, most, task) in TASKS {
-        page::go(&mut owner.browser, "/apps")?;
-        owner.browser.clicks = 0;
-        let done = part(name, || task(&mut owner));
-        let clicks = owner.browser.clicks;
-        println!("{name}: {clicks} clicks");
-        failures.extend(done.err().map(|error| format!("{error:#}")));
-        failures.extend((clicks > most).then(|| format!("{name} takes {clicks} clicks")));
-        // Later tasks may only wait for what has failed.
-        if failures.len() > 2 {
-            break;
-        }
+        lab.part(name, || {
+            page::go(&mut owner.browser, "/apps")?;
+            owner.browser.clicks = 0;
+            task(&mut owner)?;
+            let clicks = owner.browser.clicks;
+            println!("{name}: {clicks} clicks");
+            ensure!(clicks <= most, "it takes {clicks} clicks");
+            Ok(())
+        })?;
     }
-    failures.extend_from_slice(owner.browser.complaints());
-    ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
-    Ok(())
+    page::has_no_complaints(&mut owner.browser)
 }
 
 impl Owner<'_> {

@@ -1,8 +1,8 @@
 //! Ready apps with their real programs: each becomes healthy, asks for its password, and gets through a backup.
 
 use crate::compose_apps::app;
-use anyhow::{Result, ensure};
-use bramble_e2e::{bramble, contains, part, script};
+use anyhow::{Context as _, Result, ensure};
+use bramble_e2e::{bramble, contains, script};
 use lab::{Board, Lab, Repository};
 use std::fs;
 
@@ -62,19 +62,7 @@ fn child_ready_apps_run_their_real_programs() -> Result<()> {
     for (name, _) in APPS {
         start(name, "--detach")?;
     }
-    let mut failures = Vec::new();
     for (name, command) in APPS {
-        let tried = part(name, || {
-            contains(&start(name, "")?, "is deployed already")?;
-            lab.wait_for("its answer", bramble_e2e::TIMEOUT / 6, || {
-                ask(board, name, command, PASSWORD).map(Some)
-            })?;
-            ensure!(
-                ask(board, name, command, "a wrong one").is_err(),
-                "it takes any password"
-            );
-            Ok(())
-        });
         let log = || {
             script(
                 board,
@@ -82,9 +70,19 @@ fn child_ready_apps_run_their_real_programs() -> Result<()> {
             )
             .unwrap_or_default()
         };
-        failures.extend(tried.err().map(|error| format!("{error:#}\n{}", log())));
+        lab.part(name, || {
+            contains(&start(name, "").with_context(log)?, "is deployed already")?;
+            let answer = || ask(board, name, command, PASSWORD).map(Some);
+            lab.wait_for("its answer", bramble_e2e::TIMEOUT / 6, answer)
+                .with_context(log)?;
+            ensure!(
+                ask(board, name, command, "a wrong one").is_err(),
+                "it takes any password"
+            );
+            Ok(())
+        })?;
     }
-    let saved = part("backup hooks", || {
+    lab.part("backup hooks", || {
         let repository = Repository::init(lab, board)?;
         bramble(board, &["backup"]).ok()?;
         for (file, copies) in [("dump.sql", 3), ("mosquitto.db", 1), ("note", 1)] {
@@ -95,10 +93,7 @@ fn child_ready_apps_run_their_real_programs() -> Result<()> {
             );
         }
         Ok(())
-    });
-    failures.extend(saved.err().map(|error| format!("{error:#}")));
-    ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
-    Ok(())
+    })
 }
 
 fn ask(board: &Board, name: &str, command: &str, password: &str) -> Result<String> {

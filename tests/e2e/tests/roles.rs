@@ -1,7 +1,7 @@
 //! What a worker that joined with a token, and a client with the role `deploy`, can't reach.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, part, script, settled, until, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, script, settled, until, words};
 use lab::{Board, Lab};
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -49,23 +49,15 @@ fn token_workers_and_the_role_deploy_stay_within_their_rights() -> Result<()> {
     site.client(&format!("context import deploy {file}"))?;
     lab.wait_for("the API over TCP", TIMEOUT, || Ok(site.deploy("service ls").ok()))?;
 
-    // The parts are independent, so one run shows all that fail.
-    let results = [
-        part("names of images", || {
-            a_workers_tag_changes_nothing_on_the_manager(site)
-        }),
-        part("reserved volumes", || deploy_gets_no_reserved_volume(site)),
-        part("ports", || deploy_publishes_port_80_but_not_the_page(site)),
-        part("logins", || a_login_goes_to_no_other_registry(site)),
-        part("backups", || {
-            backups_leave_the_worker_out_until_it_is_trusted(site)
-        }),
-    ];
-    let failures: Vec<_> = results.into_iter().filter_map(Result::err).collect();
-    for failure in &failures {
-        eprintln!("{failure:#}");
-    }
-    failures.into_iter().next().map_or(Ok(()), Err)
+    lab.part("names of images", || {
+        a_workers_tag_changes_nothing_on_the_manager(site)
+    })?;
+    lab.part("reserved volumes", || deploy_gets_no_reserved_volume(site))?;
+    lab.part("ports", || deploy_publishes_port_80_but_not_the_page(site))?;
+    lab.part("logins", || a_login_goes_to_no_other_registry(site))?;
+    lab.part("backups", || {
+        backups_leave_the_worker_out_until_it_is_trusted(site)
+    })
 }
 
 impl Site<'_> {

@@ -1,7 +1,7 @@
 //! A cluster across routers: a path with a small MTU and without ICMP, and a firewall.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, page, part, script, settled, until, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, insist, page, script, settled, until, words};
 use lab::faults::router::{self, Oversized, Protocol};
 use lab::{Board, Lab, Options};
 use serde_json::Value;
@@ -26,9 +26,9 @@ fn a_cluster_works_across_routers() -> Result<()> {
     router::block(walled, Protocol::Tcp, 2377)?;
     router::block(walled, Protocol::Udp, 4789)?;
     lab.start_all()?;
-    part("boards join", || join(&lab))?;
-    part("overlays and the mesh", || large_transfers(&lab, near, far))?;
-    part("blocked ports are named", || {
+    lab.part("boards join", || join(&lab))?;
+    lab.part("overlays and the mesh", || large_transfers(&lab, near, far))?;
+    lab.part("blocked ports are named", || {
         warnings_become(
             &lab,
             &[
@@ -40,9 +40,9 @@ fn a_cluster_works_across_routers() -> Result<()> {
         )
     })?;
     router::unblock(walled)?;
-    part("an image and a volume", || image_and_volume(&lab, near, far))?;
-    part("the page", || page_from_another_subnet(&lab, near))?;
-    part("only the hint stays", || {
+    lab.part("an image and a volume", || image_and_volume(&lab, near, far))?;
+    lab.part("the page", || page_from_another_subnet(&lab, near))?;
+    lab.part("only the hint stays", || {
         warnings_become(&lab, &[])?;
         lab.wait_for("the hint about .local names", TIMEOUT, || {
             let all = conditions(near)?;
@@ -52,7 +52,7 @@ fn a_cluster_works_across_routers() -> Result<()> {
         })
         .map(drop)
     })?;
-    part("the limit's life", || {
+    lab.part("the limit's life", || {
         the_limit_lasts_as_long_as_the_membership(&lab, near, far, walled)
     })
 }

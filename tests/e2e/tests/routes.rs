@@ -1,7 +1,7 @@
 //! Routes: names that every board passes on to a service. `certificates` has HTTPS, and `daemon/network/proxy` tests the protocols.
 
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, mdns, part, refused, settled};
+use bramble_e2e::{TIMEOUT, contains, docker, mdns, refused, settled};
 use lab::{Board, Lab, Style};
 use std::net::SocketAddr;
 
@@ -51,15 +51,15 @@ pub fn names_lead_to_services(lab: &Lab) -> Result<()> {
         "run -d --name blog --hostname blog --label bramble.route=blog.example.org --label bramble.reach=internet whoami",
     )?;
     settled(lab, first, "photos", 2)?;
-    part("every board answers", || every_board_answers(lab))?;
-    part("a name has one owner", || a_name_has_one_owner(lab))?;
-    part("reach", || strangers_reach_only_public_routes(lab))?;
-    part("updates", || updates_lose_no_request(lab))?;
-    part("a crash", || {
+    lab.part("every board answers", || every_board_answers(lab))?;
+    lab.part("a name has one owner", || a_name_has_one_owner(lab))?;
+    lab.part("reach", || strangers_reach_only_public_routes(lab))?;
+    lab.part("updates", || updates_lose_no_request(lab))?;
+    lab.part("a crash", || {
         lab::call("kill", &["-KILL", &proxies(first)[0].to_string()])?;
         answers(lab, first, "photos.local", "two\n")
     })?;
-    part("port 80 is published", || {
+    lab.part("port 80 is published", || {
         docker(first, "run -d --name own --hostname own -p 80:80 whoami")?;
         answers(lab, first, "photos.local", "own\n")?;
         docker(first, "rm -f own")?;

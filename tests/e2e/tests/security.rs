@@ -1,7 +1,7 @@
 //! Admission to a cluster: join tokens, certificates, and the key of locked managers.
 
 use anyhow::{Context, Result};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, part, refused, settled, until, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, refused, settled, until, words};
 use lab::{Board, Lab};
 use std::collections::BTreeSet;
 
@@ -94,16 +94,16 @@ fn settings_tokens_and_a_removed_node() -> Result<()> {
 #[test]
 fn clients_are_let_in_and_keys_change_while_services_run() -> Result<()> {
     let lab = &Lab::up("security", 3)?;
-    part("contexts and roles", || contexts_and_roles(lab))?;
+    lab.part("contexts and roles", || contexts_and_roles(lab))?;
     let board = lab.board(1);
     docker(board, "service rm web")?;
     // On each board, also after all have lost their power.
     docker(board, "service create -d --name web --mode global nginx:1.10")?;
     settled(lab, board, "web", 3)?;
-    part("another certificate authority", || {
+    lab.part("another certificate authority", || {
         the_certificate_authority_changes(lab)
     })?;
-    part("locked managers", || locked_managers(lab))
+    lab.part("locked managers", || locked_managers(lab))
 }
 
 /// `docker swarm ca --rotate`: every board gets a certificate of the new root, nothing that runs is touched, and the tokens are

@@ -7,7 +7,7 @@ use crate::{
     page_slow, page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks, standalone,
 };
 use anyhow::Result;
-use bramble_e2e::{manager_and_worker, part, script, until};
+use bramble_e2e::{manager_and_worker, script, until};
 use lab::Lab;
 
 /// Removes all services and containers with their networks and volumes, waits until no container is left, and takes back [`lab::ask::notice_soon`]:
@@ -40,29 +40,29 @@ fn clear(lab: &Lab) -> Result<()> {
 #[test]
 fn one_board_runs_services_and_containers() -> Result<()> {
     let lab = &Lab::up("one-board", 1)?;
-    part("networks", || {
+    lab.part("networks", || {
         networks::networks_are_made_shown_and_removed_as_with_docker(lab)
     })?;
     clear(lab)?;
-    part("starts are broken off", || {
+    lab.part("starts are broken off", || {
         leftovers::services_that_are_removed_while_they_start_leave_no_shims(lab)
     })?;
-    part("a shim is killed", || {
+    lab.part("a shim is killed", || {
         shims::a_killed_shim_takes_only_some_replicas(lab)
     })?;
-    part("crun and runc", || shims::both_runtimes_behave_alike(lab))?;
-    part("options of services", || {
+    lab.part("crun and runc", || shims::both_runtimes_behave_alike(lab))?;
+    lab.part("options of services", || {
         containers::options_for_containers_take_effect(lab)
     })?;
     clear(lab)?;
-    part("options of docker run", || {
+    lab.part("options of docker run", || {
         container_settings::settings_of_containers_are_in_force_and_shown(lab)
     })?;
-    part("leftovers", || {
+    lab.part("leftovers", || {
         leftovers::a_process_that_containerd_does_not_know_ends_with_its_container(lab)
     })?;
-    part("names", || names::names_are_answered_in_each_network(lab))?;
-    part("mistakes", || {
+    lab.part("names", || names::names_are_answered_in_each_network(lab))?;
+    lab.part("mistakes", || {
         bad_input::mistakes_are_named_and_nothing_is_lost(lab)
     })
 }
@@ -71,25 +71,25 @@ fn one_board_runs_services_and_containers() -> Result<()> {
 fn one_board_serves_the_web_page() -> Result<()> {
     let lab = &Lab::up("page-one", 1)?;
     // First: it measures the memory of a daemon that has done nothing else.
-    part("its size", || page_size::the_page_is_small(lab))?;
-    part("a lost board", || {
+    lab.part("its size", || page_size::the_page_is_small(lab))?;
+    lab.part("a lost board", || {
         page_lost::a_page_without_its_board_is_not_green(lab)
     })?;
-    part("port 80", || {
+    lab.part("port 80", || {
         page_address::port_80_is_the_page_s_while_nobody_else_has_it(lab)
     })?;
-    part("ready apps", || {
+    lab.part("ready apps", || {
         page_stacks::a_ready_app_is_found_and_installed(lab)
     })?;
-    part("mistakes in a form", || {
+    lab.part("mistakes in a form", || {
         page_stacks::a_mistake_is_shown_at_its_field(lab)
     })?;
     clear(lab)?;
-    part("a slow board", || {
+    lab.part("a slow board", || {
         page_slow::a_slow_board_does_what_was_chosen_last(lab)
     })?;
     clear(lab)?;
-    part("addresses", || {
+    lab.part("addresses", || {
         page_addresses::the_floating_address_is_set_and_routes_are_listed(lab)
     })
 }
@@ -97,13 +97,13 @@ fn one_board_serves_the_web_page() -> Result<()> {
 #[test]
 fn two_boards_serve_the_web_page() -> Result<()> {
     let lab = &Lab::up("page-two", 2)?;
-    part("a shell", || page_shell::a_shell_ends_with_its_window(lab))?;
+    lab.part("a shell", || page_shell::a_shell_ends_with_its_window(lab))?;
     clear(lab)?;
-    part("roles", || {
+    lab.part("roles", || {
         page_roles::each_password_opens_its_role_and_all_windows_see_the_same(lab)
     })?;
     clear(lab)?;
-    part("a compose file", || {
+    lab.part("a compose file", || {
         page_stacks::a_compose_file_is_checked_before_it_starts(lab)
     })
 }
@@ -111,13 +111,13 @@ fn two_boards_serve_the_web_page() -> Result<()> {
 #[test]
 fn two_boards_answer_alike() -> Result<()> {
     let lab = &Lab::up("alike", 2)?;
-    part("containers", || {
+    lab.part("containers", || {
         containers_of_all_boards::containers_are_shown_alike_on_all_boards(lab)
     })?;
     clear(lab)?;
-    part("reasons of errors", || reasons::reasons_survive_forwarding(lab))?;
+    lab.part("reasons of errors", || reasons::reasons_survive_forwarding(lab))?;
     clear(lab)?;
-    part("a worker", || any_board::a_worker_answers_like_a_manager(lab))
+    lab.part("a worker", || any_board::a_worker_answers_like_a_manager(lab))
 }
 
 #[test]
@@ -130,16 +130,16 @@ fn two_boards_keep_what_services_need() -> Result<()> {
     lab.ready()?;
     let (manager, worker) = manager_and_worker(lab);
     let (manager, worker) = (lab.board(manager), lab.board(worker));
-    part("a service without tasks", || {
+    lab.part("a service without tasks", || {
         prune::prunes_keep_what_a_resting_service_names(lab, worker, manager)
     })?;
-    part("anonymous volumes", || {
+    lab.part("anonymous volumes", || {
         prune::anonymous_volumes_outlive_their_tasks(lab, worker)
     })?;
-    part("updates that fail", || {
+    lab.part("updates that fail", || {
         handover::a_failed_update_leaves_the_old_task_running(lab, worker)
     })?;
-    part("no leader", || {
+    lab.part("no leader", || {
         prune::a_prune_without_a_leader_removes_nothing(lab, manager, worker)
     })
 }
@@ -147,10 +147,10 @@ fn two_boards_keep_what_services_need() -> Result<()> {
 #[test]
 fn two_boards_have_secrets_and_private_images() -> Result<()> {
     let lab = &Lab::up("private", 2)?;
-    part("secrets and configs", || {
+    lab.part("secrets and configs", || {
         secrets_configs::services_read_secrets_and_configs(lab)
     })?;
-    part("a registry", || {
+    lab.part("a registry", || {
         registry::a_registry_may_want_a_password_or_be_away(lab)
     })
 }
@@ -158,9 +158,9 @@ fn two_boards_have_secrets_and_private_images() -> Result<()> {
 #[test]
 fn two_boards_have_different_hardware() -> Result<()> {
     let lab = &Lab::up("hardware", 2)?;
-    part("devices", || devices::a_service_follows_its_device(lab))?;
+    lab.part("devices", || devices::a_service_follows_its_device(lab))?;
     clear(lab)?;
-    part("a board that is not well", || {
+    lab.part("a board that is not well", || {
         hardware::a_board_that_is_not_well_is_spared(lab)
     })
 }
@@ -168,25 +168,25 @@ fn two_boards_have_different_hardware() -> Result<()> {
 #[test]
 fn three_boards_have_networks_and_names() -> Result<()> {
     let lab = &Lab::up("networks", 3)?;
-    part("another network for the mesh", || {
+    lab.part("another network for the mesh", || {
         networks::the_mesh_s_network_is_remade_by_hand(lab)
     })?;
     clear(lab)?;
-    part("IPv6", || {
+    lab.part("IPv6", || {
         networks::tasks_reach_each_other_by_ipv6_where_their_network_carries_it(lab)
     })?;
     clear(lab)?;
-    part("names", || names::services_find_each_other(lab))
+    lab.part("names", || names::services_find_each_other(lab))
 }
 
 #[test]
 fn three_boards_run_services() -> Result<()> {
     let lab = &Lab::up("services", 3)?;
-    part("a first session", || quickstart::the_main_session(lab))?;
+    lab.part("a first session", || quickstart::the_main_session(lab))?;
     clear(lab)?;
-    part("logs", || logs::who_follows_a_service_misses_nothing(lab))?;
+    lab.part("logs", || logs::who_follows_a_service_misses_nothing(lab))?;
     clear(lab)?;
-    part("plans", || {
+    lab.part("plans", || {
         orchestration::services_are_planned_as_their_users_want(lab)
     })
 }
@@ -195,9 +195,9 @@ fn three_boards_run_services() -> Result<()> {
 fn three_boards_run_standalone_containers() -> Result<()> {
     let lab = &Lab::up("standalone", 3)?;
     // First: boards have no images yet.
-    part("docker run", || standalone::run_covers_all_boards(lab))?;
+    lab.part("docker run", || standalone::run_covers_all_boards(lab))?;
     clear(lab)?;
-    part("their networks", || {
+    lab.part("their networks", || {
         container_networks::containers_have_the_networks_that_they_ask_for(lab)
     })
 }
@@ -205,11 +205,11 @@ fn three_boards_run_standalone_containers() -> Result<()> {
 #[test]
 fn three_boards_run_large_services_and_stacks() -> Result<()> {
     let lab = &Lab::up("stacks", 3)?;
-    part("large objects", || {
+    lab.part("large objects", || {
         large_objects::large_objects_hold_up_nobody(lab)
     })?;
     clear(lab)?;
-    part("stack files", || {
+    lab.part("stack files", || {
         stacks::stack_files_of_the_field_deploy_unchanged(lab)
     })
 }
@@ -219,9 +219,9 @@ fn clocks_are_wrong_and_cards_fail() -> Result<()> {
     let lab = &Lab::prepare("clocks-cards", 3)?;
     let mut boards = lab.boards().iter();
     boards.try_for_each(|board| board.insert_card(disks::MEGABYTES))?;
-    part("clocks", || clocks::boards_start_in_1970_and_a_year_ahead(lab))?;
+    lab.part("clocks", || clocks::boards_start_in_1970_and_a_year_ahead(lab))?;
     clear(lab)?;
-    part("cards", || {
+    lab.part("cards", || {
         disks::a_board_whose_card_fails_comes_back_by_itself(lab)
     })
 }

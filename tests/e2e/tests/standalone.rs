@@ -1,7 +1,7 @@
 //! Standalone containers: the docker command's first page (`docker run`, `ps`, `exec` …) over all boards of a cluster.
 
 use anyhow::{Context, Result, ensure};
-use bramble_e2e::{contains, docker, part, refused, script, until, words, words_with};
+use bramble_e2e::{contains, docker, refused, script, until, words, words_with};
 use lab::{Board, Lab, patience};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -39,7 +39,7 @@ pub fn run_covers_all_boards(lab: &Lab) -> Result<()> {
     assert_eq!(docker(board, "ps -aq")?, "");
     // No service was ever seen of them.
     assert_eq!(docker(board, "service ls -q")?, "");
-    part("restart policies", || restart_policies_are_kept(lab))
+    lab.part("restart policies", || restart_policies_are_kept(lab))
 }
 
 /// In the foreground: output, input, codes and terminals are the container's.

@@ -4,7 +4,7 @@
 
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{
-    TIMEOUT, bramble, contains, docker, insist, leader, manager_and_worker, nginx_answers, notice_soon, part,
+    TIMEOUT, bramble, contains, docker, insist, leader, manager_and_worker, nginx_answers, notice_soon,
     refused, script, settled, until, words,
 };
 use lab::{Board, Lab};
@@ -111,7 +111,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
     )?;
     settled(lab, first, "web", 2)?;
 
-    part("no takeover from a manager that runs", || {
+    lab.part("no takeover from a manager that runs", || {
         contains(
             &bramble(second, &words("takeover --yes --force")).fails()?,
             "is running",
@@ -129,7 +129,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
             contains(&shown, "wait for it: photos").map(Some)
         })
     })?;
-    part("the manager is lost", || {
+    lab.part("the manager is lost", || {
         create_secret(first, "last")?;
         // Its kernel answers, and its daemon does not.
         first.power_off()?;
@@ -158,7 +158,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
         nginx_answers(lab, second, "1.10")?;
         create_secret(second, "after")
     })?;
-    part("the manager returns while the second board is off", || {
+    lab.part("the manager returns while the second board is off", || {
         second.power_off()?;
         first.start()?;
         has_condition(lab, first, "standby-awaited", true)?;
@@ -168,7 +168,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
         assert_eq!(secrets(lab, first)?, "after last");
         contains(&docker(second, "ps --all --format {{.Names}}")?, "camera")
     })?;
-    part("a takeover from a manager that is only cut off", || {
+    lab.part("a takeover from a manager that is only cut off", || {
         second.cut()?;
         take_over(lab, first)?;
         create_secret(second, "cut-off")?;
@@ -177,7 +177,7 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
         assert_eq!(secrets(lab, second)?, "after last");
         Ok(())
     })?;
-    part("a witness", || {
+    lab.part("a witness", || {
         add_witness(lab, first)?;
         contains(
             &refused(first, "node update --availability active board-3")?,
@@ -203,14 +203,14 @@ fn a_copy_that_is_wrong_is_made_again_and_an_untrusted_worker_has_none() -> Resu
         })
     };
     let store = standby.state_dir().join("raft");
-    part("a damaged copy", || {
+    lab.part("a damaged copy", || {
         let before = stands_by(lab, standby, manager)?;
         standby.stop()?;
         std::fs::write(store.join("raft.redb"), "no store")?;
         standby.start()?;
         copied_again(before).map(drop)
     })?;
-    part("the manager's store is set back", || {
+    lab.part("the manager's store is set back", || {
         let own = manager.state_dir().join("raft").display().to_string();
         let older = format!("{own}.older");
         manager.power_off()?;
@@ -226,7 +226,7 @@ fn a_copy_that_is_wrong_is_made_again_and_an_untrusted_worker_has_none() -> Resu
         manager.start()?;
         copied_again(before).map(drop)
     })?;
-    part("the trust ends", || {
+    lab.part("the trust ends", || {
         bramble(manager, &words("swarm update --trusted-workers none")).ok()?;
         lab.wait_for("the copy's removal", TIMEOUT, || {
             Ok((!store.exists()).then_some(()))
@@ -273,14 +273,14 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
     note(lab, first, "one")?;
     in_step(lab, first)?;
 
-    part("the manager is lost for good", || {
+    lab.part("the manager is lost for good", || {
         note(lab, first, "two")?;
         first.power_off()?;
         contains(&take_over(lab, second)?, "Replicated volumes that continue: db")?;
         assert_eq!(notes(lab, second)?, "one two");
         note(lab, second, "three")
     })?;
-    part("the manager returns while the second board is off", || {
+    lab.part("the manager returns while the second board is off", || {
         second.power_off()?;
         first.start()?;
         // The board has tried to open the volume alone, which its own store would allow.
@@ -300,7 +300,7 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
         assert_eq!(notes(lab, second)?, "one two three");
         Ok(())
     })?;
-    part("a takeover from a manager that is cut off, and writes", || {
+    lab.part("a takeover from a manager that is cut off, and writes", || {
         second.cut()?;
         lab.wait_for("a note behind the cut", TIMEOUT, || {
             second
@@ -315,7 +315,7 @@ fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Resul
         has_condition(lab, second, "kept-copy", true)?;
         in_step(lab, first)
     })?;
-    part("with a witness, the failover needs no command", || {
+    lab.part("with a witness, the failover needs no command", || {
         add_witness(lab, first)?;
         in_step(lab, first)?;
         note(lab, first, "five")?;

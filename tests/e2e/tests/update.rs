@@ -4,7 +4,7 @@
 use anyhow::{Context, Result, ensure};
 use bramble_e2e::appliance::{Appliance, BROKEN, appliances, bundle};
 use bramble_e2e::web::Web;
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, part, running, settled, words};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, leader, running, settled, words};
 use lab::{Board, Lab};
 use serde_json::Value;
 use std::ffi::OsStr;
@@ -181,10 +181,10 @@ fn an_image_rolls_through_a_cluster() -> Result<()> {
 fn bundles_come_from_web_servers_and_failures_are_survived() -> Result<()> {
     let lab = &Lab::prepare("update-more", 3)?;
     let mut boards = appliances(lab, "1")?;
-    part("from a URL, to version 2", || {
+    lab.part("from a URL, to version 2", || {
         boards_stream_a_bundle_from_a_url(lab, &mut boards)
     })?;
-    part("failures on the way to version 3", || {
+    lab.part("failures on the way to version 3", || {
         a_failure_ends_it_and_a_killed_run_is_finished(lab, &mut boards)
     })
 }

@@ -1,9 +1,7 @@
 //! Volumes, with the docker command: made, filled, kept when a task is replaced, removed.
 
 use anyhow::Result;
-use bramble_e2e::{
-    bramble, contains, docker, manager_and_worker, part, refused, running, settled, tasks, until,
-};
+use bramble_e2e::{bramble, contains, docker, manager_and_worker, refused, running, settled, tasks, until};
 use lab::{Board, Lab};
 
 const NO_BOARD: &str = "no board can hold replicated volumes";
@@ -142,7 +140,7 @@ fn volumes_outlive_tasks() -> Result<()> {
     assert_eq!(docker(board, "volume ls -q")?, "mine\nram");
     contains(&docker(board, "volume prune --force --filter all=1")?, "ram")?;
     assert_eq!(docker(board, "volume ls -q")?, "");
-    part("replicated volumes are refused", || {
+    lab.part("replicated volumes are refused", || {
         boards_without_the_kernels_module_refuse_with_an_explanation(&lab)
     })
 }

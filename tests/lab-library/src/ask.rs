@@ -12,15 +12,6 @@ pub const TIMEOUT: Duration = Duration::from_secs(90);
 /// Between two signs of life of a board, and a little more.
 const SIGNS_OF_LIFE: Duration = Duration::from_millis(500);
 
-/// Does a part of a test, and names it if it fails.
-///
-/// # Errors
-/// Those of the part.
-pub fn part(name: &str, act: impl FnOnce() -> Result<()>) -> Result<()> {
-    println!("--- {name}");
-    act().with_context(|| name.to_owned())
-}
-
 /// Has the cluster take a board for down after 6 seconds without heartbeats instead of 15, for tests that wait for that. No witness is asked then.
 ///
 /// # Errors

@@ -5,8 +5,8 @@ use std::{fs, io::Read, panic::resume_unwind, thread};
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::{
-    Board, Lab, Options, claim::Claim, config::Config, down, images, janitor::Janitor, net, paths::Name,
-    prerequisites, registry, silence,
+    Board, Lab, Options, claim::Claim, config::Config, down, images, janitor::Janitor, net, parts::Failures,
+    paths::Name, prerequisites, registry, silence,
 };
 
 impl Lab {
@@ -78,6 +78,7 @@ impl Lab {
             name,
             options,
             janitor,
+            failures: Failures::default(),
             _claim: Some(claim),
         };
         create(&lab)?;
@@ -95,6 +96,7 @@ impl Lab {
             name,
             options,
             janitor: None,
+            failures: Failures::default(),
             _claim: None,
         };
         if let Err(error) = create(&lab) {
@@ -121,6 +123,7 @@ impl Lab {
             name,
             options,
             janitor: None,
+            failures: Failures::default(),
             _claim: None,
         })
     }

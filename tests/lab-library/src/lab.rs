@@ -24,6 +24,7 @@ use crate::{
     load::{Load, Style, inside},
     logs::tail,
     net,
+    parts::Failures,
     paths::{Name, netns},
     registry,
 };
@@ -64,6 +65,7 @@ pub struct Lab {
     pub(crate) options: Options,
     pub(crate) boards: Vec<Board>,
     pub(crate) janitor: Option<Janitor>,
+    pub(crate) failures: Failures,
     /// Dropped last: until then the name is taken. Labs that stay need none, as what is there of them is seen.
     pub(crate) _claim: Option<Claim>,
 }
@@ -297,20 +299,20 @@ impl Lab {
 
 impl Drop for Lab {
     fn drop(&mut self) {
-        let Some(janitor) = self.janitor.take() else {
-            return;
-        };
-        Timeout::report_pending();
-        if std::env::var_os("LAB_KEEP").is_some() {
-            eprintln!(
-                "LAB_KEEP: the lab {} stays up; `cargo lab down --name {0}` takes it away",
-                self.name
-            );
-        } else if let Err(error) = down::down(&self.name) {
-            eprintln!("the lab {} did not end well: {error:#}", self.name);
-        } else if thread::panicking() {
-            eprintln!("the boards' logs are in {}", self.name.kept_logs().display());
+        if let Some(janitor) = self.janitor.take() {
+            Timeout::report_pending();
+            if std::env::var_os("LAB_KEEP").is_some() {
+                eprintln!(
+                    "LAB_KEEP: the lab {} stays up; `cargo lab down --name {0}` takes it away",
+                    self.name
+                );
+            } else if let Err(error) = down::down(&self.name) {
+                eprintln!("the lab {} did not end well: {error:#}", self.name);
+            } else if thread::panicking() {
+                eprintln!("the boards' logs are in {}", self.name.kept_logs().display());
+            }
+            janitor.dismiss();
         }
-        janitor.dismiss();
+        self.failures.fail_test();
     }
 }

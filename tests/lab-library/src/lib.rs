@@ -40,6 +40,7 @@ mod logs;
 mod machine;
 mod net;
 pub mod packages;
+mod parts;
 mod paths;
 mod postgres;
 mod prerequisites;

@@ -179,7 +179,7 @@ impl Drop for Load {
         // The test has ended before `stop`, perhaps with a timeout: a retry would hide these failures.
         if !self.clients.is_empty() && self.has_failed.load(Ordering::Relaxed) {
             Note::write(
-                Kind::LostRequests,
+                Kind::WrongValue,
                 "requests of a load failed before the test ended",
             );
         }

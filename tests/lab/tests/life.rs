@@ -168,6 +168,30 @@ fn a_board_without_its_cable_or_power_is_silent() {
 }
 
 #[test]
+fn a_failed_part_hides_no_later_part_and_fails_the_test() {
+    let mut stage = TestLab::new("t-parts", 2);
+    stage.start(1);
+    let lab = stage.0.take().unwrap();
+    let board = lab.board(1);
+    let off = || board.power_off().and_then(|()| anyhow::bail!("line 3 is lost"));
+    lab.part("first", off).unwrap();
+    lab.part("second", || panic!("1 is not 2")).unwrap();
+    let mut is_back = false;
+    let third = || {
+        is_back = board.daemon_pid().is_some();
+        Ok(())
+    };
+    lab.part("third", third).unwrap();
+    assert!(is_back);
+
+    let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| drop(lab))).unwrap_err();
+    assert_eq!(
+        panic.downcast_ref::<String>().unwrap(),
+        "parts have failed:\nfirst: line 3 is lost\nsecond: panicked: 1 is not 2"
+    );
+}
+
+#[test]
 fn the_registry_serves_what_its_index_names() {
     let stage = TestLab::new("t-registry", 1);
     let board = stage.lab().board(1);

@@ -20,18 +20,18 @@ pub enum Kind {
     Skipped,
     /// The test fails because a wait timed out. The runner may retry it.
     TimedOut,
-    /// Requests failed, and the test ended before it checked them. The runner must not retry it.
-    LostRequests,
+    /// The test found a wrong value, such as a lost request, before any timeout. The runner must not retry it.
+    WrongValue,
 }
 
 impl Kind {
-    const ALL: [Kind; 3] = [Kind::Skipped, Kind::TimedOut, Kind::LostRequests];
+    const ALL: [Kind; 3] = [Kind::Skipped, Kind::TimedOut, Kind::WrongValue];
 
     fn word(self) -> &'static str {
         match self {
             Kind::Skipped => "skipped",
             Kind::TimedOut => "timed out",
-            Kind::LostRequests => "lost requests",
+            Kind::WrongValue => "found a wrong value",
         }
     }
 }

@@ -18,7 +18,7 @@ impl Outcome {
             return Outcome::Passed;
         }
         let has = |test: &str, kind| notes(ran).any(|note| note.test == test && note.kind == kind);
-        let timed_out = |test: &&str| has(test, Kind::TimedOut) && !has(test, Kind::LostRequests);
+        let timed_out = |test: &&str| has(test, Kind::TimedOut) && !has(test, Kind::WrongValue);
         match failed_tests(&ran.stdout).iter().all(timed_out) {
             true => Outcome::TimedOut,
             false => Outcome::Failed,
