@@ -111,7 +111,6 @@ impl Shop<'_> {
 
 #[test]
 fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
-    lab::packages::compose()?;
     let lab = &Lab::prepare("compose-apps", 2)?;
     // As on Bramble's image.
     lab.add_to_cards("[labels]\n\"bramble.system\" = \"1\"")?;

@@ -69,6 +69,7 @@ mod page_update;
 mod prune;
 mod quickstart;
 mod ready_apps;
+mod real_images;
 mod reasons;
 mod registry;
 mod roles;

@@ -18,7 +18,6 @@ fn check(browser: &mut Browser, file: &str) -> Result<()> {
 }
 
 pub fn a_compose_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
-    lab::packages::compose()?;
     // A worker says for a moment that it is no manager, whenever the leader is slow to answer it.
     let (manager, worker) = manager_and_worker(lab);
     let board = lab.board(manager);
@@ -243,7 +242,6 @@ fn a_container_gets_another_image(browser: &mut Browser, board: &Board) -> Resul
 /// The apps themselves are tested in `ready_apps`.
 pub fn a_ready_app_is_found_and_installed(lab: &Lab) -> Result<()> {
     const VISIBLE: &str = "[...document.querySelectorAll('.ready h3')].filter((one) => one.checkVisibility()).map((one) => one.innerText)";
-    lab::packages::compose()?;
     let board = lab.board(1);
     let browser = &mut page::open(lab, board)?;
     page::go(browser, "/add")?;

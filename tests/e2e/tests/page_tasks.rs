@@ -64,7 +64,6 @@ const TASKS: [(&str, usize, Task); 20] = [
 
 #[test]
 fn an_owner_runs_the_cluster_without_a_terminal() -> Result<()> {
-    lab::packages::compose()?;
     let lab = &Lab::prepare("page-tasks", 4)?;
     lab.boards().iter().try_for_each(crate::page::become_a_pi)?;
     lab.boards()[..3].iter().try_for_each(Board::start)?;
@@ -91,7 +90,7 @@ fn an_owner_runs_the_cluster_without_a_terminal() -> Result<()> {
             Ok(())
         })?;
     }
-    page::has_no_complaints(&mut owner.browser)
+    page::has_no_complaints(&owner.browser)
 }
 
 impl Owner<'_> {

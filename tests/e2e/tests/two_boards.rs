@@ -134,7 +134,6 @@ fn the_standby_takes_over_and_the_manager_returns() -> Result<()> {
         // Its kernel answers, and its daemon does not.
         first.power_off()?;
         first.power_on()?;
-        // The lab's board has a kernel that answers until its cable is pulled.
         lab.wait_for("the refusal for an address that answers", TIMEOUT, || {
             Ok((status(second)?["Forceable"] == true).then_some(()))
         })?;

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Packages of Debian 13: plugins of the docker command, and servers.
-const DEBIAN: [&str; 4] = ["docker-compose", "docker-buildx", "docker.io", "prometheus"];
+const DEBIAN: [&str; 4] = ["docker-cli", "docker-buildx", "docker.io", "prometheus"];
 
 const DOCKER_PY: &str = include_str!("../../clients/docker-py/requirements.txt");
 const ANSIBLE: &str = include_str!("../../clients/ansible/requirements.txt");

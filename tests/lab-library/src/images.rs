@@ -2,12 +2,13 @@
 //!
 //! They are made once, as blobs below `target/lab/images`, and pushed to a lab's registry. Later labs get a copy of its storage.
 
+pub mod gallery;
 mod recipes;
 mod tree;
 
 use std::{
     fs,
-    io::{self, Read, Write},
+    io::Write,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -107,6 +108,12 @@ fn image(dir: &Path, base: &Layer, recipe: &Recipe) -> Result<Image> {
     if let Some(port) = recipe.port {
         inside["ExposedPorts"] = json!({ (port): {} });
     }
+    if !recipe.user.is_empty() {
+        inside["User"] = json!(recipe.user);
+    }
+    for path in recipe.volumes {
+        inside["Volumes"][*path] = json!({});
+    }
     described(recipe.repository, recipe.tag, architecture(), layers, &inside)
 }
 
@@ -173,12 +180,9 @@ pub(crate) fn large(repository: &str, megabytes: usize) -> Result<Image> {
     lock.lock()?;
     let mut layers = vec![layer(&dir, |root| tree::base(root, &tree::busybox()?))?];
     for number in 0..4 {
-        let noise = |root: &Path| {
-            let mut bytes = fs::File::open("/dev/urandom")?.take(megabytes as u64 * 250_000);
-            let mut file = fs::File::create(root.join(format!("noise-{number}")))?;
-            io::copy(&mut bytes, &mut file).map(drop).map_err(Into::into)
-        };
-        layers.push(layer(&dir, noise)?);
+        let fill =
+            |root: &Path| tree::noise(&root.join(format!("noise-{number}")), megabytes as u64 * 250_000);
+        layers.push(layer(&dir, fill)?);
     }
     described(
         repository,
@@ -266,6 +270,11 @@ fn described(
 
 /// Packs what `fill` puts into a folder. The same files make the same bytes.
 fn layer(dir: &Path, fill: impl FnOnce(&Path) -> Result<()>) -> Result<Layer> {
+    layer_of(0, dir, fill)
+}
+
+/// The same with files that belong to a user, and to the group of that number.
+fn layer_of(owner: u32, dir: &Path, fill: impl FnOnce(&Path) -> Result<()>) -> Result<Layer> {
     let root = dir.join("root");
     if root.exists() {
         fs::remove_dir_all(&root)?;
@@ -278,8 +287,8 @@ fn layer(dir: &Path, fill: impl FnOnce(&Path) -> Result<()>) -> Result<Layer> {
         "--create",
         "--format=gnu",
         "--sort=name",
-        "--owner=0",
-        "--group=0",
+        &format!("--owner={owner}"),
+        &format!("--group={owner}"),
         "--numeric-owner",
         "--mtime=@946684800",
     ]);

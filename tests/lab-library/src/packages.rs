@@ -38,7 +38,7 @@ pub fn compose() -> Result<PathBuf> {
     Ok(debian("docker-compose")?.join("usr/libexec/docker/cli-plugins/docker-compose"))
 }
 
-/// A value of `DOCKER_CONFIG` with which programs find [`compose`], once that has been called.
+/// A value of `DOCKER_CONFIG` with which programs find [`compose`], which `cargo lab setup` fetches.
 pub fn docker_config_with_compose() -> PathBuf {
     tools().join("debian-docker-compose/usr/libexec/docker")
 }

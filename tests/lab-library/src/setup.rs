@@ -148,9 +148,10 @@ pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
     let installed = install_missing(&NEEDED, &mut tell)?;
     let is_first = !docker_command().is_file();
     if is_first {
-        tell("fetching the docker command into target/lab/tools");
+        tell("fetching the docker command and Compose into target/lab/tools");
     }
     docker_releases::choose()?;
+    crate::packages::compose()?;
     Ok(is_first || installed)
 }
 

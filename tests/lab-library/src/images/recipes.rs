@@ -14,6 +14,10 @@ pub(super) struct Recipe {
     pub entrypoint: &'static [&'static str],
     pub cmd: &'static [&'static str],
     pub port: Option<&'static str>,
+    /// `USER`; empty for root.
+    pub user: &'static str,
+    /// `VOLUME`.
+    pub volumes: &'static [&'static str],
 }
 
 /// The defaults of all recipes.
@@ -26,6 +30,8 @@ const BASE: Recipe = Recipe {
     entrypoint: &[],
     cmd: &[],
     port: None,
+    user: "",
+    volumes: &[],
 };
 
 const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -79,9 +85,9 @@ const SERVER: &str = "#!/bin/sh\n\
     sleep 2147483647 &\n\
     wait $!\n";
 
-/// A server on top of busybox, on these ports. `$reads` are files whose sizes it tells.
+/// A server on top of busybox, on these ports. `$reads` are files whose sizes it tells. Further fields are as the real image has them.
 macro_rules! server {
-    ($repository:literal, $tag:literal, $ports:literal, $reads:literal) => {
+    ($repository:literal, $tag:literal, $ports:literal, $reads:literal $(, $field:ident: $value:expr)*) => {
         Recipe {
             repository: $repository,
             tag: $tag,
@@ -97,6 +103,7 @@ macro_rules! server {
                 concat!("READS=", $reads),
             ],
             entrypoint: &["/usr/bin/server"],
+            $($field: $value,)*
             ..BASE
         }
     };
@@ -112,32 +119,36 @@ pub(super) fn all() -> Vec<Recipe> {
 /// Servers under the names that stack files of the field use (tests/stacks).
 fn servers() -> [Recipe; 14] {
     [
-        server!("library/redis", "alpine", "6379", ""),
-        server!("library/postgres", "15-alpine", "5432", ""),
+        server!("library/redis", "alpine", "6379", "", volumes: &["/data"]),
+        server!("library/postgres", "15-alpine", "5432", "", volumes: &["/var/lib/postgresql/data"]),
         server!("dockersamples/examplevotingapp_vote", "latest", "80", ""),
         server!("dockersamples/examplevotingapp_result", "latest", "80", ""),
         server!("dockersamples/examplevotingapp_worker", "latest", "", ""),
         server!("dockersamples/visualizer", "stable", "8080", ""),
         server!("library/traefik", "v3.1", "80 443 8080", "/letsencrypt/acme.json"),
         server!("traefik/whoami", "v1.10", "80", ""),
-        server!("prom/node-exporter", "v1.8.1", "9100", "/host/proc/uptime"),
+        server!("prom/node-exporter", "v1.8.1", "9100", "/host/proc/uptime", user: "nobody"),
         server!(
             "prom/prometheus",
             "v2.53.0",
             "9090",
-            "/etc/prometheus/prometheus.yml"
+            "/etc/prometheus/prometheus.yml",
+            user: "nobody",
+            volumes: &["/prometheus"]
         ),
         server!(
             "grafana/grafana",
             "11.1.0",
             "3000",
-            "/etc/grafana/provisioning/datasources/prometheus.yml"
+            "/etc/grafana/provisioning/datasources/prometheus.yml",
+            user: "472"
         ),
         server!(
             "library/eclipse-mosquitto",
             "2",
             "1883",
-            "/mosquitto/config/mosquitto.conf"
+            "/mosquitto/config/mosquitto.conf",
+            volumes: &["/mosquitto/data", "/mosquitto/log"]
         ),
         server!(
             "koenkk/zigbee2mqtt",

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    io::{self, Read},
     os::unix::fs::{PermissionsExt, symlink},
     path::{Path, PathBuf},
 };
@@ -95,6 +96,13 @@ pub(super) fn program(root: &Path, path: &str, source: &str) -> Result<()> {
     ]);
     feed(&rustc, &args, source)?;
     set_mode(&root.join(path), 0o755)
+}
+
+/// A file of so many bytes that can't be compressed.
+pub(super) fn noise(file: &Path, bytes: u64) -> Result<()> {
+    let mut random = fs::File::open("/dev/urandom")?.take(bytes);
+    io::copy(&mut random, &mut fs::File::create(file)?)?;
+    Ok(())
 }
 
 /// A new folder.
