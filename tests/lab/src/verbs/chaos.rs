@@ -1,6 +1,7 @@
 //! `cargo lab chaos`
 
 mod client;
+mod health;
 mod journals;
 mod kinds;
 mod large;
@@ -11,6 +12,7 @@ mod notes;
 mod operator;
 mod outcome;
 mod random;
+mod results;
 mod watch;
 
 use std::{fs, time::Duration};
@@ -25,13 +27,14 @@ use lab::{
 
 use super::{build::Build, setup::Setup};
 use client::Clients;
+use health::Health;
 use journals::Writers;
 use kinds::{Event, Kind, MOST_BOARDS};
 use losses::Losses;
 use operator::Operator;
 use outcome::Outcome;
 use random::event;
-use watch::{Health, SERVICES, Seen, Watch};
+use watch::{SERVICES, Seen, Watch};
 
 /// The cluster must be whole so long after the last fault.
 const WHOLE: Duration = Duration::from_secs(30);
@@ -138,7 +141,7 @@ impl Chaos {
     /// Has faults come and go under load, then checks what was promised.
     fn live(&self, lab: &Lab, kinds: &[Kind]) -> Result<()> {
         let mut operator = Operator::begin(lab, self.seed)?;
-        let (health, since) = (Health::of(self.boards), Stopwatch::now());
+        let (health, since) = (Health::default(), Stopwatch::now());
         let losses = Losses::start(lab, since)?;
         let watch = Watch::start(lab.name(), self.boards, &health, since);
         let clients = Clients::start(lab.name(), self.seed);
@@ -158,8 +161,7 @@ impl Chaos {
         let (acknowledged, unsure) = ledger.counts();
         let synced: Vec<String> = seen.iter().flat_map(|seen| seen.synced.clone()).collect();
         println!(
-            "{}{acknowledged} requests of clients were acknowledged, {unsure} objects are in doubt; {} lines were synced to volumes\n\
-             the operator's commands that succeeded: {commands}",
+            "{}{acknowledged} requests of clients were acknowledged, {unsure} objects are in doubt; {} lines were synced to volumes\n\n{commands}",
             outcome.table(&seen),
             synced.len() + journals.iter().map(|journal| journal.synced.len()).sum::<usize>()
         );
@@ -230,6 +232,7 @@ impl Chaos {
             outcome.slowest = outcome.slowest.max(over.elapsed());
             now.losses.check()?;
             operator.end_drains()?;
+            operator.note_operations()?;
             let daemons = memory::of_all(lab)?;
             println!(
                 "[{:6.1} s] whole {:.1} s after the last of {step} faults; its daemons take {} MB",
@@ -280,7 +283,7 @@ struct Active<'a> {
 
 impl Active<'_> {
     fn begin(&mut self, event: Event, since: Stopwatch) -> Result<()> {
-        self.mark(&event, false);
+        self.health.begin(&event);
         self.losses.begin(&event);
         kinds::begin(self.lab, &event).with_context(|| format!("{event:?} does not begin"))?;
         self.all.push((since.elapsed() + event.lasts, event));
@@ -289,10 +292,7 @@ impl Active<'_> {
 
     /// The boards without a fault.
     fn well(&self) -> Vec<&Board> {
-        let is_hit = |number: usize| {
-            let mut events = self.all.iter().map(|(_, event)| event);
-            events.any(|event| event.kind.is_everywhere() || event.board == number)
-        };
+        let is_hit = |number: usize| self.all.iter().any(|(_, event)| event.hits(number));
         let boards = (1..).zip(self.lab.boards());
         boards
             .filter(|(number, _)| !is_hit(*number))
@@ -309,19 +309,10 @@ impl Active<'_> {
         let over: Vec<(Duration, Event)> = over;
         for (_, event) in over {
             kinds::end(self.lab, &event).with_context(|| format!("{event:?} does not end"))?;
-            self.mark(&event, true);
+            self.health.end(&event);
             self.losses.end(&event);
         }
         Ok(())
-    }
-
-    fn mark(&self, event: &Event, well: bool) {
-        let everywhere = event.kind.is_everywhere();
-        for number in 1..=self.lab.boards().len() {
-            if everywhere || number == event.board {
-                self.health.set(number, well);
-            }
-        }
     }
 }
 

@@ -37,6 +37,13 @@ pub struct Event {
     pub next: Duration,
 }
 
+impl Event {
+    /// True if the fault happens to this board.
+    pub fn hits(&self, board: usize) -> bool {
+        self.kind.is_everywhere() || self.board == board
+    }
+}
+
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Kind {

@@ -1,6 +1,6 @@
 //! An operator who updates, drains, moves, backs up and restores just before faults begin. These commands may fail, but must lose no data.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use lab::{
@@ -8,13 +8,16 @@ use lab::{
     ask::{TIMEOUT, bramble, docker, words},
 };
 
-use super::journals::{JOURNALS, Journal};
+use super::{
+    journals::{JOURNALS, Journal},
+    results::Results,
+};
 use crate::verbs::random::{below, draw};
 
 /// Begins the names of restored volumes.
 const RESTORED: &str = "restored";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy)]
 enum Action {
     Move,
     Backup,
@@ -37,6 +40,7 @@ pub struct Operator<'a> {
     seed: u64,
     repository: Repository,
     commands: Vec<(Action, Running)>,
+    results: Results,
 }
 
 impl<'a> Operator<'a> {
@@ -49,6 +53,7 @@ impl<'a> Operator<'a> {
             seed,
             repository,
             commands: Vec::new(),
+            results: Results::default(),
         })
     }
 
@@ -100,9 +105,18 @@ impl<'a> Operator<'a> {
         })
     }
 
-    /// Waits for all commands, and returns how many of each kind succeeded.
+    /// Notes the states of the cluster's operations. The cluster must have a leader.
+    pub fn note_operations(&mut self) -> Result<()> {
+        let listed = self.lab.wait_for("the list of operations", TIMEOUT, || {
+            let answer = self.lab.board(1).api("GET", "/bramble/operations", None)?;
+            Ok(answer.ok()?.json()?.as_array().cloned())
+        })?;
+        self.results.note_operations(&listed);
+        Ok(())
+    }
+
+    /// Waits for all commands, and returns the table of results.
     pub fn finish(&mut self) -> Result<String> {
-        let mut tally: BTreeMap<Action, (usize, usize)> = BTreeMap::new();
         for (action, running) in &mut self.commands {
             let what = format!("the end of a command ({action:?})");
             let ended = self.lab.wait_for(&what, TIMEOUT, || running.ended());
@@ -111,14 +125,11 @@ impl<'a> Operator<'a> {
                 let said = running.said();
                 println!("{action:?} failed: {}", said.lines().last().unwrap_or("killed"));
             }
-            let (succeeded, all) = tally.entry(*action).or_default();
-            (*succeeded, *all) = (*succeeded + usize::from(code == 0), *all + 1);
+            self.results.note_command(format!("{action:?}"), code);
         }
         self.end_drains()?;
-        let parts = tally
-            .iter()
-            .map(|(action, (succeeded, all))| format!("{action:?} {succeeded} of {all}"));
-        Ok(parts.collect::<Vec<_>>().join(", "))
+        self.note_operations()?;
+        Ok(self.results.to_string())
     }
 
     /// Checks the volumes that were restored during the faults, and that a backup without faults has every line.

@@ -1,8 +1,11 @@
 //! Observation of the boards during faults: answers at published ports, lines that programs sync to volumes, and the daemons' memory.
 
 use std::{
+    collections::BTreeMap,
+    fmt,
+    ops::AddAssign,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     thread::{self, JoinHandle},
@@ -12,14 +15,12 @@ use std::{
 use anyhow::{Result, anyhow, ensure};
 use lab::{Lab, Name, Stopwatch};
 
-use super::notes;
+use super::{health::Health, kinds::Kind, notes};
 
 /// The services whose ports are asked in turn: name, port and options. Replicas of the first gather on the boards that were lost least recently,
 /// so a single fault may take all of them.
 pub const SERVICES: [(&str, u16, &str); 2] =
     [("web", 8080, ""), ("spread", 8079, "--replicas-max-per-node 1")];
-/// A board that was put right may take so long to be well.
-const RECOVERY: Duration = Duration::from_secs(10);
 /// Between two requests to a board.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Lines are written to volumes every so many requests.
@@ -30,9 +31,10 @@ const SELDOM: u64 = 50;
 /// The observations of one board.
 #[derive(Debug, Clone, Default)]
 pub struct Seen {
-    /// For each of [`SERVICES`]: the requests while the board was well, and those of them that failed.
-    pub asked: [u64; SERVICES.len()],
-    pub failed: [u64; SERVICES.len()],
+    /// For each of [`SERVICES`]: the requests while the board was well.
+    pub by_service: [Requests; SERVICES.len()],
+    /// The same requests by the other boards' faults; `None` for no fault. A request counts for each kind that was in effect.
+    pub by_fault: BTreeMap<Option<Kind>, Requests>,
     /// Memory of its daemon in kB: the most, and the last.
     pub most: u64,
     pub last: u64,
@@ -40,24 +42,23 @@ pub struct Seen {
     pub synced: Vec<String>,
 }
 
-/// The time since which each board is well; none while something is wrong with it.
-#[derive(Debug, Clone)]
-pub struct Health(Arc<Mutex<Vec<Option<Stopwatch>>>>);
+/// Requests to a published port.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Requests {
+    pub sent: u64,
+    pub failed: u64,
+}
 
-impl Health {
-    pub fn of(boards: usize) -> Self {
-        Health(Arc::new(Mutex::new(vec![Some(Stopwatch::now()); boards])))
+impl AddAssign for Requests {
+    fn add_assign(&mut self, more: Self) {
+        self.sent += more.sent;
+        self.failed += more.failed;
     }
+}
 
-    /// Notes a fault's beginning or end; boards are counted from 1.
-    pub fn set(&self, number: usize, well: bool) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all[number - 1] = well.then(Stopwatch::now);
-    }
-
-    fn is_well(&self, number: usize) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all[number - 1].is_some_and(|since| since.elapsed() > RECOVERY)
+impl fmt::Display for Requests {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&format!("{} of {}", self.failed, self.sent))
     }
 }
 
@@ -116,17 +117,24 @@ fn look(lab: &Lab, number: usize, stop: &AtomicBool, health: &Health, since: Sto
         if round % NOW_AND_THEN == 0 {
             seen.synced.extend(notes::write(lab, number, round));
         }
-        let (before, asked) = (health.is_well(number), since.seconds());
+        let (before, asked) = (health.faults_around(number), since.seconds());
         let (service, port, _) = SERVICES[turn];
         let answer = lab.get((board.address(), port).into(), "/").and_then(|answer| {
             ensure!(answer.status == 200, "status {}", answer.status);
             Ok(())
         });
         // What fails while a fault begins is that fault's.
-        if before && health.is_well(number) {
-            seen.asked[turn] += 1;
+        if let (Some(before), Some(after)) = (before, health.faults_around(number)) {
+            let request = Requests {
+                sent: 1,
+                failed: u64::from(answer.is_err()),
+            };
+            seen.by_service[turn] += request;
+            let kinds: Vec<_> = before.union(&after).copied().map(Some).collect();
+            for kind in if kinds.is_empty() { vec![None] } else { kinds } {
+                *seen.by_fault.entry(kind).or_default() += request;
+            }
             if let Err(error) = answer {
-                seen.failed[turn] += 1;
                 println!(
                     "[{asked:6.1} s]       board-{number} is well, but a request to {service} failed: {error:#}"
                 );
