@@ -124,7 +124,7 @@ fn moved() -> Result<()> {
 /// A copy that does not know where its original was is told by the leader, and joins as a node of its own. It stays that, whatever
 /// cluster its card names later.
 #[test]
-fn told_by_the_leader() -> Result<()> {
+fn cloned_card_is_detected_by_leader() -> Result<()> {
     let lab = &two_of_three("told")?;
     let (manager, worker) = manager_and_worker(lab);
     let (manager, original, copy) = (lab.board(manager), lab.board(worker), lab.board(3));
@@ -135,8 +135,19 @@ fn told_by_the_leader() -> Result<()> {
     let mut kept: serde_json::Value = serde_json::from_slice(&std::fs::read(&note)?)?;
     kept["address"] = serde_json::Value::Null;
     std::fs::write(&note, kept.to_string())?;
+    let sessions = || {
+        anyhow::Ok(
+            std::fs::read_to_string(original.log())?
+                .matches("session with the leader established")
+                .count(),
+        )
+    };
+    let before = sessions()?;
     original.start()?;
-    all_ready(lab, manager, 2)?;
+    // The node is still listed as ready. If the copy connected first, the leader would take the original for the clone.
+    lab.wait_for("the original's session", TIMEOUT, || {
+        Ok((sessions()? > before).then_some(()))
+    })?;
     copy.start()?;
     all_ready(lab, manager, 3)?;
     assert_eq!(node_id(lab, original)?, id);
