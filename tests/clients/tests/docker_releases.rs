@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 use anyhow::{Result, ensure};
 use lab::{
     Lab, Style,
-    ask::{TIMEOUT, running, settled, words},
+    ask::{TIMEOUT, contains, running, settled, words},
     docker_command, docker_releases, run, with_time_limit,
 };
 
@@ -66,6 +66,13 @@ impl Client<'_> {
             self.docker(&format!("service rollback -d {name}"))?;
             self.runs_release(name, 1)
         })?;
+        self.docker(&format!(
+            "service update -d --replicas 0 --image nginx:1.11 {name}"
+        ))?;
+        let image = self.docker(&format!(
+            "service inspect --format {{{{.Spec.TaskTemplate.ContainerSpec.Image}}}} {name}"
+        ))?;
+        contains(&image, "nginx:1.11@sha256:")?;
         self.docker(&format!("service rm {name}")).map(drop)
     }
 

@@ -56,12 +56,10 @@ impl UnconfirmedImages {
         if all.len() >= MAX_NOTES {
             all.remove(0);
         }
-        // A registry's own words go into a header, and to a terminal.
-        let plain = |letter: char| if letter.is_ascii_graphic() { letter } else { ' ' };
         all.push(Note {
             image: digest.map_or_else(|| name.to_owned(), |digest| format!("{name}@{digest}")),
             fallback: Fallback {
-                warning: Some(warning.chars().take(MAX_WARNING).map(plain).collect()),
+                warning: Some(printable(warning)),
                 pulled: fallback.pulled,
             },
             at: Instant::now(),
@@ -73,6 +71,12 @@ impl UnconfirmedImages {
         let at = all.iter().position(|note| note.image == image)?;
         Some(all.remove(at).fallback)
     }
+}
+
+/// A warning with a registry's own words, fit for a header and a terminal.
+pub fn printable(warning: &str) -> String {
+    let plain = |letter: char| if letter.is_ascii_graphic() { letter } else { ' ' };
+    warning.chars().take(MAX_WARNING).map(plain).collect()
 }
 
 /// Adds the fallback of a service's image to the request that creates or updates the service.
@@ -99,6 +103,11 @@ pub async fn pass_on(State(state): State<ApiState>, request: Request, next: Next
 /// fallback is newer: the cluster's image of a tag may be months older than the digest that the service has pinned.
 pub fn settle(headers: &HeaderMap, spec: &mut ServiceSpec, current: Option<&Service>) -> Option<String> {
     let fallback: Fallback = serde_json::from_slice(headers.get(HEADER)?.as_bytes()).ok()?;
+    settle_with(&fallback, spec, current)
+}
+
+/// The same for a fallback that this board has found itself.
+pub fn settle_with(fallback: &Fallback, spec: &mut ServiceSpec, current: Option<&Service>) -> Option<String> {
     let warning = fallback.warning.as_ref()?;
     let is_same_name =
         |service: &&Service| image_of(&service.spec).map(unpinned) == image_of(spec).map(unpinned);
@@ -119,7 +128,8 @@ pub fn settle(headers: &HeaderMap, spec: &mut ServiceSpec, current: Option<&Serv
     Some(format!("{warning}. The service keeps the image that it has"))
 }
 
-fn image_of(spec: &ServiceSpec) -> Option<&str> {
+/// The image that a spec names.
+pub fn image_of(spec: &ServiceSpec) -> Option<&str> {
     spec.task_template.container_spec.as_ref()?.image.as_deref()
 }
 

@@ -9,6 +9,7 @@ mod https;
 mod logs;
 pub mod networks;
 mod nodes;
+mod pinning;
 mod secrets_configs;
 mod services;
 mod tasks;

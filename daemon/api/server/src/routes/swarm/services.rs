@@ -5,7 +5,7 @@ use crate::http::{HttpError, JsonList, Query, body};
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::routes::swarm::unfolded::Unfolded;
-use crate::routes::swarm::{confinement, warnings};
+use crate::routes::swarm::{confinement, pinning, warnings};
 use crate::state::ApiState;
 use crate::unconfirmed_images;
 use crate::{Error, registry_auth};
@@ -255,7 +255,11 @@ pub(crate) async fn update(
         .transpose()?;
     let service = one(&state.backend.view().await?, &id)?;
     let settle = |spec| unconfirmed_images::settle(&headers, spec, Some(&service));
-    let unconfirmed = spec.as_mut().and_then(settle);
+    let mut unconfirmed = spec.as_mut().and_then(settle);
+    let is_docker_29 = query.text("rollback") == Some("none");
+    if let Some(spec) = spec.as_mut().filter(|_| is_docker_29 && unconfirmed.is_none()) {
+        unconfirmed = pinning::pin(&state, &headers, spec, &service).await;
+    }
     match (&mut spec, &service.previous_spec) {
         (Some(spec), _) => confinement::admit(&state, &client, spec, Some(&service.spec)).await?,
         (None, Some(previous)) => {
