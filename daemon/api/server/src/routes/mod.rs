@@ -50,10 +50,11 @@ pub fn router(backend: Arc<dyn Backend>) -> Router {
 
 /// The API. The version prefix is taken off and requests for the leader are forwarded before a handler runs.
 pub fn router_with(backend: Arc<dyn Backend>, builds: Arc<dyn Builds>) -> Router {
+    let state = ApiState::new(backend, builds);
     // Outside of the routes, so that they are matched after the prefix is off.
     Router::new()
-        .fallback_service(routes(ApiState::new(backend, builds)))
-        .layer(middleware::from_fn(strip))
+        .fallback_service(routes(state.clone()))
+        .layer(layer(state, strip))
 }
 
 /// All routes, by their paths without the version.
@@ -147,16 +148,42 @@ fn board(state: &ApiState) -> Router<ApiState> {
 }
 
 /// Takes the version off the path.
-async fn strip(mut request: Request, next: Next) -> Result<Response, HttpError> {
+async fn strip(
+    State(state): State<ApiState>,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
     let client_version = version::ClientVersion::of(request.uri().path());
     request.extensions_mut().insert(client_version);
-    let path = version::without_empty_parts(version::strip(request.uri().path())?);
+    let stripped = version::strip(request.uri().path());
+    if stripped.is_err() {
+        // After a refused ping, docker 29 asks with its own version. The refusal is the cause that its user has to see.
+        check_certificate(&state, &Client::of(&request))?;
+    }
+    let path = version::without_empty_parts(stripped?);
     if path != request.uri().path() {
         let query = request.uri().query().map(|query| format!("?{query}"));
         let path = if path.is_empty() { "/" } else { path.as_str() };
         *request.uri_mut() = parse_uri(&format!("{path}{}", query.unwrap_or_default()))?;
     }
     Ok(next.run(request).await)
+}
+
+/// Refuses a client certificate that was revoked, or that this board can't judge yet.
+fn check_certificate(state: &ApiState, client: &Client) -> Result<(), Error> {
+    let Some(id) = &client.certificate else {
+        return Ok(());
+    };
+    match state.backend.accepts_certificate(id) {
+        Some(true) => Ok(()),
+        Some(false) => Err(Error::Forbidden(
+            "access denied: this certificate was revoked".to_owned(),
+        )),
+        None => {
+            let text = "this board is starting and has not loaded the cluster's access list yet: try again in a moment";
+            Err(Error::Unavailable(text.to_owned()))
+        }
+    }
 }
 
 /// Limits concurrency, rejects unauthorized clients, and identifies the responding board.
@@ -166,21 +193,9 @@ async fn admit(State(state): State<ApiState>, request: Request, next: Next) -> R
     };
     let client = Client::of(&request);
     let may = client.may(request.method(), request.uri());
-    let known = match &client.certificate {
-        Some(id) => state.backend.accepts_certificate(id),
-        None => Some(true),
-    };
-    let mut response = match (known, may) {
-        (Some(true), Ok(())) => next.run(request).await,
-        (Some(true), Err(error)) => HttpError(error).into_response(),
-        (Some(false), _) => {
-            let text = "access denied: this certificate was revoked";
-            HttpError(Error::Forbidden(text.to_owned())).into_response()
-        }
-        (None, _) => {
-            let text = "this board is starting and has not loaded the cluster's access list yet: try again in a moment";
-            HttpError(Error::Unavailable(text.to_owned())).into_response()
-        }
+    let mut response = match check_certificate(&state, &client).and(may) {
+        Ok(()) => next.run(request).await,
+        Err(error) => HttpError(error).into_response(),
     };
     let headers = response.headers_mut();
     if let Ok(version) = HeaderValue::try_from(version::text(version::API_VERSION)) {

@@ -168,9 +168,16 @@ async fn asked_as(role: &str, method: &str, path: &str, body: &str) -> u16 {
 /// A board that has just started has not read yet whom the cluster knows.
 #[tokio::test]
 async fn a_certificate_is_called_revoked_only_by_who_knows() {
-    for (certificate, status) in [("good", 200), ("revoked", 403), ("early", 503)] {
+    for (certificate, path, status) in [
+        ("good", "/v1.41/version", 200),
+        ("revoked", "/v1.41/version", 403),
+        ("early", "/v1.41/version", 503),
+        ("good", "/v1.99/version", 400),
+        ("revoked", "/v1.99/version", 403),
+        ("early", "/v1.99/version", 503),
+    ] {
         let mut request = http::Request::new(Body::empty());
-        *request.uri_mut() = http::Uri::from_static("/v1.41/version");
+        *request.uri_mut() = http::Uri::from_static(path);
         request.extensions_mut().insert(Client {
             role: AccessRole::View,
             certificate: Some(certificate.to_owned()),
