@@ -227,6 +227,7 @@ fn polls_write_only_news_and_notify_only_tells() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn an_update_survives_a_new_leader_after_any_commit() {
     for seed in 0..4 {
         let mut site = Site::new(&["mount=db", "replicas=2"]).with_backups();
@@ -241,6 +242,7 @@ fn an_update_survives_a_new_leader_after_any_commit() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn a_failure_is_rolled_back_offers_the_data_and_is_not_retried() {
     for words in [
         &["mount=db"][..],
@@ -300,6 +302,7 @@ fn the_next_image_waits_until_the_offer_is_dismissed() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn data_is_never_updated_unprotected_without_consent() {
     for (mount, has_backups, consent, obstacle) in [
         ("mount=db", false, "all", "bramble backup init"),

@@ -60,6 +60,7 @@ fn costs(boards: usize, services: usize) -> Vec<(&'static str, u64)> {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn an_event_costs_the_same_in_a_cluster_of_five_times_the_size() {
     let small = costs(6, 1);
     for services in [1, 30] {

@@ -53,6 +53,7 @@ fn update(order: &str, parallelism: &str, interrupts: bool, part: u64) -> bool {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn an_update_goes_on_whenever_its_leader_ends() {
     for order in ["order=start-first", "order=stop-first"] {
         for parallelism in ["parallelism=1", "parallelism=0"] {

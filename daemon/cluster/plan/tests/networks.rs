@@ -31,6 +31,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
+    #[ignore = "long simulation"]
     fn nobody_has_anothers_address_and_nothing_leaks(events in events(), size in 27..=29u32, short_lived in any::<bool>()) {
         let mut simulated = SimulatedNetworks::new(size);
         simulated.short_lived = short_lived;

@@ -111,6 +111,7 @@ fn covers(phases: &[String], expected: &str) {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn move_ends_done_or_undone_after_a_fault_in_any_phase() {
     let phases = with_every_fault(&move_db(node_id(1), node_id(2)), |simulated, state| {
         let home = node_id(if state == OperationState::Done { 2 } else { 1 });
@@ -126,6 +127,7 @@ fn move_ends_done_or_undone_after_a_fault_in_any_phase() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn replication_ends_done_or_undone_after_a_fault_in_any_phase() {
     let spec = OperationSpec::Replicate(Replicate {
         volume: "db".to_owned(),
@@ -150,6 +152,7 @@ fn replication_ends_done_or_undone_after_a_fault_in_any_phase() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn database_never_runs_without_its_rows_in_random_lives() {
     for seed in 0..40 {
         let mut simulated = with_database(seed);

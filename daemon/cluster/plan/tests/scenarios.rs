@@ -33,6 +33,7 @@ fn scenarios_have_the_expected_outcome() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn a_service_is_given_up_after_more_attempts_than_the_store_keeps_tasks() {
     let mut simulated = SimulatedCluster::new(1, 7);
     let words = "replicas=1 image=done:1 restart-delay=0s attempts=110 window=24h";

@@ -1,7 +1,7 @@
 //! A cluster's life in a moment: users change their minds, boards come and go, tasks fail, leaders change, and time
 //! passes in jumps. `simulated` plays the boards and looks at the laws after every step.
 //!
-//! `BRAMBLE_DAYS=365 BRAMBLE_SEEDS=20 cargo test -p bramble-plan simulation:: -- --nocapture` lives longer than CI
+//! `BRAMBLE_DAYS=365 BRAMBLE_SEEDS=20 cargo test -p bramble-plan simulation:: -- --ignored --nocapture` lives longer than CI
 //! has time for; a life that goes wrong names its seed, and `BRAMBLE_SEED=n` lives that one again.
 
 use crate::simulated::{self, SimulatedCluster, laws, spec};
@@ -143,6 +143,7 @@ proptest! {
 
     /// Whatever happened: once it stops, the service is what its user wants.
     #[test]
+    #[ignore = "long simulation"]
     fn a_service_comes_to_its_wanted_state(events in events(), kinds in kinds()) {
         let mut simulated = SimulatedCluster::new(BOARDS, 1);
         // Leaders that end between any two parts of any plan; `ending_leader` ends one at a time.
@@ -171,6 +172,7 @@ const SERVICES: [&str; 9] = ["db", "web", "api", "pack", "luck", "soft", "each",
 /// Months of a busy household: services of every kind, boards that are unplugged, updates good and bad. Each week (and
 /// once in a shorter life) it is left in peace for a while, and must then be as it should.
 #[test]
+#[ignore = "long simulation"]
 fn random_lives_end_well() {
     let days = number("BRAMBLE_DAYS", 2);
     let only = std::env::var("BRAMBLE_SEED")

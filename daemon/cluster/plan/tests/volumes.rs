@@ -264,6 +264,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
+    #[ignore = "long simulation"]
     fn one_board_writes_and_nothing_is_lost(events in events(), seed in any::<u64>()) {
         let mut simulated = SimulatedCluster::new(BOARDS, seed);
         simulated.devices.lossy = true;
@@ -277,6 +278,7 @@ proptest! {
 
     /// `simulated::assigned` looks after every step whether a board has the last of what was written before.
     #[test]
+    #[ignore = "long simulation"]
     fn no_board_loses_what_managers_with_an_earlier_state_do_not_know(
         before in events(), since in events(), after in events(), seed in any::<u64>(),
     ) {

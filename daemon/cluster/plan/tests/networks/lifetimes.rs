@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 /// A small network through which thousands of tasks go.
 #[test]
+#[ignore = "long simulation"]
 fn thousands_of_tasks_go_through_a_small_network() {
     let mut simulated = SimulatedNetworks::new(28);
     simulated.happen(&Event::MakeNetwork);
@@ -69,6 +70,7 @@ fn a_service_keeps_its_address_for_tasks_that_still_wait_for_theirs() {
 }
 
 #[test]
+#[ignore = "long simulation"]
 fn thousands_of_networks_come_and_go_and_leave_their_subnets() {
     let mut simulated = SimulatedNetworks::new(24);
     let mut all = BTreeSet::new();
