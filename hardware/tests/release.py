@@ -94,6 +94,14 @@ class Release(unittest.TestCase):
         settings = (self.place / "files/usr/lib/sysctl.d/60-bramble.conf").read_text().splitlines()
         self.assertEqual([line.split()[0] for line in settings], ["vm.max_map_count", "net.ipv4.ip_forward", "fs.inotify.max_user_instances"])
 
+    def test_a_trial_needs_no_tag_and_never_has_the_releases_certificate(self):
+        """A second trial replaces the first."""
+        self.shell("git tag --delete v1.2.0 && echo >>Cargo.toml")
+        for _ in range(2):
+            self.shell("image/release --trial --daemon ../daemon --amd64 ../amd64")
+        self.shell("cmp target/keys/update.pem target/publish/trial/update.pem")
+        self.assertIn("--trial takes no --tag", self.release("--trial").stderr)
+
     def test_an_image_that_fails_its_checks_is_not_collected(self):
         """image/test looks for secrets, among other things."""
         self.assertIn("failed a check", self.release(BAD_IMAGE="yes").stderr)

@@ -54,15 +54,17 @@ secrets:
 const MIGRATE: &str =
     "#!/bin/sh\nset -e\nwget -qO /dev/null http://shop-database:5432/passwd\necho run >>/data/migrated\n";
 
-/// Runs `bramble app` in a folder, with Docker Compose among the docker command's plugins.
+/// Runs `bramble app` in a folder.
 pub fn app(board: &Board, folder: &Path, words: &str) -> CommandOutput {
-    let (limit, plugins) = (
-        patience(Duration::from_secs(60)).as_secs(),
-        lab::packages::docker_config_with_compose(),
-    );
-    let line = format!("cd \"$1\" && DOCKER_CONFIG=$2 exec timeout {limit} \"$0\" app {words}");
-    let places = [&board.daemon(), folder, &plugins].map(|path| path.to_string_lossy().into_owned());
-    board.sh(&["sh", "-c", &line, &places[0], &places[1], &places[2]])
+    let limit = patience(Duration::from_secs(60)).as_secs();
+    let line = format!("cd \"$1\" && exec timeout {limit} \"$0\" app {words}");
+    board.sh(&[
+        "sh",
+        "-c",
+        &line,
+        &board.daemon().to_string_lossy(),
+        &folder.to_string_lossy(),
+    ])
 }
 
 struct Shop<'a> {

@@ -359,7 +359,7 @@ fn machines(name: &str) -> Result<Lab> {
 
 #[test]
 #[ignore = "needs boards that are machines: tests/vm/run disks"]
-fn child_usb_disk_is_pulled_while_a_program_writes_and_goes_on_in_another_machine() -> Result<()> {
+fn on_machines_a_usb_disk_is_pulled_while_a_program_writes_and_goes_on_in_another_machine() -> Result<()> {
     let lab = &machines("usb-disks")?;
     let (asked, one, other) = (lab.board(1), lab.board(2), lab.board(3));
     let (ssd, stick) = (image(lab, "ssd", 1024, false)?, image(lab, "stick", 80, true)?);

@@ -38,7 +38,7 @@ const APPS: [(&str, &str); 9] = [
 
 #[test]
 #[ignore = "takes minutes: cargo test --test clusters ready_apps -- --ignored"]
-fn child_ready_apps_run_their_real_programs() -> Result<()> {
+fn ready_apps_run_their_real_programs() -> Result<()> {
     let lab = &Lab::up("ready-apps", 1)?;
     let board = lab.board(1);
     lab::ready_images::install(lab)?;

@@ -262,7 +262,7 @@ fn in_step(lab: &Lab, board: &Board) -> Result<()> {
 
 #[test]
 #[ignore = "needs boards that are machines: tests/vm/run two-boards"]
-fn child_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Result<()> {
+fn on_machines_a_replicated_volume_keeps_what_was_synced_and_has_one_writer() -> Result<()> {
     std::env::var_os("MACHINE_DAEMON").context("run this test with tests/vm/run two-boards")?;
     let lab = &Lab::prepare("two-machines", 3)?;
     let (first, second) = start_pair(lab)?;

@@ -231,10 +231,7 @@ impl Board {
             self.sh(&NO_SHARED_MEMORY).ok()?;
         }
         // Bramble's image has Docker Compose, which reads the compose files of the web page.
-        let plugins = format!(
-            "DOCKER_CONFIG={}",
-            crate::packages::docker_config_with_compose().display()
-        );
+        let plugins = format!("DOCKER_CONFIG={}", self.docker_config().display());
         let mut words = vec![OsStr::new(&plugins)];
         words.extend(clock.iter().map(OsStr::new));
         words.push(daemon.as_os_str());
@@ -352,6 +349,7 @@ impl Board {
         let here = std::env::current_dir().context("no current folder")?;
         let mut whole = self.sandbox.command(&here)?;
         whole.args(command).env("DOCKER_HOST", self.docker_host());
+        whole.env("DOCKER_CONFIG", self.docker_config());
         whole.env("PATH", docker::path_with(docker_releases::folder())?);
         Ok(whole)
     }

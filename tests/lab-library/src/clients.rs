@@ -10,11 +10,9 @@ use anyhow::Result;
 
 use crate::{
     command::run,
+    docker_releases,
     packages::{debian, pip, python},
 };
-
-/// Packages of Debian 13: plugins of the docker command, and servers.
-const DEBIAN: [&str; 4] = ["docker-cli", "docker-buildx", "docker.io", "prometheus"];
 
 const DOCKER_PY: &str = include_str!("../../clients/docker-py/requirements.txt");
 const ANSIBLE: &str = include_str!("../../clients/ansible/requirements.txt");
@@ -27,17 +25,16 @@ const UNPACK: &str = "import glob, sys, zipfile\n\
 /// An S3 server, without what it needs for Amazon's other services.
 const MOTO: &str = "moto[s3]==5.2.7\nflask==3.1.3\nflask-cors==6.0.5\n";
 
-/// Fetches all of them that are not there, the smallest first.
+/// Fetches the clients that the first tier of `cargo lab test` runs. Otherwise its tests would wait for each other's downloads.
 ///
 /// # Errors
 /// When one cannot be had.
-pub fn fetch_all() -> Result<()> {
-    s3_server()?;
-    for package in DEBIAN {
-        debian(package)?;
-    }
-    docker_py()?;
-    ansible().map(drop)
+pub fn fetch_for_first_tier() -> Result<()> {
+    docker_releases::of_image()?;
+    docker_releases::oldest()?;
+    docker_releases::recorded()?;
+    debian("docker-buildx")?;
+    s3_server().map(drop)
 }
 
 /// A Python environment with docker-py and, in its folder `source`, docker-py's own tests.

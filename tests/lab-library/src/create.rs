@@ -157,7 +157,12 @@ fn boards(name: &Name, options: &Options) -> Result<Vec<Board>> {
 fn create(lab: &Lab) -> Result<()> {
     let name = lab.name();
     fs::create_dir_all(name.logs())?;
-    fs::create_dir_all(name.dir().join("docker-config"))?;
+    let docker_config = name.dir().join("docker-config");
+    fs::create_dir_all(&docker_config)?;
+    std::os::unix::fs::symlink(
+        crate::packages::docker_plugins(),
+        docker_config.join("cli-plugins"),
+    )?;
     net::make_switch(name)?;
     let key = random()?;
     thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! The daemon of an earlier commit, built from this repository's own history.
+//! The daemon and the image of an earlier commit, built from this repository's own history.
 
 mod features;
 mod versions;
@@ -6,7 +6,7 @@ mod versions;
 use std::{
     collections::BTreeSet,
     fs,
-    os::unix::fs::PermissionsExt,
+    os::unix::fs::{PermissionsExt, symlink},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -64,6 +64,45 @@ pub fn daemon_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Re
     fs::remove_dir_all(&out)?;
     fs::remove_dir_all(&source)?;
     Ok(daemon)
+}
+
+/// The card's image of that commit, with a debug daemon. It is built once, by the commit's own scripts, which `run` runs, and kept in
+/// `target/lab/tools/images`.
+///
+/// # Errors
+/// As for [`daemon_of`].
+pub fn image_of(revision: &str, run: impl Fn(&mut Command) -> Result<()>) -> Result<PathBuf> {
+    let commit = commit_of(revision)?;
+    let source = tools().join("images").join(&commit);
+    let image = source.with_extension("img");
+    if image.is_file() {
+        return Ok(image);
+    }
+    unpack(&commit, &source)?;
+    // Downloads serve both commits.
+    for folder in ["cross/toolchain", "image/cache"] {
+        let (ours, theirs) = (
+            repository().join("target").join(folder),
+            source.join("target").join(folder),
+        );
+        if let Some(parent) = theirs.parent().filter(|_| ours.is_dir()) {
+            fs::create_dir_all(parent)?;
+            symlink(ours, &theirs)?;
+        }
+    }
+    let script = "cross/build --debug && image/build --base debian --version \"$0\" --compress none \
+                  --daemon target/cross/build/aarch64-unknown-linux-gnu/debug/bramble";
+    let mut build = building("sh");
+    build.args(["-c", script, &commit[..8]]).current_dir(&source);
+    run(build
+        .env("CARGO_INCREMENTAL", "0")
+        .env("CARGO_PROFILE_DEV_DEBUG", "0"))?;
+    fs::rename(
+        source.join(format!("target/image/bramble-{}.img", &commit[..8])),
+        &image,
+    )?;
+    fs::remove_dir_all(source)?;
+    Ok(image)
 }
 
 /// Writes [`WRAPPER`] into a folder. Each commit needs a folder of its own.
@@ -134,9 +173,21 @@ fn unpack(commit: &str, to: &Path) -> Result<()> {
     Ok(fs::remove_file(archive)?)
 }
 
-/// True if the commit is beyond the end of this clone's history, which was cut off when it was made.
-pub fn is_cut_off(revision: &str) -> bool {
-    commit_of(revision).is_err() && is_shallow()
+/// The files that differ from a commit, one on each line, with those that are not committed yet.
+///
+/// # Errors
+/// When the repository does not have the commit.
+pub fn changed_since(revision: &str) -> Result<String> {
+    let changed = run(&mut git(&[
+        "diff",
+        "--name-only",
+        "--no-renames",
+        &commit_of(revision)?,
+        "--",
+    ]))
+    .ok()?;
+    let new = run(&mut git(&["ls-files", "--others", "--exclude-standard"])).ok()?;
+    Ok(format!("{changed}\n{new}"))
 }
 
 fn is_shallow() -> bool {

@@ -35,12 +35,13 @@ pub fn debian(package: &str) -> Result<PathBuf> {
 /// # Errors
 /// As for [`debian`].
 pub fn compose() -> Result<PathBuf> {
-    Ok(debian("docker-compose")?.join("usr/libexec/docker/cli-plugins/docker-compose"))
+    debian("docker-compose")?;
+    Ok(docker_plugins().join("docker-compose"))
 }
 
-/// A value of `DOCKER_CONFIG` with which programs find [`compose`], which `cargo lab setup` fetches.
-pub fn docker_config_with_compose() -> PathBuf {
-    tools().join("debian-docker-compose/usr/libexec/docker")
+/// The folder of the docker command's plugins that has [`compose`], which `cargo lab setup` fetches.
+pub(crate) fn docker_plugins() -> PathBuf {
+    tools().join("debian-docker-compose/usr/libexec/docker/cli-plugins")
 }
 
 /// The folder with the files of some packages of Debian 13, and of the libraries that they need.

@@ -161,7 +161,7 @@ pub fn setup(mut tell: impl FnMut(&str)) -> Result<bool> {
 /// When a package cannot be had.
 pub fn tests(tell: impl FnMut(&str)) -> Result<()> {
     install_missing(
-        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY, &STORES, &ACME].concat(),
+        &[&MACHINES[..], &PYTHON, &BROWSER, &BOARDS, &PROXY, &ACME].concat(),
         tell,
     )
     .map(drop)

@@ -19,7 +19,7 @@ mod verbs;
         cargo lab sh board-1 -- ip addr     a command on a board\n  \
         cargo lab power-off board-2         cut its power; `cargo lab start board-2` switches it on\n  \
         cargo lab down                      remove the boards\n  \
-        cargo lab test                      everything that CI runs"
+        cargo lab test                      the tests that CI runs; --all for the rest too"
 )]
 struct Arguments {
     #[command(subcommand)]

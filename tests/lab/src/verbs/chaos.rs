@@ -47,9 +47,6 @@ const FAULTS_PER_COMMAND: u64 = 2;
 /// In kB. A board with 1 GB has no room for a daemon that takes more.
 const MOST_MEMORY: u64 = 300_000;
 
-/// The run of `cargo lab test`: always the same faults, so that chance keeps no change from landing.
-pub const IN_CI: [&str; 5] = ["chaos", "--minutes", "4.5", "--seed", "1"];
-
 /// Inject random faults under load, and check that no acknowledged write is lost and no task leaves a board that is well
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \

@@ -25,17 +25,6 @@ use program::Program;
 /// Two with the copies of a volume, and one more for a majority of managers.
 const BOARDS: usize = 3;
 
-/// The arguments of `tests/vm/run` in `cargo lab test`: a local volume is replicated, and its board loses power.
-pub const IN_CI: [&str; 7] = [
-    "failover",
-    "--program",
-    "overwrite",
-    "--from-local",
-    "--only",
-    "power",
-    "--without-drain",
-];
-
 /// Inject faults while a program writes to a replicated volume, and check that no synced record is lost
 #[derive(Debug, Args)]
 #[command(

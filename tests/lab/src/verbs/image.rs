@@ -1,11 +1,12 @@
 //! `cargo lab image`
 
-mod boot;
+pub(super) mod boot;
 mod checks;
-mod cluster;
+pub(super) mod cluster;
 mod cuts;
 mod imager;
 mod old_eeprom;
+pub(super) mod over_release;
 mod raspi3b;
 mod rolling;
 mod shell;
@@ -15,18 +16,18 @@ mod updating;
 
 use std::{
     fs,
+    num::NonZeroUsize,
     path::{Path, PathBuf},
-    process::Command,
 };
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::{Args, ValueEnum};
-use lab::{Stopwatch, cargo::building, repository, setup};
+use lab::{cargo::building, repository, setup};
 use machine::raw_image;
 
 use super::{
     show,
-    story::{self, StepReport},
+    story::{self, StepReport, Story},
 };
 
 /// Test the card image in QEMU: boots, clusters, power cuts, updates
@@ -44,8 +45,11 @@ pub struct Image {
     #[arg(long, value_name = "FILE")]
     image: Option<PathBuf>,
     /// Keep each part's machines running until you press Enter
-    #[arg(long)]
+    #[arg(long, conflicts_with = "jobs")]
     keep: bool,
+    /// Run so many parts at the same time
+    #[arg(long, default_value = "1")]
+    jobs: NonZeroUsize,
 }
 
 /// The parts, in the order that they run in.
@@ -77,10 +81,20 @@ pub enum Part {
 
 /// The arguments of all parts.
 #[derive(Debug)]
-struct Task {
+pub(super) struct Task {
     /// A raw image.
     image: PathBuf,
     keep: bool,
+}
+
+impl Task {
+    /// The arguments for an image, which may be compressed.
+    pub(super) fn of(image: &Path) -> Result<Self> {
+        Ok(Task {
+            image: raw_image(image, &repository().join("target/image/raw"))?,
+            keep: false,
+        })
+    }
 }
 
 impl Image {
@@ -95,28 +109,13 @@ impl Image {
             Some(image) => image.clone(),
             None => newest_or_built()?,
         };
-        let task = Task {
-            image: raw_image(&image, &repository().join("target/image/raw"))?,
+        let task = &Task {
             keep: self.keep,
+            ..Task::of(&image)?
         };
         println!("image {}", image.display());
-        let mut results = Vec::new();
-        for part in chosen {
-            println!("=== {}", name(part));
-            let since = Stopwatch::now();
-            let mut story = StepReport::default();
-            let result = part.run(&task, &mut story);
-            println!(
-                "=== {}: {} in {:.0} s",
-                name(part),
-                result
-                    .as_ref()
-                    .map_or_else(|error| format!("FAILED: {error:#}"), |()| "good".to_owned()),
-                since.seconds()
-            );
-            results.push((part, since.seconds(), story, result.is_ok()));
-        }
-        print_table(&results)
+        let test = |part: Part| Story::new(name(part), move |story| part.run(task, story));
+        story::run_all(chosen.into_iter().map(test).collect(), self.jobs.get())
     }
 }
 
@@ -138,26 +137,6 @@ impl Part {
     }
 }
 
-/// The table at the end.
-fn print_table(results: &[(Part, f64, StepReport, bool)]) -> Result<()> {
-    println!();
-    for (part, seconds, story, good) in results {
-        println!(
-            "{:10} {seconds:6.0} s  {}",
-            name(*part),
-            if *good { "good" } else { "FAILED" }
-        );
-        for line in story.lines() {
-            println!("    {line}");
-        }
-    }
-    let failed = results.iter().filter(|(.., good)| !good).count();
-    if failed > 0 {
-        bail!("{failed} of {} parts failed", results.len());
-    }
-    Ok(())
-}
-
 fn name(part: Part) -> String {
     let value = part.to_possible_value();
     value.map(|value| value.get_name().to_owned()).unwrap_or_default()
@@ -169,32 +148,27 @@ fn newest_or_built() -> Result<PathBuf> {
         return Ok(image);
     }
     println!("there is no image in target/image: building one");
-    install_tools()?;
-    // It keeps the compiler longer, and lets several emulated boards run on two processors.
-    build(|command| show(command.env("CARGO_PROFILE_DEV_OPT_LEVEL", "1")))
-}
-
-/// Installs the packages that building an image needs.
-pub fn install_tools() -> Result<()> {
-    show(building("image/build").arg("--install-tools"))
-}
-
-/// Builds an image for tests by commands that `run` runs: with a debug daemon, which takes a fifth of a release build's time, and not
-/// packed.
-pub fn build(run: impl Fn(&mut Command) -> Result<()>) -> Result<PathBuf> {
-    run(building("cross/build").arg("--debug"))?;
+    show(building("image/build").arg("--install-tools"))?;
+    // A debug daemon takes half of a release build's time. Optimized a little, it lets several emulated boards run on two processors.
+    show(
+        building("cross/build")
+            .arg("--debug")
+            .env("CARGO_PROFILE_DEV_OPT_LEVEL", "1"),
+    )?;
     let daemon = repository().join("target/cross/build/aarch64-unknown-linux-gnu/debug/bramble");
-    run(building("image/build")
-        .args([
-            "--base",
-            "debian",
-            "--version",
-            "lab",
-            "--compress",
-            "none",
-            "--daemon",
-        ])
-        .arg(daemon))?;
+    show(
+        building("image/build")
+            .args([
+                "--base",
+                "debian",
+                "--version",
+                "lab",
+                "--compress",
+                "none",
+                "--daemon",
+            ])
+            .arg(daemon),
+    )?;
     Ok(repository().join("target/image/bramble-lab.img"))
 }
 

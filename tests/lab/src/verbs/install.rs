@@ -55,7 +55,8 @@ impl Install {
     }
 }
 
-fn run_service(daemon: &Path) -> Result<()> {
+/// Has three boards with a daemon form a cluster and run a service.
+pub fn run_service(daemon: &Path) -> Result<()> {
     let options = Options {
         daemon: daemon.to_owned(),
         ..Options::new(3)

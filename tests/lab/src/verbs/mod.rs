@@ -20,6 +20,7 @@ mod janitor;
 mod kill;
 mod power_off;
 mod random;
+mod release;
 mod session;
 mod setup;
 mod sh;
@@ -36,7 +37,7 @@ use std::{
     process::{Command, ExitCode, ExitStatus},
 };
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use lab::{Board, Lab, Name};
 
@@ -69,6 +70,7 @@ pub enum Verb {
     Arrows(arrows::Arrows),
     Bench(bench::Bench),
     Image(image::Image),
+    Release(release::Release),
     Janitor(janitor::Janitor),
 }
 
@@ -102,6 +104,7 @@ impl Verb {
             Verb::Arrows(verb) => verb.run()?,
             Verb::Bench(verb) => verb.run()?,
             Verb::Image(verb) => verb.run()?,
+            Verb::Release(verb) => verb.run()?,
             Verb::Janitor(verb) => verb.run()?,
         }
         Ok(ExitCode::SUCCESS)
@@ -164,6 +167,14 @@ fn number(lab: &Lab, name: &str) -> Result<usize> {
 fn exit_code(status: ExitStatus) -> ExitCode {
     let code = status.code().or_else(|| Some(128 + status.signal()?));
     ExitCode::from(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX))
+}
+
+/// Fails with the errors of all checks that have failed.
+fn all_of(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
+    let errors = results.into_iter().filter_map(Result::err);
+    let errors: Vec<String> = errors.map(|error| format!("{error:#}")).collect();
+    ensure!(errors.is_empty(), errors.join("\n"));
+    Ok(())
 }
 
 /// Runs a command whose output the person sees.

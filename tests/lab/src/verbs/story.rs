@@ -1,20 +1,75 @@
-//! Output of a long test for people: each step with its time, and a sign of life while it takes long.
+//! Output of long tests for people: each step with its time, a sign of life while it takes long, and a table at the end.
 
 use std::{
     io::{IsTerminal, Write},
     path::{Path, PathBuf},
-    sync::mpsc::{RecvTimeoutError, Sender, channel},
+    sync::{
+        Mutex, PoisonError,
+        mpsc::{RecvTimeoutError, Sender, channel},
+    },
     thread::{self, JoinHandle},
     time::Duration,
 };
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use lab::Stopwatch;
 use machine::last_line;
 
 /// Between two signs of life, on a terminal and in a log.
 const OFTEN: Duration = Duration::from_secs(1);
 const SELDOM: Duration = Duration::from_secs(30);
+
+/// A test in steps.
+pub struct Story<'a> {
+    name: String,
+    act: Act<'a>,
+}
+
+type Act<'a> = Box<dyn FnOnce(&mut StepReport) -> Result<()> + Send + 'a>;
+
+impl<'a> Story<'a> {
+    pub fn new(name: impl Into<String>, act: impl FnOnce(&mut StepReport) -> Result<()> + Send + 'a) -> Self {
+        Story {
+            name: name.into(),
+            act: Box::new(act),
+        }
+    }
+
+    /// Returns its lines of the table, and whether it passed.
+    fn run(self) -> (String, bool) {
+        let Story { name, act } = self;
+        println!("=== {name}");
+        let (since, mut report) = (Stopwatch::now(), StepReport::default());
+        let result = act(&mut report);
+        if let Err(error) = &result {
+            println!("=== {name}: FAILED: {error:#}");
+        }
+        let verdict = if result.is_ok() { "good" } else { "FAILED" };
+        let row = format!("{name:14} {:6.0} s  {verdict}", since.seconds());
+        println!("=== {row}");
+        let notes = report.lines().into_iter().map(|line| format!("\n    {line}"));
+        (row + &notes.collect::<String>(), result.is_ok())
+    }
+}
+
+/// Runs all tests, also after a failure, `jobs` of them at a time, and prints a table.
+pub fn run_all(stories: Vec<Story<'_>>, jobs: usize) -> Result<()> {
+    let (count, waiting) = (stories.len(), Mutex::new(stories.into_iter()));
+    let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let rows: Vec<(String, bool)> = thread::scope(|scope| {
+        let work = || std::iter::from_fn(next).map(Story::run).collect::<Vec<_>>();
+        let workers: Vec<_> = (0..jobs.min(count)).map(|_| scope.spawn(work)).collect();
+        workers
+            .into_iter()
+            .flat_map(|worker| worker.join().unwrap_or_default())
+            .collect()
+    });
+    println!();
+    rows.iter().for_each(|(row, _)| println!("{row}"));
+    let failed = count - rows.iter().filter(|(_, passed)| *passed).count();
+    ensure!(failed == 0, "{failed} of {count} parts failed");
+    Ok(())
+}
 
 /// The steps of a part so far.
 #[derive(Debug, Default)]

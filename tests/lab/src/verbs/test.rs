@@ -1,222 +1,204 @@
 //! `cargo lab test`
+//!
+//! cargo-nextest runs the tests. This command adds what nextest can't do: it installs and compiles beside running tests, retries a test only
+//! after a timeout, runs the parts that are commands, and prints one table for all.
 
 pub(super) mod aside;
 mod compile;
 mod nextest;
 mod outcome;
-mod processors;
+mod parts;
 mod report;
 mod runner;
 #[cfg(test)]
 mod runner_tests;
-mod script;
 mod targets;
 
-use std::{env, fmt, sync::mpsc::channel, thread};
+use std::{env, thread};
 
-use anyhow::{Result, ensure};
-use clap::{Args, ValueEnum};
+use anyhow::{Context, Result, ensure};
+use clap::{
+    Args,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
+};
 use lab::{
     cargo::{building, daemon_binary},
-    clients, images, setup,
+    clients, history, images, setup,
 };
 
-use super::{chaos, failover, image, setup::Setup, show, upgrade, verify};
+use super::{setup::Setup, verify};
 use aside::{Aside, ONCE};
 use compile::{Problems, SETTINGS, compile};
 use nextest::Suite;
+use parts::{BUILD, CHAOS, E2E, FIRST_TIER, Part, SECOND_TIER, SETUP, UNIT, VERIFY, Work};
 use report::Report;
 use runner::Runner;
-use script::Script;
 
-/// Run all tests, as CI does
+/// Run the tests that CI runs, or all
 #[derive(Debug, Args)]
-#[command(
-    after_help = "Examples:\n  cargo lab test\n  cargo lab test --only unit\n  cargo lab test --only verify --only e2e"
-)]
+#[command(after_help = "Examples:\n  \
+    cargo lab test                             the first tier, as CI does: setup to chaos\n  \
+    cargo lab test --all                       both tiers; takes hours\n  \
+    cargo lab test --since main                names the parts of the second tier that your changes call for\n  \
+    cargo lab test --only unit --only upgrade")]
 pub struct Test {
-    /// Only this part; may be given more than once
-    #[arg(long, value_name = "PART")]
-    only: Vec<Part>,
+    /// Only this part, and the parts that it needs; may be given more than once
+    #[arg(long, value_name = "PART", value_parser = part_parser(), group = "choice")]
+    only: Vec<&'static Part>,
+    /// Also the second tier
+    #[arg(long, group = "choice")]
+    all: bool,
+    /// Run nothing, and name the parts that the changes since this commit call for
+    #[arg(long, value_name = "COMMIT", group = "choice")]
+    since: Option<String>,
 }
 
-/// The parts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-enum Part {
-    /// Installs what is missing
-    Setup,
-    /// Format, lints and arrows
-    Verify,
-    /// The tests of `cargo test`, and those that it ignores for lack of root or tools
-    Unit,
-    /// Whole clusters and networks
-    E2e,
-    /// A cluster of the last release, updated to today's daemon
-    Upgrade,
-    /// Random faults, the same in each run
-    Chaos,
-    /// The aarch64 binary and its tests under qemu
-    Cross,
-    /// An image of the card with that binary, started once in QEMU
-    Image,
-    /// Tests that need another kernel, in QEMU machines: DRBD, WireGuard, SCTP
-    Vm,
-}
-
-/// The script that starts those machines.
-const VM: &str = "tests/vm/run";
-
-/// The `default-filter` of `.config/nextest.toml`: all tests but the child processes of other tests.
-const DEFAULT_FILTER: &str = "default()";
 /// The option of cargo for the programs that `cargo test` runs.
 const UNIT_TARGETS: &str = "--tests";
 /// Time limits are so many times longer than for a test that has the machine to itself (`LAB_PATIENCE`).
 const TIME_FACTOR: &str = "3";
 
-/// Parts that begin first: clusters wait more than they compute, so all else is compiled beside them.
-const CLUSTERS: [Part; 3] = [Part::E2e, Part::Upgrade, Part::Chaos];
-
-impl fmt::Display for Part {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let value = self.to_possible_value();
-        f.pad(value.as_ref().map_or("", |value| value.get_name()))
-    }
+fn part_parser() -> impl TypedValueParser<Value = &'static Part> {
+    let values = parts::all().map(|part| PossibleValue::new(part.name).help(part.covers));
+    PossibleValuesParser::new(values)
+        .try_map(|name| parts::all().find(|part| part.name == name).ok_or("no such part"))
 }
 
 impl Test {
     pub fn run(self) -> Result<()> {
-        if self.only != [Part::Verify] {
+        if let Some(commit) = &self.since {
+            return name_parts_for_changes(commit);
+        }
+        let chosen = match (self.all, self.only.is_empty()) {
+            (true, _) => parts::all().collect(),
+            (false, true) => FIRST_TIER.to_vec(),
+            (false, false) => parts::with_needs(&self.only),
+        };
+        if chosen != [&VERIFY] {
             setup::require_root()?;
         }
         let report = Report::begin();
-        thread::scope(|scope| {
-            let (_until_dropped, ended) = channel();
-            let report = &report;
-            scope.spawn(move || report.print_progress(&ended));
-            self.run_parts(report);
-        });
-        if self.wants(Part::Vm) {
+        let runner = Runner::new(&report);
+        let clusters = run_first_tier(&chosen, &report, &runner);
+        for part in SECOND_TIER.into_iter().filter(|part| chosen.contains(part)) {
+            run_part(part, clusters.as_ref(), &report, &runner);
+            runner.retry_timeouts();
+        }
+        if self.all {
             report.fail_skipped();
         }
         report.end()
     }
+}
 
-    fn run_parts(&self, report: &Report) {
-        if self.wants(Part::Setup) {
-            report.part(Part::Setup, || Setup {}.run());
-        }
-        let mut e2e = None;
-        thread::scope(|scope| {
-            if self.wants(Part::Setup) {
-                // Packages mostly wait for the disk, so they are installed while processors compile.
-                scope.spawn(|| report.part(Part::Setup, || self.install_for_tests()));
-            }
-            if let Some(part) = CLUSTERS.into_iter().find(|part| self.wants(*part)) {
-                report.part(part, || {
-                    compile(&for_clusters()?, Aside::Alone)?;
-                    e2e = self.wants(Part::E2e).then(|| suite(Part::E2e)).transpose()?;
-                    Ok(())
-                });
-            }
-        });
-        let aside = match self.only.as_slice() {
-            [_] => Aside::Alone,
-            _ => Aside::Behind,
-        };
-        let runner = &Runner::new(report);
-        thread::scope(|scope| {
-            if e2e.is_some() {
-                scope.spawn(fetch_clients);
-            }
-            scope.spawn(|| self.test_clusters(e2e, report, runner));
-            // Two builds at a time: each leaves a processor idle at times, and they share no files.
-            scope.spawn(|| self.test_for_boards(aside, report, runner));
-            if self.wants(Part::Upgrade) {
-                report.part(Part::Upgrade, || {
-                    if upgrade::build_released(|command| aside.show(command))? {
-                        scope.spawn(|| runner.script(Script::of_lab(Part::Upgrade, &["upgrade"])));
-                    }
-                    Ok(())
-                });
-            }
-            // Last: its many small jobs keep both processors busy while the image is built and boots.
-            self.test_packages(aside, report, runner);
-        });
-        runner.retry_timeouts();
-        if self.wants(Part::Vm) {
-            // Last: beside other work, daemons on emulated processors miss their heartbeats.
-            for args in [&["all"][..], &failover::IN_CI] {
-                runner.script(Script::new(Part::Vm, VM, args));
-            }
-            runner.retry_timeouts();
+fn name_parts_for_changes(commit: &str) -> Result<()> {
+    let changed = history::changed_since(commit)?;
+    let changed: Vec<&str> = changed.lines().collect();
+    let mut options = String::new();
+    for part in SECOND_TIER {
+        if let Some(file) = part.called_for_by(&changed) {
+            println!("{:16}{file}", part.name);
+            options += &format!(" --only {}", part.name);
         }
     }
-
-    fn wants(&self, part: Part) -> bool {
-        self.only.is_empty() || self.only.contains(&part)
+    match options.is_empty() {
+        true => println!("the changes since {commit} call for nothing but `cargo lab test`"),
+        false => println!("\nbeside `cargo lab test`, run:\n\n    cargo lab test{options}"),
     }
+    Ok(())
+}
 
-    /// Installs and makes what tests need and compiling does not, all at once: later, several would ask for it at the same time.
-    fn install_for_tests(&self) -> Result<()> {
-        if self.wants(Part::Image) {
-            image::install_tools()?;
-        }
-        setup::tests(|what| println!("{what}"))?;
-        nextest::install()?;
-        if self.wants(Part::Vm) {
-            show(building(VM).arg("prepare"))?;
-        }
-        images::make().map(drop)
+/// Clusters wait more than they compute, so their tests begin first, and all else is compiled and tested beside them. Returns the
+/// compiled tests of clusters.
+fn run_first_tier(chosen: &[&'static Part], report: &Report, runner: &Runner<'_>) -> Option<Suite> {
+    let wants = |part: &Part| chosen.contains(&part);
+    if wants(&SETUP) {
+        report.part(&SETUP, || Setup {}.run());
     }
-
-    /// Runs the tests that need root, and then chaos. Side by side, they would overload two cores.
-    fn test_clusters(&self, e2e: Option<Suite>, report: &Report, runner: &Runner<'_>) {
-        if let Some(suite) = e2e {
-            let _guard = runner.block_scripts();
-            report.part(Part::E2e, || runner.suite(Part::E2e, suite, DEFAULT_FILTER));
+    let mut suite = None;
+    thread::scope(|scope| {
+        if wants(&SETUP) {
+            // Packages mostly wait for the disk, so they are installed while processors compile.
+            scope.spawn(|| report.part(&SETUP, install_for_tests));
         }
-        if self.wants(Part::Chaos) {
-            runner.script(Script::of_lab(Part::Chaos, &chaos::IN_CI));
-        }
-    }
-
-    /// Compiles the aarch64 binary, and tests it in an image and by itself.
-    fn test_for_boards(&self, aside: Aside, report: &Report, runner: &Runner<'_>) {
-        thread::scope(|scope| {
-            if self.wants(Part::Image) {
-                report.part(Part::Image, || {
-                    let image = image::build(|command| aside.show(command))?;
-                    let image = image.to_string_lossy();
-                    let boot = Script::of_lab(Part::Image, &["image", "--only", "boot", "--image", &image]);
-                    scope.spawn(|| {
-                        runner.script(Script::new(Part::Image, "image/test", &[]));
-                        runner.script(boot);
-                    });
-                    Ok(())
-                });
-            }
-            if self.wants(Part::Cross) {
-                report.part(Part::Cross, || {
-                    aside.show(building("cross/test").args(["--quick", "--build"]))?;
-                    scope.spawn(|| runner.script(Script::new(Part::Cross, "cross/test", &["--quick"])));
-                    Ok(())
-                });
-            }
-        });
-    }
-
-    /// Compiles all packages with their lints, and runs the tests that `cargo test` runs, with those that it ignores.
-    fn test_packages(&self, aside: Aside, report: &Report, runner: &Runner<'_>) {
-        if self.wants(Part::Verify) {
-            report.part(Part::Verify, || verify::check(|| lint(aside)));
-        }
-        if self.wants(Part::Unit) {
-            report.part(Part::Unit, || {
-                compile(&[UNIT_TARGETS.to_owned()], aside)?;
-                runner.suite(Part::Unit, suite(Part::Unit)?, DEFAULT_FILTER)
+        if wants(&BUILD) {
+            report.part(&BUILD, || {
+                compile(&for_clusters()?, Aside::Alone)?;
+                suite = Some(clusters()?);
+                Ok(())
             });
         }
+    });
+    let aside = if wants(&E2E) || wants(&CHAOS) {
+        Aside::Behind
+    } else {
+        Aside::Alone
+    };
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            for part in [&E2E, &CHAOS].into_iter().filter(|part| wants(part)) {
+                run_part(part, suite.as_ref(), report, runner);
+            }
+        });
+        if wants(&VERIFY) {
+            report.part(&VERIFY, || verify::check(|| lint(aside)));
+        }
+        if wants(&UNIT) {
+            report.part(&UNIT, || runner.suite(&UNIT, &units(aside)?, "default()"));
+        }
+    });
+    runner.retry_timeouts();
+    suite
+}
+
+fn run_part(part: &'static Part, clusters: Option<&Suite>, report: &Report, runner: &Runner<'_>) {
+    let (lines, variables) = match part.work {
+        Work::Commands(lines) => (lines, environment(&ONCE)),
+        // These call cargo, which would rebuild the workspace with other settings. They set the daemon and longer time limits themselves.
+        Work::OtherKernel(lines) => (
+            lines,
+            SETTINGS.map(|(name, value)| (name, value.to_owned())).into(),
+        ),
+        Work::BuiltIn | Work::Clusters(_) => {
+            return report.part(part, || {
+                runner.suite(
+                    part,
+                    clusters.context("its tests are not compiled")?,
+                    &filter_of(part),
+                )
+            });
+        }
+    };
+    report.part(part, || {
+        for line in lines {
+            println!("$ {line}");
+            // Not by cargo: a newer build may have replaced this program's file.
+            let this_lab = format!("/proc/{}/exe", std::process::id());
+            let mut command = building("sh");
+            command.args([
+                "-c",
+                &format!("exec 2>&1; {}", line.replace("cargo lab", &this_lab)),
+            ]);
+            command.envs(variables.clone());
+            report.test(part, line, &aside::shown_and_kept(&mut command)?);
+        }
+        Ok(())
+    });
+}
+
+fn filter_of(part: &Part) -> String {
+    match part.work {
+        Work::Clusters(filter) => filter.to_owned(),
+        _ => parts::other_clusters(),
     }
+}
+
+/// Installs and makes what tests need and compiling does not, all at once: later, several would ask for it at the same time.
+fn install_for_tests() -> Result<()> {
+    setup::tests(|what| println!("{what}"))?;
+    nextest::install()?;
+    clients::fetch_for_first_tier()?;
+    images::make().map(drop)
 }
 
 /// The options of cargo for the daemon, the lab's own program, which tidies up after labs, and the tests that need root.
@@ -236,38 +218,30 @@ fn lint(aside: Aside) -> Result<()> {
     Ok(())
 }
 
-/// The compiled tests of the part `e2e` or `unit`.
-fn suite(part: Part) -> Result<Suite> {
-    let suite = match part {
-        Part::E2e => Suite::list("e2e", &targets::needing_root()?, &SETTINGS)?,
-        _ => Suite::list("default", &[UNIT_TARGETS.to_owned()], &SETTINGS)?,
-    };
-    Ok(suite.with_environment(environment(part)))
+/// The compiled tests that need root.
+fn clusters() -> Result<Suite> {
+    let suite = Suite::list("e2e", &targets::needing_root()?, &SETTINGS)?;
+    // The programs are built already, and a real cargo would wait for the lock of the build beside these tests.
+    Ok(suite.with_environment(environment(&[("CARGO", "true")])))
 }
 
-/// The variables that a part's tests get.
-fn environment(part: Part) -> Vec<(&'static str, String)> {
-    let mut variables = match part {
-        // These tests call cargo, which would rebuild the workspace with other settings.
-        Part::Unit | Part::Vm => SETTINGS.to_vec(),
-        // The programs are built already, and a real cargo would wait for the lock of the build beside these tests.
-        Part::E2e => vec![("CARGO", "true")],
-        _ => ONCE.to_vec(),
-    };
-    // The script of the machines sets longer time limits itself.
-    if part != Part::Vm && env::var_os("LAB_PATIENCE").is_none() {
-        variables.push(("LAB_PATIENCE", TIME_FACTOR));
-    }
-    let daemon = ("BRAMBLE_BIN", daemon_binary().display().to_string());
-    let variables = variables
-        .into_iter()
-        .map(|(name, value)| (name, value.to_owned()));
-    variables.chain([daemon]).collect()
+/// Compiles the tests of `cargo test`.
+fn units(aside: Aside) -> Result<Suite> {
+    let targets = [UNIT_TARGETS.to_owned()];
+    compile(&targets, aside)?;
+    // Some of these tests call cargo, which would rebuild the workspace with other settings.
+    Ok(Suite::list("default", &targets, &SETTINGS)?.with_environment(environment(&SETTINGS)))
 }
 
-/// Fetches what the last tests of clusters need, so that they don't wait for it.
-fn fetch_clients() {
-    if let Err(error) = clients::fetch_all() {
-        println!("clients are not fetched, which their tests will try again: {error:#}");
-    }
+/// The variables that tests get.
+fn environment(own: &[(&'static str, &str)]) -> Vec<(&'static str, String)> {
+    let for_all = [
+        (
+            "LAB_PATIENCE",
+            env::var("LAB_PATIENCE").unwrap_or_else(|_| TIME_FACTOR.to_owned()),
+        ),
+        ("BRAMBLE_BIN", daemon_binary().display().to_string()),
+    ];
+    let own = own.iter().map(|(name, value)| (*name, (*value).to_owned()));
+    own.chain(for_all).collect()
 }

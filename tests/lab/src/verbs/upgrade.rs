@@ -1,6 +1,7 @@
 //! `cargo lab upgrade`
 
 mod cards;
+mod contents;
 mod data;
 mod found;
 mod image_names;
@@ -8,7 +9,7 @@ mod inventory;
 mod mixed;
 mod recorded;
 
-use std::{path::Path, process::Command};
+use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
@@ -26,33 +27,28 @@ use found::{BOARDS, WEB};
 use image_names::ImageNames;
 use inventory::Inventory;
 
-/// The release whose clusters must go on with today's daemon.
-const RELEASED: &str = "1af505fb";
-/// Older releases. Their nodes don't work beside today's, but their stored state must open.
-const RECORDED: [&str; 1] = ["cbcde2f"];
+/// The commits of all releases, the oldest first. Their stored state and their backups must open.
+const RELEASES: [&str; 3] = ["cbcde2f", "1af505fb", "97078229"];
+/// The last release, whose boards must work beside today's.
+pub const RELEASED: &str = RELEASES[RELEASES.len() - 1];
 
 /// Update a cluster of an earlier commit to today's daemon, board by board and all at once
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
-    cargo lab upgrade                       from the last release, as CI does\n  \
+    cargo lab upgrade                       from the last release\n  \
+    cargo lab upgrade --recorded            only open what every release has stored, as CI does\n  \
     cargo lab upgrade --from HEAD~20        from another commit; its daemon is built once and kept\n  \
     LAB_KEEP=1 cargo lab upgrade            the cluster stays up, also after a failure: cargo lab sh 1 --name upgrade")]
 pub struct Upgrade {
     /// The commit whose daemon founds the cluster
     #[arg(long, value_name = "REV", default_value = RELEASED)]
     from: String,
-    /// Only save a state folder that this daemon writes, in tests/lab/recorded
+    /// Only save the state and the backups that this daemon writes, in tests/lab/recorded
     #[arg(long)]
     record: bool,
-}
-
-/// Builds the daemon of the last release by a command that `run` runs. Gives false if this clone's history does not reach back to it.
-pub fn build_released(run: impl Fn(&mut Command) -> Result<()>) -> Result<bool> {
-    if history::is_cut_off(RELEASED) {
-        println!("LEFT OUT: this is a shallow clone without {RELEASED}; `git fetch --unshallow` brings it");
-        return Ok(false);
-    }
-    history::daemon_of(RELEASED, run).map(|_| true)
+    /// Only open the state and the backups in tests/lab/recorded; builds no old daemon
+    #[arg(long, conflicts_with_all = ["from", "record"])]
+    recorded: bool,
 }
 
 impl Upgrade {
@@ -60,17 +56,15 @@ impl Upgrade {
         Setup {}.run()?;
         Build {}.run()?;
         let mut story = StepReport::default();
+        if self.recorded {
+            return open_recorded(&mut story);
+        }
         let log = Path::new("");
         let old = story.step(&format!("the daemon of {}", self.from), log, || {
             history::daemon_of(&self.from, |build| run(build).ok().map(drop))
         })?;
         if self.record {
             return recorded::record(&self.from, &old);
-        }
-        for revision in RECORDED {
-            story.step(&format!("state that {revision} wrote opens"), log, || {
-                recorded::opens(revision)
-            })?;
         }
         let lab = Lab::owned(
             "upgrade",
@@ -113,6 +107,24 @@ impl Upgrade {
     }
 }
 
+/// Opens the state and the backups of every release, also after a failure.
+fn open_recorded(story: &mut StepReport) -> Result<()> {
+    let (log, mut results) = (Path::new(""), Vec::new());
+    for (release, commit) in RELEASES.into_iter().enumerate() {
+        let mut step = |what: String, act: fn(usize) -> Result<()>| {
+            results.push(story.step(&what, log, || act(release)).context(what));
+        };
+        step(format!("the state of {commit} opens"), recorded::state_opens);
+        if release >= contents::FIRST_WITH_BACKUPS {
+            step(
+                format!("the backups of {commit} restore"),
+                recorded::backups_restore,
+            );
+        }
+    }
+    super::all_of(results)
+}
+
 /// Gives the boards today's daemon one after the other, under load, and works with each mixture of versions on the way.
 fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Result<()> {
     let log = lab.board(1).log();
@@ -127,12 +139,13 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         lab.load(&web, Style::connecting())?,
     );
 
+    let is_protocol_1 = !found::has_protocol_2(lab.board(1));
     let first = leader(lab, lab.board(1))?;
     let (second, last) = (first % BOARDS + 1, (first + 1) % BOARDS + 1);
     story.step("a follower is updated; an old leader leads it", &log, || {
         update(lab, second)?;
         lead(lab, &[first, last])?;
-        image_names::move_between_versions(lab, Some(second))?;
+        image_names::move_between_versions(lab, is_protocol_1.then_some(second))?;
         mixed::work(lab, "old-leads", 8091)
     })?;
     story.step(

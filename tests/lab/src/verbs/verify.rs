@@ -2,11 +2,11 @@
 
 use std::process::Command;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Args;
 use lab::cargo::cargo;
 
-use super::{arrows::Arrows, show};
+use super::{all_of, arrows::Arrows, show};
 
 /// Options of two cargo commands that cover every target: `--all-targets` leaves out the test programs that need root.
 pub const ALL_TARGETS: [&str; 2] = ["--all-targets", "--test=*"];
@@ -35,20 +35,12 @@ impl Verify {
 
 /// Checks all, with these lints.
 pub fn check(lints: impl FnOnce() -> Result<()>) -> Result<()> {
-    let all = [
+    all_of([
         Arrows {}.run(),
         show(&mut cargo(&["fmt", "--all", "--check"])),
         workflows(),
         lints(),
-    ];
-    let failed: Vec<String> = all
-        .into_iter()
-        .filter_map(|one| Some(format!("{:#}", one.err()?)))
-        .collect();
-    if !failed.is_empty() {
-        bail!(failed.join("\n"));
-    }
-    Ok(())
+    ])
 }
 
 /// Checks `.github/workflows`. actionlint passes their scripts to shellcheck, which `cargo lab setup` installs.

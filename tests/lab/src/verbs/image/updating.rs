@@ -5,6 +5,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -100,6 +101,9 @@ fn built() -> PathBuf {
 
 /// Made once for each build of the image.
 fn bundle(version: &str, options: &[(&str, &Path)], aside: Aside) -> Result<PathBuf> {
+    // Parts may run side by side, and image/bundle refuses a second build in its folder.
+    static BUILDING: Mutex<()> = Mutex::new(());
+    let _guard = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
     let bundle = built().join(format!("bramble-{version}.raucb"));
     let made = |file: &Path| fs::metadata(file).and_then(|one| one.modified()).ok();
     if made(&bundle) > made(&built().join("work/root.hash")) {
@@ -130,18 +134,28 @@ pub struct Update {
 impl Update {
     /// Begins one, on this computer, which sends the bundle.
     pub fn begin(machine: &Machine, context: &Path, bundle: &Path) -> Result<Self> {
-        Self::of(machine, context, "--bundle", bundle.as_os_str())
+        Self::by(&daemon_binary(), machine, context, bundle)
+    }
+
+    /// The same with the `bramble` command of another build.
+    pub fn by(program: &Path, machine: &Machine, context: &Path, bundle: &Path) -> Result<Self> {
+        Self::of(program, machine, context, ("--bundle", bundle.as_os_str()))
     }
 
     /// Begins one of a bundle that the board reads from a URL.
     pub fn streamed(machine: &Machine, context: &Path, url: &str) -> Result<Self> {
-        Self::of(machine, context, "--url", url.as_ref())
+        Self::of(&daemon_binary(), machine, context, ("--url", url.as_ref()))
     }
 
-    fn of(machine: &Machine, context: &Path, option: &str, bundle: &OsStr) -> Result<Self> {
+    fn of(
+        program: &Path,
+        machine: &Machine,
+        context: &Path,
+        (option, bundle): (&str, &OsStr),
+    ) -> Result<Self> {
         let log = context.with_extension("log");
         let said = fs::File::create(&log)?;
-        let run = Command::new(daemon_binary())
+        let run = Command::new(program)
             .args(["update", "--host", &machine.api()?, "--context"])
             .arg(context)
             .arg(option)

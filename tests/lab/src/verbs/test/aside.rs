@@ -82,6 +82,16 @@ impl Aside {
     }
 }
 
+/// Runs a command whose output people see as it comes, and returns that output too.
+pub fn shown_and_kept(command: &mut Command) -> Result<CommandOutput> {
+    let mut stdout = String::new();
+    let ran = Aside::Alone.lines(command, |line| {
+        println!("{line}");
+        stdout.extend([line, "\n"]);
+    })?;
+    Ok(CommandOutput { stdout, ..ran })
+}
+
 /// The content of a stream, as far as it can be read.
 fn read_all(mut stream: impl Read) -> String {
     let mut bytes = Vec::new();

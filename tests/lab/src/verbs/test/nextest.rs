@@ -1,6 +1,6 @@
 //! Runs compiled tests with cargo-nextest (`.config/nextest.toml`), and reads their results from its JUnit report.
 
-use std::{fs, path::PathBuf, process::Command};
+use std::{fs, path::PathBuf, process::Command, sync::Arc};
 
 use anyhow::{Context, Result, ensure};
 use lab::{
@@ -17,12 +17,12 @@ pub fn install() -> Result<PathBuf> {
 }
 
 /// Programs with tests. Once they are listed, running them needs no cargo, which may be compiling other things.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Suite {
     nextest: PathBuf,
     profile: &'static str,
     /// Has the list of programs, and the report.
-    folder: TempDir,
+    folder: Arc<TempDir>,
     environment: Vec<(&'static str, String)>,
 }
 
@@ -39,7 +39,7 @@ pub struct TestRun {
 impl Suite {
     /// Lists the programs that these options of cargo select. `build` has the variables that they were compiled with.
     pub fn list(profile: &'static str, targets: &[String], build: &[(&str, &str)]) -> Result<Self> {
-        let (nextest, folder) = (install()?, TempDir::new()?);
+        let (nextest, folder) = (install()?, Arc::new(TempDir::new()?));
         let mut list = building(&nextest);
         list.args([
             "nextest",

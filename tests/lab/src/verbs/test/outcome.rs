@@ -1,29 +1,12 @@
-//! The outcome of a test's run, read from its exit code, the harness's summary and its notes. Pure.
+//! The outcome of a test's run, read from its exit code and its notes. Pure.
 
 use lab::CommandOutput;
 use verdict::{Kind, Note};
 
-/// How a run ended.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
-    Passed,
-    /// Each test that failed did so because a wait timed out.
-    TimedOut,
-    Failed,
-}
-
-impl Outcome {
-    pub fn of(ran: &CommandOutput) -> Self {
-        if ran.success() {
-            return Outcome::Passed;
-        }
-        let has = |test: &str, kind| notes(ran).any(|note| note.test == test && note.kind == kind);
-        let timed_out = |test: &&str| has(test, Kind::TimedOut) && !has(test, Kind::WrongValue);
-        match failed_tests(&ran.stdout).iter().all(timed_out) {
-            true => Outcome::TimedOut,
-            false => Outcome::Failed,
-        }
-    }
+/// True if a test has failed because a wait timed out, and for no other reason.
+pub fn has_timed_out(ran: &CommandOutput) -> bool {
+    let has = |kind| notes(ran).any(|note| note.kind == kind);
+    !ran.success() && has(Kind::TimedOut) && !has(Kind::WrongValue)
 }
 
 /// The tests that could not run.
@@ -45,25 +28,6 @@ fn notes(ran: &CommandOutput) -> impl Iterator<Item = Note> {
     lines.filter_map(Note::parse)
 }
 
-/// The names in the harness's lists of failures; `main` if there is no list, as for a command or a crash.
-fn failed_tests(stdout: &str) -> Vec<&str> {
-    let (mut failed, mut listed) = (Vec::new(), Vec::new());
-    for line in stdout.lines() {
-        // The first such heading is followed by the tests' output, the second by their names.
-        if line == "failures:" {
-            listed.clear();
-        } else if line.starts_with("test result: FAILED") {
-            failed.append(&mut listed);
-        } else {
-            listed.extend(line.strip_prefix("    "));
-        }
-    }
-    if failed.is_empty() {
-        failed.push("main");
-    }
-    failed
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -78,24 +42,15 @@ mod tests {
     }
 
     #[test]
-    fn a_program_has_timed_out_only_if_all_its_failed_tests_have() {
-        let stdout = "failures:\n\n---- a stdout ----\n    left: 1\n\nfailures:\n    a\n    b\n\ntest result: FAILED. 0 passed";
-        let outcome = |stderr| Outcome::of(&ran(101, stdout, stderr));
-        assert_eq!(
-            outcome("test a timed out: x\ntest b timed out: y"),
-            Outcome::TimedOut
-        );
-        assert_eq!(outcome("test a timed out: x"), Outcome::Failed);
-        assert_eq!(outcome("Error: a: not within 90 s, timed out"), Outcome::Failed);
-    }
-
-    #[test]
-    fn a_crash_is_no_timeout_of_a_test_before_it() {
-        assert_eq!(Outcome::of(&ran(134, "", "test a timed out: x")), Outcome::Failed);
-        assert_eq!(
-            Outcome::of(&ran(1, "", "test main timed out: x")),
-            Outcome::TimedOut
-        );
+    fn only_a_failure_with_a_note_of_a_timeout_and_no_wrong_value_has_timed_out() {
+        let timed_out = |code, stderr| has_timed_out(&ran(code, "", stderr));
+        assert!(timed_out(101, "test a timed out: x"));
+        assert!(!timed_out(0, "test a timed out: x"));
+        assert!(!timed_out(
+            101,
+            "test a timed out: x\ntest a found a wrong value: y"
+        ));
+        assert!(!timed_out(101, "Error: a: not within 90 s, timed out"));
     }
 
     #[test]

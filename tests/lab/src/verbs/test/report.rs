@@ -1,22 +1,19 @@
-//! The results of all parts: the progress on the way, and the table at the end.
+//! The results of all parts, and the table at the end.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{
-        Mutex, PoisonError,
-        mpsc::{Receiver, RecvTimeoutError},
-    },
-    time::Duration,
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
 use lab::{CommandOutput, Stopwatch};
 use verdict::Note;
 
-use super::{Part, outcome, processors::Used};
+use super::{
+    outcome,
+    parts::{self, Part, Work},
+};
 
-/// The time between two lines about the progress.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(180);
 /// The lines of a failed test's error that are repeated at the end: a CI service may show only the end of a log.
 const ERROR_LINES: usize = 12;
 
@@ -24,27 +21,22 @@ const ERROR_LINES: usize = 12;
 #[derive(Debug)]
 pub struct Report {
     since: Stopwatch,
-    /// Use of the processors until the beginning.
-    used: Used,
-    rows: Mutex<BTreeMap<Part, Row>>,
-    /// The names of the tests that passed in a QEMU machine.
-    in_machine: Mutex<BTreeSet<String>>,
-    /// Scripts and parts that run, with the time when each began.
-    running: Mutex<BTreeMap<String, f64>>,
+    rows: Mutex<BTreeMap<&'static str, Row>>,
 }
 
-/// The result of a part. Times are in seconds since the beginning of all.
+/// The result of a part. Times are in seconds.
 #[derive(Debug, Default)]
 struct Row {
-    began: f64,
-    ended: f64,
+    began: Option<f64>,
+    took: f64,
     passed: usize,
-    failures: Vec<String>,
     /// The failed tests, each with its error.
-    errors: Vec<String>,
+    failures: Vec<(String, String)>,
     /// Tests that passed only when retried, with the output of their first run.
     flaky: Vec<(String, String)>,
     skipped: Vec<Note>,
+    /// The names of the tests that passed on another kernel.
+    passed_there: BTreeSet<String>,
 }
 
 impl Report {
@@ -52,126 +44,80 @@ impl Report {
     pub fn begin() -> Self {
         Report {
             since: Stopwatch::now(),
-            used: Used::now(),
             rows: Mutex::default(),
-            in_machine: Mutex::default(),
-            running: Mutex::default(),
         }
     }
 
-    /// Seconds since the beginning.
-    pub fn now(&self) -> f64 {
-        self.since.seconds()
+    /// Does a part, or a step of it, unless a part that it needs has failed.
+    pub fn part(&self, part: &Part, act: impl FnOnce() -> Result<()>) {
+        let began = self.since.seconds();
+        println!("=== {}, after {:.0} minutes", part.name, began / 60.0);
+        let done = self.check_needs(part).and_then(|()| act());
+        let took = self.since.seconds() - began;
+        println!("=== {}: ended after {took:.0} s", part.name);
+        self.note(part, |row| {
+            row.began.get_or_insert(began);
+            row.took += took;
+            if let Err(error) = done {
+                println!("=== {}: FAILED: {error:#}", part.name);
+                row.failures.push((part.name.to_owned(), format!("{error:#}")));
+            }
+        });
     }
 
-    /// Does something that the progress names.
-    pub fn during<T>(&self, title: &str, act: impl FnOnce() -> T) -> T {
-        let running = || self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        running().insert(title.to_owned(), self.now());
-        let done = act();
-        running().remove(title);
-        done
+    fn check_needs(&self, part: &Part) -> Result<()> {
+        let rows = self.rows();
+        part.needs.iter().try_for_each(|Part { name, .. }| {
+            let has_failed = rows.get(name).is_some_and(|row| !row.failures.is_empty());
+            ensure!(!has_failed, "not run, as the part {name} has failed");
+            Ok(())
+        })
     }
 
-    /// Prints what runs, every few minutes until the other end of the channel is gone.
-    pub fn print_progress(&self, ended: &Receiver<()>) {
-        let mut before = self.used;
-        while ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            let used = Used::now();
-            println!("{}; {}", self.progress(self.now()), used.since(before));
-            before = used;
-        }
-    }
-
-    fn progress(&self, now: f64) -> String {
-        let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        let running = running
-            .iter()
-            .map(|(title, began)| format!("{title} ({:.0} s)", now - began));
-        format!(
-            "--- after {:.0} minutes: {}",
-            now / 60.0,
-            running.collect::<Vec<_>>().join(", ")
-        )
-    }
-
-    /// Does a part, or what goes before its tests.
-    pub fn part(&self, part: Part, act: impl FnOnce() -> Result<()>) {
-        let began = self.now();
-        println!("=== {part}");
-        let done = self.during(&part.to_string(), act);
-        let failure = done.err().map(|error| format!("{error:#}"));
-        let verdict = failure
-            .as_ref()
-            .map_or_else(|| "done".to_owned(), |error| format!("FAILED: {error}"));
-        println!("=== {part}: {verdict} in {:.0} s", self.now() - began);
-        self.note(part, began, |row| row.failures.extend(failure));
-    }
-
-    /// Notes the final result of a part's test.
-    pub fn test(&self, part: Part, began: f64, title: &str, ran: &CommandOutput) {
-        if part == Part::Vm {
-            let mut in_machine = self.in_machine.lock().unwrap_or_else(PoisonError::into_inner);
-            in_machine.extend(outcome::passed(ran));
-        }
+    /// Notes the final result of a part's test or command.
+    pub fn test(&self, part: &Part, title: &str, ran: &CommandOutput) {
         let skipped = outcome::skipped(ran);
-        self.note(part, began, |row| {
+        self.note(part, |row| {
             if !ran.success() {
-                row.failures.push(title.to_owned());
-                row.errors.push(format!("failed: {title}\n{}", error_of(ran)));
+                row.failures.push((title.to_owned(), error_of(ran)));
             } else if skipped.iter().all(|note| !title.ends_with(&note.test)) {
                 row.passed += 1;
+            }
+            if matches!(part.work, Work::OtherKernel(_)) {
+                row.passed_there.extend(outcome::passed(ran));
             }
             row.skipped.extend(skipped);
         });
     }
 
     /// Notes that a test passed only when retried.
-    pub fn flaky(&self, part: Part, title: &str, first: &CommandOutput) {
+    pub fn flaky(&self, part: &Part, title: &str, first: &CommandOutput) {
         let output = format!("{}{}", first.stdout, first.stderr);
-        self.note(part, self.now(), |row| row.flaky.push((title.to_owned(), output)));
+        self.note(part, |row| row.flaky.push((title.to_owned(), output)));
     }
 
-    /// Fails each skipped test that has not passed in a QEMU machine.
+    /// Fails each skipped test that has not passed on another kernel.
     pub fn fail_skipped(&self) {
-        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rows = self.rows();
+        let passed: BTreeSet<String> = rows.values().flat_map(|row| row.passed_there.clone()).collect();
         for row in rows.values_mut() {
-            let untested = row.skipped.iter().filter(|note| !self.passed_in_machine(note));
+            let untested = row.skipped.iter().filter(|note| !passed.contains(&note.test));
             row.failures
-                .extend(untested.map(|note| format!("{} (skipped)", note.test)));
+                .extend(untested.map(|note| (note.test.clone(), "skipped in every part".to_owned())));
         }
-    }
-
-    fn passed_in_machine(&self, skipped: &Note) -> bool {
-        let in_machine = self.in_machine.lock().unwrap_or_else(PoisonError::into_inner);
-        in_machine.contains(&skipped.test)
-    }
-
-    fn note(&self, part: Part, began: f64, result: impl FnOnce(&mut Row)) {
-        let ended = self.now();
-        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
-        let row = rows.entry(part).or_insert(Row {
-            began,
-            ..Row::default()
-        });
-        row.ended = ended;
-        result(row);
     }
 
     /// The first output of flaky tests, the skipped tests, the errors of failed tests, and a line for each part.
     pub fn table(&self) -> String {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let rows = self.rows();
         let flaky = rows.values().flat_map(|row| &row.flaky);
         let flaky =
             flaky.map(|(title, output)| format!("flaky: {title} timed out in its first run:\n{output}"));
-        let skipped = rows.values().flat_map(|row| &row.skipped);
-        let skipped = skipped.map(|note| match self.passed_in_machine(note) {
-            true => format!("{note}; it passed in QEMU"),
-            false => note.to_string(),
-        });
-        let errors = rows.values().flat_map(|row| row.errors.iter().cloned());
-        let parts = rows.iter().map(|(part, row)| row.line(*part));
-        let heading = "\npart       from      to".to_owned();
+        let skipped = rows.values().flat_map(|row| &row.skipped).map(Note::to_string);
+        let errors = rows.values().flat_map(|row| &row.failures);
+        let errors = errors.map(|(title, error)| format!("failed: {title}\n{error}"));
+        let heading = format!("\n{:14} {:>7} {:>7}", "part", "began", "took");
+        let parts = parts::all().filter_map(|part| Some(rows.get(part.name)?.line(part)));
         let lines: Vec<String> = flaky
             .chain(skipped)
             .chain(errors)
@@ -183,19 +129,24 @@ impl Report {
 
     /// Prints the table, and returns [`Report::result`].
     pub fn end(self) -> Result<()> {
-        println!("\n{}", self.table());
-        println!("{:.0} s in all; {}", self.now(), Used::now().since(self.used));
+        println!("\n{}\n{:.0} s in all", self.table(), self.since.seconds());
         self.result()
     }
 
     /// An error if a part failed. Tests call this: in their output, the table's lines would count as their own notes.
     pub fn result(&self) -> Result<()> {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let rows = self.rows();
         let failed = rows.values().filter(|row| !row.failures.is_empty()).count();
-        if failed > 0 {
-            bail!("{failed} of {} parts failed", rows.len());
-        }
+        ensure!(failed == 0, "{failed} of {} parts failed", rows.len());
         Ok(())
+    }
+
+    fn note(&self, part: &Part, result: impl FnOnce(&mut Row)) {
+        result(self.rows().entry(part.name).or_default());
+    }
+
+    fn rows(&self) -> MutexGuard<'_, BTreeMap<&'static str, Row>> {
+        self.rows.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -209,17 +160,12 @@ fn error_of(ran: &CommandOutput) -> String {
 }
 
 impl Row {
-    fn line(&self, part: Part) -> String {
-        let mut verdict = "good".to_owned();
-        if !self.failures.is_empty() {
-            // All of it was printed when it happened.
-            let first_lines: Vec<&str> = self
-                .failures
-                .iter()
-                .filter_map(|text| text.lines().next())
-                .collect();
-            verdict = format!("FAILED: {}", first_lines.join(", "));
-        }
+    fn line(&self, part: &Part) -> String {
+        let failed: Vec<&str> = self.failures.iter().map(|(title, _)| title.as_str()).collect();
+        let mut verdict = match failed.is_empty() {
+            true => "good".to_owned(),
+            false => format!("FAILED: {}", failed.join(", ")),
+        };
         if self.passed > 0 {
             verdict = format!("{verdict} ({} passed)", self.passed);
         }
@@ -229,13 +175,16 @@ impl Row {
         for (title, _) in &self.flaky {
             verdict = format!("{verdict}; flaky: {title}");
         }
-        format!("{part:8} {:4.0} s  {:4.0} s  {verdict}", self.began, self.ended)
+        let began = self.began.unwrap_or_default();
+        format!("{:14} {began:5.0} s {:5.0} s  {verdict}", part.name, self.took)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use anyhow::bail;
+    use parts::{BUILD, CHAOS, E2E, UNIT, VERIFY};
 
     fn ran(code: i32, stdout: &str) -> CommandOutput {
         CommandOutput {
@@ -248,15 +197,15 @@ mod tests {
 
     #[test]
     fn a_skipped_test_fails_the_run_unless_it_passed_in_a_machine() {
+        let vm = parts::all().find(|part| part.name == "vm").unwrap();
         let passes = |in_machine: &str| {
             let report = Report::begin();
             report.test(
-                Part::Unit,
-                0.0,
+                &UNIT,
                 "devices",
                 &ran(0, "test drbd skipped: no module\ntest drbd ... ok"),
             );
-            report.test(Part::Vm, 0.0, "all", &ran(0, in_machine));
+            report.test(vm, "all", &ran(0, in_machine));
             report.fail_skipped();
             assert!(report.table().contains("test drbd skipped: no module"));
             report.result().is_ok()
@@ -267,24 +216,30 @@ mod tests {
     }
 
     #[test]
-    fn a_line_tells_when_a_part_ran_and_what_failed() {
+    fn a_line_tells_what_passed_and_what_failed() {
         let report = Report::begin();
-        report.test(Part::E2e, 60.0, "mesh::turns", &ran(0, ""));
-        let line = |part| {
-            let mut rows = report.rows.lock().unwrap();
-            let row = rows.get_mut(&part).unwrap();
-            row.ended = 75.0;
-            row.line(part)
-        };
-        assert_eq!(line(Part::E2e), "e2e        60 s    75 s  good (1 passed)");
-        report.test(Part::E2e, 70.0, "names::own", &ran(101, ""));
-        assert_eq!(
-            line(Part::E2e),
-            "e2e        60 s    75 s  FAILED: names::own (1 passed)"
+        report.test(&E2E, "mesh::turns", &ran(0, ""));
+        assert!(
+            report
+                .table()
+                .ends_with("\ne2e                0 s     0 s  good (1 passed)")
         );
-        report.part(Part::Verify, || bail!("not formatted"));
-        assert!(line(Part::Verify).ends_with("FAILED: not formatted"));
-        assert_eq!(report.result().unwrap_err().to_string(), "2 of 2 parts failed");
+        report.test(&E2E, "names::own", &ran(101, ""));
+        assert!(report.table().ends_with(" s  FAILED: names::own (1 passed)"));
+    }
+
+    #[test]
+    fn a_failure_stops_only_the_parts_that_need_the_failed_part() {
+        let (report, mut ran) = (Report::begin(), Vec::new());
+        report.part(&BUILD, || bail!("not compiled"));
+        for part in [&E2E, &VERIFY] {
+            report.part(part, || {
+                ran.push(part.name);
+                Ok(())
+            });
+        }
+        assert_eq!(ran, ["verify"]);
+        assert_eq!(report.result().unwrap_err().to_string(), "2 of 3 parts failed");
     }
 
     #[test]
@@ -294,23 +249,9 @@ mod tests {
             "{}error: c1-17 is lost\n\nStack backtrace:\n   0: main\n",
             "progress\n".repeat(100)
         );
-        report.test(Part::Chaos, 0.0, "chaos", &failed);
+        report.test(&CHAOS, "chaos", &failed);
         let table = report.table();
         assert!(table.contains("error: c1-17 is lost\n\npart"), "{table}");
         assert!(table.lines().count() < 2 * ERROR_LINES, "{table}");
-    }
-
-    #[test]
-    fn the_progress_names_what_runs() {
-        let report = Report::begin();
-        report.during("names::all", || {
-            assert!(report.progress(0.0).contains("names::all"));
-        });
-        report
-            .running
-            .lock()
-            .unwrap()
-            .insert("names::own".to_owned(), 30.0);
-        assert_eq!(report.progress(120.0), "--- after 2 minutes: names::own (90 s)");
     }
 }

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Result, ensure};
 use lab::{Lab, Load, Options, Style};
 
-use super::{Part, nextest::Suite, report::Report, runner::Runner};
+use super::{nextest::Suite, parts::E2E, report::Report, runner::Runner};
 
 /// The variable with a file that exists once the first run has begun.
 const MARKER: &str = "LAB_FIRST_RUN_MARKER";
@@ -23,7 +23,7 @@ fn run_in_ci(name: &str) -> (String, bool) {
     let runner = Runner::new(&report);
     let filter = format!("test(={module}::{name})");
     runner
-        .suite(Part::E2e, suite.with_environment([marker]), &filter)
+        .suite(&E2E, &suite.with_environment([marker]), &filter)
         .unwrap();
     runner.retry_timeouts();
     (report.table(), report.result().is_ok())

@@ -12,8 +12,7 @@ use serde_json::Value;
 /// The service and its volume.
 const TWIN: &str = "twin";
 /// Each board's volume gets a file of its own.
-const PROGRAM: &str =
-    "test -f /data/page || cat /proc/sys/kernel/random/uuid >/data/page; exec httpd -f -p 80 -h /data";
+const SEED: &str = "cat /proc/sys/kernel/random/uuid >/data/page";
 const READ: &str = "exec plain wget -q -O - http://twin/page";
 /// The volumes that are saved, and a file of each.
 const FILES: [(&str, &str); 3] = [(TWIN, "page"), ("data", "page"), ("things", "file")];
@@ -41,20 +40,34 @@ struct Saved {
 }
 
 impl Data {
-    /// Has the old daemon leave an older twin behind on board-1, as its updates did, and save all volumes.
+    /// Leaves an older twin on board-1 while the service uses that of board-3, and has the old daemon save all volumes.
     pub fn make(lab: &Lab) -> Result<Self> {
         let board = lab.board(1);
+        let mount = format!("--mount type=volume,source={TWIN},target=/data");
+        // A global job has a volume of its own on each board.
+        for home in ["board-1", "board-3"] {
+            let job = format!(
+                "service create --name seed --mode global-job --restart-condition none --constraint node.hostname=={home} {mount} alpine sh -c"
+            );
+            board.docker(&words_with(&job, SEED)).ok()?;
+            docker(board, "service rm seed")?;
+        }
+        if super::found::has_protocol_2(board) {
+            lab.wait_for("the choice of a twin", TIMEOUT, || {
+                bramble(board, &["volume", "use", TWIN, "board-3"]).ok().map(Some)
+            })?;
+        }
         let create = format!(
-            "service create -d --name {TWIN} --network back --stop-grace-period 1s --constraint node.hostname==board-1 \
-             --mount type=volume,source={TWIN},target=/data alpine sh -c"
+            "service create -d --name {TWIN} --network back --stop-grace-period 1s --constraint node.hostname==board-3 {mount} \
+             alpine httpd -f -p 80 -h /data"
         );
-        board.docker(&words_with(&create, PROGRAM)).ok()?;
-        let stale = until(lab, board, READ, |page| !page.is_empty())?;
-        let update = |change: &str| docker(board, &format!("service update -d {change} {TWIN}"));
-        update("--constraint-rm node.hostname==board-1 --constraint-add node.hostname==board-3")?;
-        let page = until(lab, board, READ, |page| !page.is_empty() && page != stale)?;
+        docker(board, &create)?;
+        let page = until(lab, board, READ, |page| !page.is_empty())?;
         let node = task(lab, None)?["NodeID"].clone();
-        update("--constraint-rm node.hostname==board-3")?;
+        docker(
+            board,
+            &format!("service update -d --constraint-rm node.hostname==board-3 {TWIN}"),
+        )?;
         let backups = Backups::make(lab)?;
         Ok(Data { page, node, backups })
     }

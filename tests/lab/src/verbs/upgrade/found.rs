@@ -60,6 +60,13 @@ pub fn found(lab: &Lab) -> Result<()> {
     works(lab)
 }
 
+/// True if a board runs 97078229 or a later release, which has local volumes and image names in the store.
+pub fn has_protocol_2(board: &Board) -> bool {
+    lab::ask::bramble(board, &["--version"])
+        .stdout
+        .contains("node protocol")
+}
+
 fn services(board: &Board) -> Result<()> {
     let create = |options: &str, command: &[&str]| {
         let start = words("service create -d --stop-grace-period 1s --name");

@@ -6,6 +6,8 @@ use lab::{
     ask::{TIMEOUT, docker, script},
 };
 
+use super::found::has_protocol_2;
+
 pub struct ImageNames {
     /// The id of the image that got the name `twice:1` last.
     newest: String,
@@ -19,9 +21,10 @@ impl ImageNames {
         import(lab.board(3), "twice:1")?;
         let newest = import(lab.board(2), "twice:1")?;
         let removed = import(lab.board(3), "missed:1")?;
-        // What `docker rmi` tells the boards that are up.
+        // What `docker rmi` of 1af505fb tells the boards that are up.
         let note = format!("/bramble/removed-images?name=missed:1&id={removed}&ago=0");
-        let has_removal = lab.board(1).api("POST", &note, None)?.status == 200;
+        let has_removal =
+            !has_protocol_2(lab.board(1)) && lab.board(1).api("POST", &note, None)?.status == 200;
         Ok(Self { newest, has_removal })
     }
 

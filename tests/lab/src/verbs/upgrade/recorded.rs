@@ -1,7 +1,7 @@
-//! State folders that old releases wrote, kept in `tests/lab/recorded` so that their daemons need not be built.
+//! The stored state and the backups of every release, kept in `tests/lab/recorded` so that old daemons need not be built.
 //!
-//! Each archive is from the only board of a cluster, after a power cut. Its keys belong to no real cluster. containerd's files are left out for
-//! their size, so the board pulls its image again.
+//! `COMMIT.tar.xz` is the state folder of the only board of a cluster, after a power cut. containerd's files are left out for their size, so the board
+//! pulls its images again. `COMMIT-backups.tar.xz` is that cluster's repository. The keys in them belong to no real cluster.
 
 use std::{
     fs,
@@ -9,105 +9,172 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use lab::{
-    Lab, Options,
-    ask::{TIMEOUT, contains, docker, settled, words_with},
+    Board, Lab, Options,
+    ask::{TIMEOUT, contains, docker, script, settled, until},
     cargo::daemon_binary,
     repository, run,
 };
 
-use super::found::SECRET;
+use super::{
+    RELEASES,
+    contents::{Content, FIRST_WITH_BACKUPS, PAGE, PORT, SAVED_PAGE, contents_of},
+    found::SECRET,
+};
 
 /// In place of the lab's random join key, which would not match the recorded one.
 const CLUSTER: &str = "cluster = \"recorded\"\njoin-key = \"0123456789abcdef0123456789abcdef\"\n";
-/// The port that the service publishes.
-const PORT: u16 = 8080;
-/// Serves the volume's file, the secret and the config.
-const SERVE: &str =
-    "mkdir /www; cp /data/page /run/secrets/password /settings /www; exec httpd -f -p 80 -h /www";
-/// The content of the volume's file.
-const PAGE: &str = "recorded";
+/// The board's paths of its state and of the repository. The archives name them, so they must be the same on every machine.
+const STATE: &str = "/run/card";
+const BACKUPS: &str = "/run/usb";
 
-fn archive(revision: &str) -> PathBuf {
-    repository().join(format!("tests/lab/recorded/{revision}.tar.xz"))
+/// One board, with the files of a release.
+struct Site {
+    lab: Lab,
+    /// The release's place in [`RELEASES`].
+    release: usize,
 }
 
-/// A lab of one board, which is off.
-fn prepare(daemon: PathBuf) -> Result<Lab> {
-    let lab = Lab::owned(
-        "recorded",
-        Options {
+/// Has `daemon` found a cluster, and saves its state and backups under the name `commit`.
+pub fn record(commit: &str, daemon: &Path) -> Result<()> {
+    let release = RELEASES.iter().position(|known| *known == commit);
+    let release = release.with_context(|| {
+        format!("{commit} is no release: add it to RELEASES in tests/lab/src/verbs/upgrade.rs")
+    })?;
+    let site = Site::prepare(release, daemon.to_owned())?;
+    site.start()?;
+    for content in contents_of(release) {
+        site.sh(content.make).with_context(|| content.make)?;
+        site.has(content)?;
+    }
+    site.serves(PAGE)?;
+    site.board().power_off()?;
+    pack(&site.board().state_dir(), &site.archive(""))?;
+    match site.has_backups() {
+        true => pack(&site.disk(), &site.archive("-backups")),
+        false => Ok(()),
+    }
+}
+
+/// Starts today's daemon with the state that a release wrote.
+pub fn state_opens(release: usize) -> Result<()> {
+    let site = Site::prepare(release, daemon_binary())?;
+    unpack(&site.archive(""), &site.board().state_dir())?;
+    if site.has_backups() {
+        unpack(&site.archive("-backups"), &site.disk())?;
+    }
+    site.start()?;
+    site.serves(PAGE)?;
+    contents_of(release).try_for_each(|content| site.has(content))?;
+    // The store also takes changes.
+    docker(site.board(), "service scale -d pages=2")?;
+    settled(&site.lab, site.board(), "pages", 2).map(drop)
+}
+
+/// Has today's daemon restore the cluster and its volume on a new card, from the backups that a release made.
+pub fn backups_restore(release: usize) -> Result<()> {
+    let site = Site::prepare(release, daemon_binary())?;
+    unpack(&site.archive("-backups"), &site.disk())?;
+    site.start()?;
+    site.sh(&format!(
+        "bramble restore --cluster {BACKUPS}/backups <{BACKUPS}/key"
+    ))?;
+    site.serves(SAVED_PAGE)?;
+    let mut saved = contents_of(release).filter(|content| content.is_saved);
+    saved.try_for_each(|content| site.has(content))?;
+    site.sh(&format!(
+        "bramble backup && restic --no-cache --repo {BACKUPS}/backups --password-file {BACKUPS}/key check --read-data"
+    ))
+    .map(drop)
+}
+
+impl Site {
+    /// The board is off, and its card is empty.
+    fn prepare(release: usize, daemon: PathBuf) -> Result<Self> {
+        let options = Options {
             daemon,
             by_hand: true,
             ..Options::new(1)
-        },
-    )?;
-    let config = lab.board(1).config();
-    fs::write(&config, CLUSTER.to_owned() + &fs::read_to_string(&config)?)?;
-    Ok(lab)
+        };
+        let lab = Lab::owned("recorded", options)?;
+        let board = lab.board(1);
+        let card = fs::read_to_string(board.config())?.replace(&*board.state_dir().to_string_lossy(), STATE);
+        fs::write(board.config(), CLUSTER.to_owned() + &card)?;
+        let site = Site { lab, release };
+        fs::create_dir(site.disk())?;
+        Ok(site)
+    }
+
+    fn start(&self) -> Result<()> {
+        let board = self.board();
+        board.power_on()?;
+        for (folder, at) in [(board.state_dir(), STATE), (self.disk(), BACKUPS)] {
+            board
+                .sh(&["mount", "--bind", "--mkdir", &folder.to_string_lossy(), at])
+                .ok()?;
+        }
+        board.start()?;
+        until(&self.lab, board, "node ls", |nodes| nodes.contains("Ready")).map(drop)
+    }
+
+    fn board(&self) -> &Board {
+        self.lab.board(1)
+    }
+
+    fn disk(&self) -> PathBuf {
+        self.lab.name().dir().join("usb")
+    }
+
+    fn has_backups(&self) -> bool {
+        self.release >= FIRST_WITH_BACKUPS
+    }
+
+    fn archive(&self, suffix: &str) -> PathBuf {
+        repository().join(format!(
+            "tests/lab/recorded/{}{suffix}.tar.xz",
+            RELEASES[self.release]
+        ))
+    }
+
+    /// Runs lines of the shell on the board, with the `bramble` command of its daemon.
+    fn sh(&self, lines: &str) -> Result<String> {
+        let daemon = lab::typed_words(&[&self.board().daemon().to_string_lossy()]);
+        script(
+            self.board(),
+            &format!("set -e; cd /run; bramble() {{ {daemon} \"$@\"; }}; {lines}"),
+        )
+    }
+
+    fn has(&self, content: &Content) -> Result<()> {
+        lab::must_become(content.ask, TIMEOUT, || {
+            contains(&self.sh(content.ask)?, content.answer)
+        })
+    }
+
+    /// Checks the volume's file, the secret and the config, as the service's task has them.
+    fn serves(&self, page: &str) -> Result<()> {
+        for (path, expected) in [("/page", page), ("/password", SECRET), ("/settings", SECRET)] {
+            let answer = self.lab.wait_for(path, TIMEOUT, || {
+                Ok(Some(
+                    self.lab.get((self.board().address(), PORT).into(), path)?.ok()?,
+                ))
+            })?;
+            ensure!(answer.body == expected, "{path} is {:?}", answer.body);
+        }
+        Ok(())
+    }
 }
 
-/// Has `daemon` found a cluster, and saves its state folder under the name `revision`.
-pub fn record(revision: &str, daemon: &Path) -> Result<()> {
-    let lab = prepare(daemon.to_owned())?;
-    lab.start_all()?;
-    lab.ready()?;
-    let board = lab.board(1);
-    let file = board.state_dir().with_file_name("password");
-    fs::write(&file, SECRET)?;
-    for line in [
-        "network create --driver overlay back".to_owned(),
-        format!("secret create password {}", file.display()),
-        format!("config create settings {}", file.display()),
-        "node update --label-add room=kitchen board-1".to_owned(),
-    ] {
-        docker(board, &line)?;
-    }
-    let write = "run --rm --volume data:/data alpine sh -c";
-    board
-        .docker(&words_with(write, &format!("printf {PAGE} >/data/page")))
-        .ok()?;
-    // Without a digest: the lab's images differ between machines.
-    let service = format!(
-        "service create -d --no-resolve-image --name pages --publish {PORT}:80 --network back --secret password --config settings \
-         --constraint node.labels.room==kitchen --mount type=volume,source=data,target=/data alpine sh -c"
-    );
-    board.docker(&words_with(&service, SERVE)).ok()?;
-    settled(&lab, board, "pages", 1)?;
-    serves_everything(&lab)?;
-    board.power_off()?;
+fn pack(folder: &Path, archive: &Path) -> Result<()> {
     let mut tar = Command::new("tar");
     tar.args(["--exclude=./containerd/*", "--create", "--xz", "--file"])
-        .arg(archive(revision));
-    run(tar.arg("--directory").arg(board.state_dir()).arg("."))
-        .ok()
-        .map(drop)
+        .arg(archive);
+    run(tar.arg("--directory").arg(folder).arg(".")).ok().map(drop)
 }
 
-/// Starts today's daemon with the state that `revision` wrote.
-pub fn opens(revision: &str) -> Result<()> {
-    let lab = prepare(daemon_binary())?;
-    let board = lab.board(1);
-    fs::create_dir_all(board.state_dir())?;
+fn unpack(archive: &Path, folder: &Path) -> Result<()> {
     let mut tar = Command::new("tar");
-    tar.args(["--extract", "--file"]).arg(archive(revision));
-    run(tar.arg("--directory").arg(board.state_dir())).ok()?;
-    lab.start_all()?;
-    lab.ready()?;
-    serves_everything(&lab)?;
-    contains(&docker(board, "network ls")?, "back")?;
-    // The store also takes changes.
-    docker(board, "service scale -d pages=2")?;
-    settled(&lab, board, "pages", 2).map(drop)
-}
-
-fn serves_everything(lab: &Lab) -> Result<()> {
-    for (path, expected) in [("/page", PAGE), ("/password", SECRET), ("/settings", SECRET)] {
-        let answer = lab.wait_for(path, TIMEOUT, || {
-            Ok(Some(lab.get((lab.board(1).address(), PORT).into(), path)?.ok()?))
-        })?;
-        ensure!(answer.body == expected, "{path} is {:?}", answer.body);
-    }
-    Ok(())
+    tar.args(["--extract", "--file"]).arg(archive);
+    run(tar.arg("--directory").arg(folder)).ok().map(drop)
 }

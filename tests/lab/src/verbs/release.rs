@@ -1,0 +1,104 @@
+//! `cargo lab release`
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context, Result};
+use clap::Args;
+use lab::{cargo::building, history, setup};
+
+use super::{
+    image::{
+        Task, boot, cluster,
+        over_release::{NewRelease, over_release},
+    },
+    install::run_service,
+    setup::Setup,
+    show,
+    story::{self, Story},
+    upgrade::RELEASED,
+};
+
+/// Try the files of a release before they are published: boot, cluster, update from the last release, rollback
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    image/release --trial && cargo lab release target/publish/trial\n  \
+    cargo lab release target/publish/v1.2.0 --last ~/Downloads/bramble-1.1.0.img.xz")]
+pub struct Release {
+    /// The folder that image/release has filled
+    folder: PathBuf,
+    /// The published image of the last release; without it, an image is built from that release's commit
+    #[arg(long, value_name = "IMAGE")]
+    last: Option<PathBuf>,
+}
+
+impl Release {
+    pub fn run(self) -> Result<()> {
+        let folder = self.folder.canonicalize();
+        let folder = folder.with_context(|| format!("no folder {}", self.folder.display()))?;
+        let version = &version_in(&folder)?;
+        show(
+            Command::new("sha256sum")
+                .args(["--check", "--quiet", "SHA256SUMS"])
+                .current_dir(&folder),
+        )?;
+        Setup {}.run()?;
+        setup::machines(|what| println!("{what}"))?;
+
+        let unpacked = tempfile::tempdir()?;
+        let package = folder.join(format!("bramble_{version}_amd64.deb"));
+        show(
+            Command::new("dpkg-deb")
+                .arg("--extract")
+                .arg(package)
+                .arg(unpacked.path()),
+        )?;
+        let (bundle, certificate) = (
+            folder.join(format!("bramble-{version}.raucb")),
+            folder.join("update.pem"),
+        );
+        let new = NewRelease {
+            version,
+            bundle: &bundle,
+            program: &unpacked.path().join("usr/bin/bramble"),
+            // A published image must accept the bundle as it is.
+            certificate: self.last.is_none().then_some(&certificate),
+        };
+        let image = Task::of(&folder.join(format!("bramble-{version}.img.xz")))?;
+        let last = Task::of(&self.last.map_or_else(image_of_last_release, Ok)?)?;
+        let stories = vec![
+            Story::new("over-release", |story| over_release(&last, &new, story)),
+            Story::new("package", |_| run_service(new.program)),
+            Story::new("boot", |story| boot::boot(&image, story)),
+            Story::new("cluster", |story| cluster::cluster(&image, story)),
+        ];
+        story::run_all(stories, 2)
+    }
+}
+
+/// The version in the name of the folder's bundle.
+fn version_in(folder: &Path) -> Result<String> {
+    let mut names = fs::read_dir(folder)?.flatten().map(|entry| entry.file_name());
+    let version = names.find_map(|name| {
+        Some(
+            name.to_str()?
+                .strip_prefix("bramble-")?
+                .strip_suffix(".raucb")?
+                .to_owned(),
+        )
+    });
+    version.with_context(|| {
+        format!(
+            "{} has no bramble-VERSION.raucb: give a folder of image/release",
+            folder.display()
+        )
+    })
+}
+
+fn image_of_last_release() -> Result<PathBuf> {
+    show(building("image/build").arg("--install-tools"))?;
+    history::image_of(RELEASED, show)
+}

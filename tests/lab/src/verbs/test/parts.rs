@@ -1,0 +1,415 @@
+//! The parts of `cargo lab test`: what each one runs, and which changes call for it.
+
+/// A part of the tests. No part may take longer than half an hour on two cores.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Part {
+    pub name: &'static str,
+    pub covers: &'static str,
+    /// Earlier parts that make what this part runs.
+    pub needs: &'static [&'static Part],
+    /// Beginnings of the paths whose changes call for a part of the second tier.
+    pub paths: &'static [&'static [&'static str]],
+    pub work: Work,
+}
+
+/// The work of a part.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Work {
+    /// The runner's own.
+    BuiltIn,
+    /// The tests that need root and match this filter of nextest.
+    Clusters(&'static str),
+    /// Lines of the shell.
+    Commands(&'static [&'static str]),
+    /// Lines of the shell that call `tests/vm/run`. These run the tests that this machine's kernel skips.
+    OtherKernel(&'static [&'static str]),
+}
+
+const fn first_tier(
+    name: &'static str,
+    covers: &'static str,
+    needs: &'static [&'static Part],
+    work: Work,
+) -> Part {
+    Part {
+        name,
+        covers,
+        needs,
+        paths: &[],
+        work,
+    }
+}
+
+pub const SETUP: Part = first_tier("setup", "Installs what is missing", &[], Work::BuiltIn);
+pub const BUILD: Part = first_tier(
+    "build",
+    "Compiles the daemon and the tests of clusters",
+    &[&SETUP],
+    Work::BuiltIn,
+);
+pub const VERIFY: Part = first_tier(
+    "verify",
+    "Format, lints, workflows and imports",
+    &[],
+    Work::BuiltIn,
+);
+pub const UNIT: Part = first_tier(
+    "unit",
+    "The tests of `cargo test`, and those that need root or tools",
+    &[&SETUP],
+    Work::BuiltIn,
+);
+pub const E2E: Part = first_tier(
+    "e2e",
+    "Whole clusters and networks, the manual's commands, the stored state of every release",
+    &[&BUILD],
+    Work::BuiltIn,
+);
+pub const CHAOS: Part = first_tier(
+    "chaos",
+    "Random faults, the same in each run",
+    &[&BUILD],
+    Work::Clusters("test(=short_chaos)"),
+);
+
+/// The parts that CI runs for every change.
+pub const FIRST_TIER: [&Part; 6] = [&SETUP, &BUILD, &VERIFY, &UNIT, &E2E, &CHAOS];
+
+const LIBRARIES: &[&str] = &["Cargo.lock", "Cargo.toml"];
+const STORE: &[&str] = &[
+    "daemon/model",
+    "daemon/cluster/state",
+    "daemon/cluster/store",
+    "daemon/cluster/rpc",
+];
+const SYSTEM: &[&str] = &[
+    "image",
+    "daemon/hardware",
+    "tests/machine",
+    "tests/lab/src/verbs/image",
+];
+const UPDATES: &[&str] = &[
+    "daemon/api/cli/src/update",
+    "daemon/api/server/src/routes/updates",
+];
+const REPLICATION: &[&str] = &[
+    "daemon/storage/drbd",
+    "daemon/cluster/plan/src/volumes",
+    "tests/vm",
+];
+const FAILOVER: &[&str] = &["tests/lab/src/verbs/failover"];
+
+const IMAGE_BUILD: Part = Part {
+    name: "image-build",
+    covers: "The release daemon for aarch64 and an image with it, checked without starting it",
+    needs: &[&SETUP],
+    paths: &[SYSTEM, LIBRARIES, &["cross"]],
+    work: Work::Commands(&[
+        "image/build --install-tools && cross/build && image/build --base debian --version lab --compress none && image/test",
+    ]),
+};
+
+/// The parts that `--all` adds, in their order.
+pub const SECOND_TIER: [&Part; 19] = [
+    &Part {
+        name: "clients",
+        covers: "docker-py, Ansible, Compose, buildx and Prometheus",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/api/server",
+            "daemon/api/containers",
+            "daemon/api/builder",
+            "daemon/engine",
+            "tests/clients",
+        ]],
+        work: Work::Clusters("package(bramble-clients) and not test(/^(manual|docker_releases)::/)"),
+    },
+    &Part {
+        name: "stores",
+        covers: "Discovery by Consul and ZooKeeper; the first tier has etcd",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/network/sources",
+            "tests/e2e/tests/discovery_stores",
+            "tests/lab-library/src/stores",
+        ]],
+        work: Work::Clusters("test(/^discovery_stores::.*_by_(consul|zookeeper)$/)"),
+    },
+    &Part {
+        name: "apps",
+        covers: "Ready apps with their real programs",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/api/apps",
+            "tests/e2e/tests/ready_apps",
+            "tests/lab-library/programs/ready",
+        ]],
+        work: Work::Clusters("test(/^ready_apps::/)"),
+    },
+    &Part {
+        name: "upgrade",
+        covers: "Clusters of the last two releases get today's daemon, board by board",
+        needs: &[&BUILD],
+        paths: &[
+            STORE,
+            &[
+                "Cargo.lock",
+                "daemon/cluster",
+                "daemon/storage",
+                "daemon/api/backend",
+                "tests/lab/src/verbs/upgrade",
+            ],
+        ],
+        work: Work::Commands(&["cargo lab upgrade", "cargo lab upgrade --from 1af505fb"]),
+    },
+    &Part {
+        name: "chaos-long",
+        covers: "Other random faults, for longer",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/cluster",
+            "daemon/network/dataplane",
+            "daemon/storage/volumes",
+            "tests/lab/src/verbs/chaos",
+        ]],
+        work: Work::Commands(&["cargo lab chaos --minutes 10 --seed 7"]),
+    },
+    &Part {
+        name: "vm",
+        covers: "DRBD, WireGuard, SCTP and FAT on Debian's kernel; a volume becomes replicated and fails over",
+        needs: &[&BUILD],
+        paths: &[
+            REPLICATION,
+            &[
+                "daemon/network",
+                "daemon/hardware/appliance",
+                "daemon/storage/volumes",
+            ],
+        ],
+        work: Work::OtherKernel(&[
+            "tests/vm/run all",
+            "tests/vm/run failover --program overwrite --from-local --only power --without-drain",
+        ]),
+    },
+    &Part {
+        name: "vm-disks",
+        covers: "USB disks that are pulled; two boards with a replicated volume",
+        needs: &[&BUILD],
+        paths: &[
+            REPLICATION,
+            &[
+                "daemon/storage/disks",
+                "daemon/cluster/controlapi/src/standby",
+                "daemon/cluster/controlapi/src/takeover",
+            ],
+            &["tests/e2e/tests/data_disks", "tests/e2e/tests/two_boards"],
+        ],
+        work: Work::OtherKernel(&["tests/vm/run disks", "tests/vm/run two-boards"]),
+    },
+    &Part {
+        name: "failover",
+        covers: "Every fault under a program that writes to a replicated volume",
+        needs: &[&BUILD],
+        paths: &[REPLICATION, FAILOVER],
+        work: Work::OtherKernel(&["tests/vm/run failover"]),
+    },
+    &Part {
+        name: "failover-data",
+        covers: "PostgreSQL fails over; all boards lose power; both copies are lost and restored",
+        needs: &[&BUILD],
+        paths: &[
+            REPLICATION,
+            FAILOVER,
+            &["daemon/storage/backup", "daemon/api/cli/src/backup"],
+        ],
+        work: Work::OtherKernel(&[
+            "tests/vm/run failover --program postgres --only power --without-drain",
+            "tests/vm/run failover --program overwrite --only all --without-drain --lose-both",
+        ]),
+    },
+    &Part {
+        name: "failover-moves",
+        covers: "Copies go to a third board, across a router with a small MTU",
+        needs: &[&BUILD],
+        paths: &[REPLICATION, FAILOVER],
+        work: Work::OtherKernel(&[
+            "MACHINES= tests/vm/run failover --routed --only power --without-drain --third-board",
+        ]),
+    },
+    &Part {
+        name: "cross",
+        covers: "The tests that depend on the processor or the C library, as aarch64 programs",
+        needs: &[&SETUP],
+        paths: &[
+            LIBRARIES,
+            &[
+                "cross",
+                "daemon/atomicfile",
+                "daemon/fsutil",
+                "daemon/cluster/pki",
+                "daemon/network/admission",
+                "daemon/network/resolver",
+            ],
+        ],
+        work: Work::Commands(&["cross/test --quick"]),
+    },
+    &IMAGE_BUILD,
+    &Part {
+        name: "image",
+        covers: "The image in QEMU: a Pi 3, a board's shell, cards of Raspberry Pi Imager; the base raspios",
+        needs: &[&IMAGE_BUILD],
+        paths: &[SYSTEM],
+        work: Work::Commands(&[
+            "cargo lab image --image target/image/bramble-lab.img --only raspi3b --only shell --only imager",
+            "image/test-raspios",
+        ]),
+    },
+    &Part {
+        name: "image-update",
+        covers: "System updates from a file and a URL, a broken version, old EEPROMs",
+        needs: &[&BUILD, &IMAGE_BUILD],
+        paths: &[SYSTEM, UPDATES],
+        work: Work::Commands(&[
+            "cargo lab image --image target/image/bramble-lab.img --jobs 2 --only update --only update-url --only old-eeprom",
+        ]),
+    },
+    &Part {
+        name: "image-cuts",
+        covers: "Power cuts during boots and during an update",
+        needs: &[&BUILD, &IMAGE_BUILD],
+        paths: &[SYSTEM, UPDATES, &["daemon/atomicfile", "daemon/cluster/store"]],
+        work: Work::Commands(&[
+            "cargo lab image --image target/image/bramble-lab.img --jobs 2 --only cuts --only update-cuts",
+        ]),
+    },
+    &Part {
+        name: "image-rolling",
+        covers: "Three machines are updated one by one, and keep their quorum",
+        needs: &[&BUILD, &IMAGE_BUILD],
+        paths: &[SYSTEM, UPDATES],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only rolling"]),
+    },
+    &Part {
+        name: "release",
+        covers: "A release's files boot, form a cluster, are installed over the last release and rolled back",
+        needs: &[&BUILD, &IMAGE_BUILD],
+        paths: &[
+            SYSTEM,
+            UPDATES,
+            LIBRARIES,
+            &["cross", "tests/lab/src/verbs/release"],
+        ],
+        work: Work::Commands(&[
+            "image/release --trial --amd64 \"$BRAMBLE_BIN\" && cargo lab release target/publish/trial",
+        ]),
+    },
+    &Part {
+        name: "fuzz",
+        covers: "Every parser of outside input under libFuzzer",
+        needs: &[],
+        paths: &[&[
+            "tests/fuzz",
+            "daemon/spec",
+            "daemon/hardware/card",
+            "daemon/network/discovery",
+            "daemon/network/dns",
+            "daemon/network/resolver",
+            "daemon/storage/backup",
+        ]],
+        work: Work::Commands(&["PATH=$PWD/target/lab/tools/cargo-fuzz/bin:$PATH; \
+             { command -v cargo-fuzz || cargo install --locked --debug --root target/lab/tools/cargo-fuzz cargo-fuzz; } && tests/fuzz/run --seconds 20"]),
+    },
+    &Part {
+        name: "install",
+        covers: "`cargo install` with the newest dependencies, and a service on that daemon",
+        needs: &[&SETUP],
+        paths: &[LIBRARIES],
+        work: Work::Commands(&["cargo lab install"]),
+    },
+];
+
+/// All parts, in the order of the table.
+pub fn all() -> impl Iterator<Item = &'static Part> {
+    FIRST_TIER.into_iter().chain(SECOND_TIER)
+}
+
+/// The chosen parts with all that they need, in order.
+pub fn with_needs(chosen: &[&'static Part]) -> Vec<&'static Part> {
+    all()
+        .filter(|part| chosen.iter().any(|one| one.is_or_needs(part)))
+        .collect()
+}
+
+/// The filter of the part `e2e`: every test of clusters that no other part has.
+pub fn other_clusters() -> String {
+    let filters = all().filter_map(|part| match part.work {
+        Work::Clusters(filter) => Some(format!(" and not ({filter})")),
+        _ => None,
+    });
+    format!("default(){}", filters.collect::<String>())
+}
+
+impl Part {
+    /// The first of the changed files that calls for this part. Pages of the documentation call for none.
+    pub fn called_for_by<'a>(&self, changed: &[&'a str]) -> Option<&'a str> {
+        let mut code = changed.iter().copied().filter(|file| !file.ends_with(".md"));
+        code.find(|file| self.paths.concat().iter().any(|path| file.starts_with(path)))
+    }
+
+    fn is_or_needs(&self, other: &Part) -> bool {
+        self == other || self.needs.iter().any(|needed| needed.is_or_needs(other))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use lab::repository;
+
+    fn names(parts: impl IntoIterator<Item = &'static Part>) -> Vec<&'static str> {
+        parts.into_iter().map(|part| part.name).collect()
+    }
+
+    #[test]
+    fn a_change_calls_for_the_parts_of_its_subject() {
+        let called = |file| names(all().filter(|part| part.called_for_by(&[file]).is_some()));
+        assert_eq!(called("daemon/api/apps/ready/immich.yaml"), ["apps"]);
+        assert!(called("daemon/storage/drbd/src/lib.rs").contains(&"failover"));
+        assert!(called("image/initramfs/init").contains(&"image-cuts"));
+        assert_eq!(called("image/README.md"), [""; 0]);
+        assert_eq!(called("daemon/api/web/src/app.rs"), [""; 0]);
+    }
+
+    #[test]
+    fn a_part_brings_what_it_needs_before_itself() {
+        let release = all().find(|part| part.name == "release").unwrap();
+        assert_eq!(
+            names(with_needs(&[release])),
+            ["setup", "build", "image-build", "release"]
+        );
+        for part in all() {
+            assert_eq!(with_needs(&[part]).last(), Some(&part));
+        }
+    }
+
+    /// After a move, a path that is gone would never call for its part again.
+    #[test]
+    fn every_path_exists() {
+        for path in all().flat_map(|part| part.paths.concat()) {
+            let whole = repository().join(path);
+            assert!(whole.exists() || whole.with_extension("rs").exists(), "{path}");
+        }
+    }
+
+    #[test]
+    fn the_readme_lists_every_part() {
+        let readme = include_str!("../../../README.md");
+        for part in all() {
+            assert!(
+                readme.contains(&format!("\n| `{}` |", part.name)),
+                "{}",
+                part.name
+            );
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Commands of `cargo lab` that are tests of the first tier.
+
+use anyhow::{Result, ensure};
+use lab::{Lab, ask::bramble, cargo::building};
+
+fn cargo_lab(line: &str) -> Result<()> {
+    let mut command = building(env!("CARGO_BIN_EXE_bramble-lab"));
+    let status = command.args(line.split(' ')).status()?;
+    ensure!(status.success(), "`cargo lab {line}` failed");
+    Ok(())
+}
+
+/// Always the same faults, so that chance keeps no change from landing.
+#[test]
+fn short_chaos() -> Result<()> {
+    cargo_lab("chaos --minutes 3 --seed 1")
+}
+
+#[test]
+fn state_and_backups_of_every_release_open() -> Result<()> {
+    cargo_lab("upgrade --recorded")
+}
+
+#[test]
+fn the_demo_runs_and_its_boards_read_compose_files() -> Result<()> {
+    cargo_lab("down --name t-demo")?;
+    let tried = cargo_lab("demo --name t-demo").and_then(|()| {
+        let lab = Lab::open("t-demo".parse()?)?;
+        let file = lab.name().dir().join("compose.yaml");
+        std::fs::write(&file, "services: { web: { image: 'nginx:1.10' } }")?;
+        let deploy = ["app", "deploy", "notes", "--file", &file.to_string_lossy()];
+        bramble(lab.board(1), &deploy).ok().map(drop)
+    });
+    tried.and(cargo_lab("down --name t-demo"))
+}
