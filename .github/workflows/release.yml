@@ -1,4 +1,5 @@
-# Publishes a release when its tag is pushed. image/README.md#releases has the steps before and after.
+# Builds a release when its tag is pushed, tries its files in QEMU, and publishes them.
+# image/README.md#releases has the steps before and after.
 #
 # The jobs are separate so that the libraries' build scripts never see the signing key, and only gh may write to the repository.
 name: release
@@ -85,8 +86,42 @@ jobs:
           compression-level: 0
           if-no-files-found: error
 
-  publish:
+  # Adds the image of the latest published release, if there is one.
+  last:
     needs: files
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: files
+          path: to-try/files
+      - env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          published=$(gh release list --exclude-drafts --exclude-pre-releases --limit 1)
+          [ -z "$published" ] || gh release download --pattern 'bramble-*.img.xz' --output to-try/last.img.xz
+      - uses: actions/upload-artifact@v6
+        with:
+          name: to-try
+          path: to-try
+          compression-level: 0
+
+  try:
+    needs: last
+    uses: ./.github/workflows/lab.yml
+    permissions:
+      contents: read
+    with:
+      artifact: to-try
+      command: cargo lab release target/to-try/files $(find target/to-try -name last.img.xz -printf '--last %p')
+      minutes: 90
+
+  publish:
+    needs: try
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
