@@ -64,10 +64,12 @@ impl Data {
         docker(board, &create)?;
         let page = until(lab, board, READ, |page| !page.is_empty())?;
         let node = task(lab, None)?["NodeID"].clone();
-        docker(
-            board,
-            &format!("service update -d --constraint-rm node.hostname==board-3 {TWIN}"),
-        )?;
+        // Daemons up to 97078229 refuse this command of docker 29.
+        let older_docker = lab::docker_releases::of_image()?;
+        let update = format!("service update -d --constraint-rm node.hostname==board-3 {TWIN}");
+        board
+            .sh(&[&[&*older_docker.to_string_lossy()], &words(&update)[..]].concat())
+            .ok()?;
         let backups = Backups::make(lab)?;
         Ok(Data { page, node, backups })
     }
