@@ -16,7 +16,6 @@ mod updating;
 
 use std::{
     fs,
-    num::NonZeroUsize,
     path::{Path, PathBuf},
 };
 
@@ -45,11 +44,8 @@ pub struct Image {
     #[arg(long, value_name = "FILE")]
     image: Option<PathBuf>,
     /// Keep each part's machines running until you press Enter
-    #[arg(long, conflicts_with = "jobs")]
+    #[arg(long)]
     keep: bool,
-    /// Run so many parts at the same time
-    #[arg(long, default_value = "1")]
-    jobs: NonZeroUsize,
 }
 
 /// The parts, in the order that they run in.
@@ -71,8 +67,10 @@ pub enum Part {
     UpdateUrl,
     /// Boards with old boot EEPROMs: a Pi 4's refuses updates and says what to do, a Pi 5's is updated
     OldEeprom,
-    /// Power cuts at ten points of an update: the next boot succeeds, and another `bramble update` resumes
+    /// Power cuts at five points while an update is sent and written: the next boot succeeds, and another `bramble update` resumes
     UpdateCuts,
+    /// The same at five points from the update's restart on
+    TrialCuts,
     /// Three machines updated by one `bramble update`, never without a quorum
     Rolling,
     /// QEMU's Raspberry Pi 3 finds and mounts the card (slow)
@@ -115,7 +113,7 @@ impl Image {
         };
         println!("image {}", image.display());
         let test = |part: Part| Story::new(name(part), move |story| part.run(task, story));
-        story::run_all(chosen.into_iter().map(test).collect(), self.jobs.get())
+        story::run_all(chosen.into_iter().map(test).collect())
     }
 }
 
@@ -130,7 +128,8 @@ impl Part {
             Part::Update => update::update(task, story),
             Part::UpdateUrl => update::update_url(task, story),
             Part::OldEeprom => old_eeprom::old_eeprom(task, story),
-            Part::UpdateCuts => update_cuts::update_cuts(task, story),
+            Part::UpdateCuts => update_cuts::cut_at(&update_cuts::WRITING, task, story),
+            Part::TrialCuts => update_cuts::cut_at(&update_cuts::TRIAL, task, story),
             Part::Rolling => rolling::rolling(task, story),
             Part::Raspi3b => raspi3b::raspi3b(task, story),
         }

@@ -33,6 +33,9 @@ pub struct Release {
     /// The published image of the last release; without it, an image is built from that release's commit
     #[arg(long, value_name = "IMAGE")]
     last: Option<PathBuf>,
+    /// Only check the checksums, and build and unpack the images
+    #[arg(long)]
+    prepare: bool,
 }
 
 impl Release {
@@ -69,13 +72,16 @@ impl Release {
         };
         let image = Task::of(&folder.join(format!("bramble-{version}.img.xz")))?;
         let last = Task::of(&self.last.map_or_else(image_of_last_release, Ok)?)?;
+        if self.prepare {
+            return Ok(());
+        }
         let stories = vec![
             Story::new("over-release", |story| over_release(&last, &new, story)),
             Story::new("package", |_| run_service(new.program)),
             Story::new("boot", |story| boot::boot(&image, story)),
             Story::new("cluster", |story| cluster::cluster(&image, story)),
         ];
-        story::run_all(stories, 2)
+        story::run_all(stories)
     }
 }
 

@@ -3,10 +3,7 @@
 use std::{
     io::{IsTerminal, Write},
     path::{Path, PathBuf},
-    sync::{
-        Mutex, PoisonError,
-        mpsc::{RecvTimeoutError, Sender, channel},
-    },
+    sync::mpsc::{RecvTimeoutError, Sender, channel},
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -25,10 +22,10 @@ pub struct Story<'a> {
     act: Act<'a>,
 }
 
-type Act<'a> = Box<dyn FnOnce(&mut StepReport) -> Result<()> + Send + 'a>;
+type Act<'a> = Box<dyn FnOnce(&mut StepReport) -> Result<()> + 'a>;
 
 impl<'a> Story<'a> {
-    pub fn new(name: impl Into<String>, act: impl FnOnce(&mut StepReport) -> Result<()> + Send + 'a) -> Self {
+    pub fn new(name: impl Into<String>, act: impl FnOnce(&mut StepReport) -> Result<()> + 'a) -> Self {
         Story {
             name: name.into(),
             act: Box::new(act),
@@ -52,22 +49,13 @@ impl<'a> Story<'a> {
     }
 }
 
-/// Runs all tests, also after a failure, `jobs` of them at a time, and prints a table.
-pub fn run_all(stories: Vec<Story<'_>>, jobs: usize) -> Result<()> {
-    let (count, waiting) = (stories.len(), Mutex::new(stories.into_iter()));
-    let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let rows: Vec<(String, bool)> = thread::scope(|scope| {
-        let work = || std::iter::from_fn(next).map(Story::run).collect::<Vec<_>>();
-        let workers: Vec<_> = (0..jobs.min(count)).map(|_| scope.spawn(work)).collect();
-        workers
-            .into_iter()
-            .flat_map(|worker| worker.join().unwrap_or_default())
-            .collect()
-    });
+/// Runs all tests, also after a failure, and prints a table. One at a time: emulated processors that share a core spin on each other.
+pub fn run_all(stories: Vec<Story<'_>>) -> Result<()> {
+    let rows: Vec<(String, bool)> = stories.into_iter().map(Story::run).collect();
     println!();
     rows.iter().for_each(|(row, _)| println!("{row}"));
-    let failed = count - rows.iter().filter(|(_, passed)| *passed).count();
-    ensure!(failed == 0, "{failed} of {count} parts failed");
+    let failed = rows.iter().filter(|(_, passed)| !passed).count();
+    ensure!(failed == 0, "{failed} of {} parts failed", rows.len());
     Ok(())
 }
 

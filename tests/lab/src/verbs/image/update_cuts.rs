@@ -15,7 +15,7 @@ use super::{
 
 /// A moment of an update, in their order.
 #[derive(Debug, Clone, Copy)]
-enum Moment {
+pub enum Moment {
     /// So many of a hundred parts of the bundle are on the board.
     Sent(u64),
     /// The board checks its signature.
@@ -34,7 +34,8 @@ enum Moment {
     Restored,
 }
 
-const MOMENTS: [(Moment, &str); 10] = [
+/// The moments before the restart.
+pub const WRITING: [(Moment, &str); 5] = [
     (Moment::Sent(10), "a tenth of the bundle is in"),
     (Moment::Sent(90), "nine tenths of the bundle are in"),
     (Moment::Checked, "the bundle is checked"),
@@ -43,6 +44,10 @@ const MOMENTS: [(Moment, &str); 10] = [
         Moment::Written("boot-b", 60),
         "its boot partition is written in part",
     ),
+];
+
+/// The moments from the restart on.
+pub const TRIAL: [(Moment, &str); 5] = [
     (Moment::Restarting, "the board restarts"),
     (Moment::Tried, "the trial begins"),
     (Moment::Judged, "the trial is judged"),
@@ -50,7 +55,7 @@ const MOMENTS: [(Moment, &str); 10] = [
     (Moment::Restored, "the board gets tasks again"),
 ];
 
-pub fn update_cuts(task: &Task, story: &mut StepReport) -> Result<()> {
+pub fn cut_at(moments: &[(Moment, &str)], task: &Task, story: &mut StepReport) -> Result<()> {
     let next = story.step("a bundle of the next version", Path::new(""), updating::next)?;
     let mut site = Site::new("image-update-cuts")?;
     let machine = site.add(&task.image, Hardware::VIRT, &card_of("one", 1))?;
@@ -61,7 +66,7 @@ pub fn update_cuts(task: &Task, story: &mut StepReport) -> Result<()> {
         context(machine, log.parent().unwrap_or(Path::new("")))
     })?;
     let first = slots(machine)?.version;
-    for (moment, words) in MOMENTS {
+    for (moment, words) in moments {
         story.step(&format!("cut when {words}"), &log, || {
             let mut run = Update::begin(machine, &context, &next)?;
             moment.comes(machine, &mut run, &next)?;
@@ -91,7 +96,7 @@ pub fn update_cuts(task: &Task, story: &mut StepReport) -> Result<()> {
     })?;
     story.note(format!(
         "{} cuts in an update: each next start worked, and the update was finished",
-        MOMENTS.len()
+        moments.len()
     ));
     Ok(())
 }

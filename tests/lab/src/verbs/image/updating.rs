@@ -5,7 +5,6 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -101,9 +100,6 @@ fn built() -> PathBuf {
 
 /// Made once for each build of the image.
 fn bundle(version: &str, options: &[(&str, &Path)], aside: Aside) -> Result<PathBuf> {
-    // Parts may run side by side, and image/bundle refuses a second build in its folder.
-    static BUILDING: Mutex<()> = Mutex::new(());
-    let _guard = BUILDING.lock().unwrap_or_else(PoisonError::into_inner);
     let bundle = built().join(format!("bramble-{version}.raucb"));
     let made = |file: &Path| fs::metadata(file).and_then(|one| one.modified()).ok();
     if made(&bundle) > made(&built().join("work/root.hash")) {

@@ -1,6 +1,6 @@
 //! The parts of `cargo lab test`: what each one runs, and which changes call for it.
 
-/// A part of the tests. No part may take longer than half an hour on two cores.
+/// A part of the tests. Split a part that takes longer than half an hour on two cores.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Part {
     pub name: &'static str,
@@ -109,8 +109,18 @@ const IMAGE_BUILD: Part = Part {
     ]),
 };
 
+const RELEASE_BUILD: Part = Part {
+    name: "release-build",
+    covers: "The files of a release, and the image of the last release",
+    needs: &[&BUILD, &IMAGE_BUILD],
+    paths: &[],
+    work: Work::Commands(&[
+        "image/release --trial --amd64 \"$BRAMBLE_BIN\" && cargo lab release target/publish/trial --prepare",
+    ]),
+};
+
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 19] = [
+pub const SECOND_TIER: [&Part; 21] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -270,17 +280,24 @@ pub const SECOND_TIER: [&Part; 19] = [
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&[
-            "cargo lab image --image target/image/bramble-lab.img --jobs 2 --only update --only update-url --only old-eeprom",
+            "cargo lab image --image target/image/bramble-lab.img --only update --only update-url --only old-eeprom",
         ]),
     },
     &Part {
         name: "image-cuts",
-        covers: "Power cuts during boots and during an update",
+        covers: "Power cuts during boots, and while an update is written",
         needs: &[&BUILD, &IMAGE_BUILD],
         paths: &[SYSTEM, UPDATES, &["daemon/atomicfile", "daemon/cluster/store"]],
         work: Work::Commands(&[
-            "cargo lab image --image target/image/bramble-lab.img --jobs 2 --only cuts --only update-cuts",
+            "cargo lab image --image target/image/bramble-lab.img --only cuts --only update-cuts",
         ]),
+    },
+    &Part {
+        name: "image-trial",
+        covers: "Power cuts during an update's trial",
+        needs: &[&BUILD, &IMAGE_BUILD],
+        paths: &[SYSTEM, UPDATES],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only trial-cuts"]),
     },
     &Part {
         name: "image-rolling",
@@ -289,19 +306,18 @@ pub const SECOND_TIER: [&Part; 19] = [
         paths: &[SYSTEM, UPDATES],
         work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only rolling"]),
     },
+    &RELEASE_BUILD,
     &Part {
         name: "release",
-        covers: "A release's files boot, form a cluster, are installed over the last release and rolled back",
-        needs: &[&BUILD, &IMAGE_BUILD],
+        covers: "Those files boot, form a cluster, are installed over the last release and rolled back",
+        needs: &[&RELEASE_BUILD],
         paths: &[
             SYSTEM,
             UPDATES,
             LIBRARIES,
             &["cross", "tests/lab/src/verbs/release"],
         ],
-        work: Work::Commands(&[
-            "image/release --trial --amd64 \"$BRAMBLE_BIN\" && cargo lab release target/publish/trial",
-        ]),
+        work: Work::Commands(&["cargo lab release target/publish/trial"]),
     },
     &Part {
         name: "fuzz",
@@ -385,7 +401,7 @@ mod tests {
         let release = all().find(|part| part.name == "release").unwrap();
         assert_eq!(
             names(with_needs(&[release])),
-            ["setup", "build", "image-build", "release"]
+            ["setup", "build", "image-build", "release-build", "release"]
         );
         for part in all() {
             assert_eq!(with_needs(&[part]).last(), Some(&part));
