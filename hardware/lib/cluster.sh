@@ -117,7 +117,7 @@ new_join_key() {
 }
 
 # first_password KEY: the web page's initial password for this join key. The daemon derives the same password
-# (daemon/api/web/src/password.rs).
+# (daemon/clients/web/src/password.rs).
 first_password() {
     local letters=abcdefghijkmnpqrstuvwxyz23456789 sum text='' count byte
     sum=$(printf 'bramble web password %s' "$1" | sum256)

@@ -68,7 +68,7 @@ class Laws(unittest.TestCase):
             self.assertEqual(done.stdout.decode().splitlines(), [f"501:20 {home}/.config", f"501:20 {home}/.config/bramble"], done.stderr)
 
     def test_the_first_password_is_the_daemons(self):
-        """As daemon/api/web/src/password.rs has it."""
+        """As daemon/clients/web/src/password.rs has it."""
         done = library(f'. "{HERE}/lib/debian.sh"; first_password key')
         self.assertEqual(done.stdout.decode(), "6xxs-b49c-chm3\n")
 

@@ -17,7 +17,7 @@ use crate::free_memory;
 use appliance::board::Files;
 use appliance::conditions::BoardConditions;
 use appliance::sensors::Sensors;
-use backend::Backend;
+use controllers::Backend;
 use dataplane::Network;
 use discovery::Discovery;
 use drbd::Replicated;
@@ -76,7 +76,7 @@ pub async fn run(config: Config, history: Arc<History>) -> anyhow::Result<Next> 
 
     let backend = Backend::open(&config, node.clone(), runtime, engine, history).await;
     let ended = CancellationToken::new();
-    backend::upkeep::start(&backend, &mut tasks, &shutdown);
+    controllers::upkeep::start(&backend, &mut tasks, &shutdown);
     tasks.spawn_optional("free memory", free_memory::give_back(shutdown.clone()));
     sockets.serve(backend.clone(), &mut tasks, &shutdown, ended.clone());
     let checking = check_paths(backend.clone(), network.clone(), replicated, shutdown.clone());

@@ -116,7 +116,7 @@ pub async fn for_screen(api_client: &ApiClient) -> PagePassword {
         return PagePassword::Unknown;
     };
     let labels = cluster.spec.labels.unwrap_or_default();
-    if labels.contains_key(password::LABEL) {
+    if labels.contains_key(model::WEB_PASSWORD) {
         return PagePassword::Changed;
     }
     match first(api_client).await {
@@ -134,7 +134,7 @@ async fn renew(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<Hidde
 /// Sets a password chosen by the user, unless another role has it.
 async fn choose(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>) -> anyhow::Result<()> {
     let labels = cluster(api_client).await?.spec.labels.unwrap_or_default();
-    let first = match labels.contains_key(password::LABEL) {
+    let first = match labels.contains_key(model::WEB_PASSWORD) {
         true => None,
         // Non-root users of the socket cannot read the join key, but may still set a password.
         false => first(api_client).await.unwrap_or_default(),

@@ -6,10 +6,10 @@
 //! The board is unchanged until the last step, so the command can be retried.
 
 use anyhow::{Context as _, bail, ensure};
-use backend::{CLUSTER_BACKUP, FORMATS_IN_BACKUP, REPLICATED_IN_BACKUP};
 use backup::place::{Access, Location, Place, Way, without_password};
 use backup::{Report, Snapshot};
 use cli::backup::{S3Options, ask_access, ask_key, replicated_steps, restore_all};
+use controllers::{CLUSTER_BACKUP, FORMATS_IN_BACKUP, REPLICATED_IN_BACKUP};
 use node::statedir::{check_copied, set_aside};
 use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt as _;

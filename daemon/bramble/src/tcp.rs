@@ -35,7 +35,7 @@ pub fn listen(key: &str, listen: Listen, usual: SocketAddr) -> anyhow::Result<Op
         Listen::Usual => (usual, false),
         Listen::At(address) => (address, true),
     };
-    match server::http::listen(address) {
+    match httpd::listen(address) {
         Ok(listener) => Ok(Some(listener)),
         Err(error) if chosen => {
             Err(anyhow::Error::new(error).context(format!("{key}: listening on {address}")))
@@ -65,7 +65,7 @@ pub async fn serve(
     router: axum::Router,
     shutdown: CancellationToken,
 ) {
-    let authenticate: server::http::Authenticate = Arc::new(move |chain| {
+    let authenticate: httpd::Authenticate = Arc::new(move |chain| {
         let holder = certificates::holder_of(chain)?;
         let client = Client {
             role: holder.role,
@@ -73,7 +73,7 @@ pub async fn serve(
         };
         Some(server::for_client(router.clone(), client))
     });
-    server::http::serve_tls(listener, tls, authenticate, shutdown).await;
+    httpd::serve_tls(listener, tls, authenticate, shutdown).await;
 }
 
 /// The root and the names of a certificate.

@@ -4,6 +4,10 @@ use crate::{Hidden, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The cluster label with the record of the web page's password. The labels of lesser roles begin like it. The Engine API shows them only to
+/// administrators.
+pub const WEB_PASSWORD: &str = "bramble.web_password";
+
 /// The role of a client certificate's holder. Each may do all that the one before it may.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

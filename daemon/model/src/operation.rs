@@ -10,13 +10,18 @@
 mod backups;
 mod step;
 
-pub use backups::{Backup, BackupOutput, BackupStatus, BackupStep, Restore, backup_secret};
+pub use backups::{
+    BACKUP_WORK_ROUTE, Backup, BackupOutput, BackupStatus, BackupStep, Restore, backup_secret,
+};
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
 
 use crate::{AppProgress, Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::fmt;
+
+/// The route of the Engine API that lists operations.
+pub const OPERATIONS_ROUTE: &str = "/bramble/operations";
 
 /// An operation.
 #[skip_serializing_none]

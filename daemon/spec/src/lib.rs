@@ -7,6 +7,7 @@
 //! | `label_options` | the label `bramble.devices=/dev/ttyUSB0` | [`LabelOptions`] |
 //! | `host_options` | that label, or `docker run --ipc shareable` | [`HostOptions`] |
 //! | `data_mounts` | a mount of `db-{{.Task.Slot}}` | [`DataMount`] |
+//! | `volume_option` | `data:/data:ro` | [a mount](volume_option()) |
 //! | `size` | `64m` | [bytes] |
 //! | `replicated_volume` | `size=4g copies=2` | [`model::ReplicatedVolumeSpec`] |
 //! | `filters` | `{"name":{"web":true}}` | [`Filters`] |
@@ -39,6 +40,7 @@ mod size;
 pub mod template;
 mod timestamp;
 pub mod validate;
+mod volume_option;
 
 pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is_privileged};
 pub use constraint::{Constraint, ConstraintError};
@@ -58,3 +60,4 @@ pub use replicated_volume::{changed_volume, grown_volume, has_local_options, rep
 pub use schedule::{Schedule, ScheduleError};
 pub use size::bytes;
 pub use timestamp::timestamp;
+pub use volume_option::volume_option;

@@ -145,7 +145,7 @@ pub fn download(browser: &mut Browser, button: &str, text: &str) -> Result<Strin
 /// # Errors
 /// If npm cannot install them.
 pub fn tools() -> Result<PathBuf> {
-    let source = lab::repository().join("daemon/api/web");
+    let source = lab::repository().join("daemon/clients/web");
     let stamp = fs::read_to_string(source.join("package-lock.json"))?;
     let mut install = lab::packages::with_node("npm".as_ref())?;
     let folder = lab::packages::once("page-tools", &stamp, |folder| {

@@ -167,7 +167,7 @@ fn what_people_write_is_text(browser: &mut Browser, board: &Board) -> Result<()>
 
 #[test]
 fn the_scripts_pass_their_type_check_and_lints() -> Result<()> {
-    let (tools, web) = (page::tools()?, lab::repository().join("daemon/api/web"));
+    let (tools, web) = (page::tools()?, lab::repository().join("daemon/clients/web"));
     // Beside the modules that it imports.
     let rules = tools.with_file_name("eslint.config.mjs");
     std::fs::copy(web.join("eslint.config.mjs"), &rules)?;

@@ -111,7 +111,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("store", &["model", "state"]),
     // api
     (
-        "backend",
+        "controllers",
         &[
             "appliance",
             "atomicfile",
@@ -123,6 +123,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "exec",
             "fsutil",
             "history",
+            "httpd",
             "images",
             "manager",
             "model",
@@ -138,21 +139,14 @@ pub const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("apps", &["client", "model", "spec"]),
-    ("builder", &["images", "model", "server"]),
+    ("httpd", &["admission", "exec", "model", "spec"]),
+    ("builder", &["httpd", "images", "model", "server"]),
     ("cli", &["apps", "client", "model"]),
     ("client", &["model"]),
     ("containers", &["controlapi", "exec", "model", "spec"]),
     (
         "server",
-        &[
-            "admission",
-            "atomicfile",
-            "containers",
-            "controlapi",
-            "exec",
-            "model",
-            "spec",
-        ],
+        &["containers", "controlapi", "exec", "httpd", "model", "spec"],
     ),
     (
         "web",
@@ -162,8 +156,8 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "card",
             "cli",
             "client",
+            "httpd",
             "model",
-            "server",
             "spec",
         ],
     ),

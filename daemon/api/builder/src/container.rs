@@ -3,11 +3,12 @@
 use crate::placement::Excluded;
 use crate::settings;
 use axum::http::Method;
+use httpd::Engine;
 use images::Config;
 use model::{BOARD_SUBNET, Volume};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use server::{Engine, Error};
+use server::Error;
 use std::net::Ipv4Addr;
 use std::path::Path;
 

@@ -1,8 +1,9 @@
 //! The connection to BuildKit in its container, through `buildctl dial-stdio` as in `docker buildx`. It works for any board.
 
 use futures::TryStreamExt as _;
+use httpd::Engine;
 use serde_json::json;
-use server::{Engine, Error};
+use server::Error;
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, DuplexStream};

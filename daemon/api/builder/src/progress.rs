@@ -4,8 +4,8 @@ use crate::proto::{StatusResponse, Vertex};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use httpd::json_lines::line;
 use serde_json::json;
-use server::http::json_lines::line;
 use std::collections::BTreeMap;
 
 /// A line with BuildKit's own status, for clients that know BuildKit.

@@ -2,10 +2,10 @@
 
 use crate::container;
 use crate::proto::{CacheOptions, Exporter, SolveRequest};
+use httpd::Query;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use server::Error;
-use server::http::Query;
 use std::collections::BTreeMap;
 
 /// The address at which BuildKit asks a session for the files that came with the request.

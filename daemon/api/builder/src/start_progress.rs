@@ -3,9 +3,9 @@
 use crate::progress::trace;
 use crate::proto::{StatusResponse, Time, Vertex, VertexLog};
 use bytes::Bytes;
+use httpd::json_lines::line;
 use prost::Message as _;
 use serde_json::json;
-use server::http::json_lines::line;
 
 /// The progress that a client was sent.
 pub struct StartProgress {

@@ -26,7 +26,7 @@ pub mod volumes;
 
 pub use board::{Board, BoardContainer, BoardImage, Boards};
 pub use cluster::{Cluster, ClusterContainer, matches};
-pub use create::{AskedBoard, ContainerCreateConfig, CreatedContainer, log_warnings, volume_option};
+pub use create::{AskedBoard, ContainerCreateConfig, CreatedContainer, log_warnings};
 pub use exec::local::Stream;
 pub use inspect::{inspect, networks, of_its_image, summary};
 pub use list::{CreationTime, LIST_FILTERS, ListOptions};

@@ -10,13 +10,11 @@
 //!
 //! | module | |
 //! |---|---|
-//! | [`http`] | listeners, bodies, query strings, errors, and connections that become streams |
 //! | `routes` | the router and the handlers, by kind of object |
 //! | [`roles`], `host_access` | the role that a route or a service's spec requires |
 //! | [`peers`] | requests to other nodes: typed calls, proxying and failover |
 //! | [`backend`], `builds` | the traits that the rest of the daemon implements |
 //! | `boards` | this board and the others, for [`containers`] |
-//! | `in_process` | a client of the API in the same process |
 //! | `state`, `find`, `headers`, `unconfirmed_images` | state and helpers that handlers share |
 
 pub mod backend;
@@ -25,8 +23,6 @@ mod builds;
 mod find;
 mod headers;
 mod host_access;
-pub mod http;
-mod in_process;
 pub mod peers;
 pub mod roles;
 mod routes;
@@ -35,15 +31,10 @@ mod unconfirmed_images;
 
 pub use backend::Backend;
 pub use builds::Builds;
-pub use containers::volume_option;
-pub use controlapi::registry_logins;
 pub use headers::registry_auth;
-pub use in_process::Engine;
 pub use model::errdefs::Error;
 pub use peers::Place;
-pub use routes::backups::BACKUP_WORK;
 pub use routes::images::images_of;
-pub use routes::operations::OPERATIONS;
 pub use routes::{answer, for_client, refusal, router, router_with};
 pub use state::containers_of;
 

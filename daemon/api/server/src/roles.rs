@@ -9,16 +9,13 @@
 use crate::{Error, host_access};
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, Uri};
-use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, backup_secret};
+use axum::http::{Extensions, HeaderMap, HeaderValue, Method, Uri};
+use model::{AccessRole, Cluster, Node, Secret, ServiceSpec, WEB_PASSWORD, backup_secret};
 use std::convert::Infallible;
 use std::sync::Arc;
 
 /// The role of the client on whose behalf a follower asks; stripped from external requests.
 pub const HEADER: &str = "bramble-role";
-
-/// The label of the cluster's spec with the record of the web page's password. Those of lesser roles begin like it.
-pub const WEB_PASSWORD: &str = "bramble.web_password";
 
 /// The name of the secret with the key and the place of backups.
 pub const BACKUPS: &str = "bramble-backup";
@@ -52,12 +49,13 @@ impl Client {
 
     /// The client of a request; one of unknown origin gets read-only access.
     pub fn of<T>(request: &axum::http::Request<T>) -> Self {
-        Self::known(request.extensions().get())
+        Self::known(request.extensions())
     }
 
-    fn known(client: Option<&Self>) -> Self {
-        client.cloned().unwrap_or(Self {
-            role: AccessRole::View,
+    /// A connection has a whole client; a call of [`httpd::Engine`] has only a role.
+    fn known(extensions: &Extensions) -> Self {
+        extensions.get().cloned().unwrap_or_else(|| Self {
+            role: extensions.get().copied().unwrap_or(AccessRole::View),
             certificate: None,
         })
     }
@@ -146,14 +144,14 @@ impl Client {
 /// True of a `docker top` that has the board run its own `ps`, as root.
 fn has_ps_arguments(uri: &Uri) -> bool {
     let is_other = |arguments: &str| !matches!(arguments, "" | "-ef");
-    matches("/containers/*/top", uri.path()) && crate::http::query(uri).values("ps_args").any(is_other)
+    matches("/containers/*/top", uri.path()) && httpd::query(uri).values("ps_args").any(is_other)
 }
 
 impl<S: Sync> FromRequestParts<S> for Client {
     type Rejection = Infallible;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Infallible> {
-        Ok(Self::known(parts.extensions.get()))
+        Ok(Self::known(&parts.extensions))
     }
 }
 

@@ -4,14 +4,14 @@
 //! response, and the service alone does not show whether a registry was asked. So the board remembers its [`Fallback`] between the two
 //! requests, and passes it to the leader with the service.
 
-use crate::backend::Fallback;
-use crate::http::{HttpError, body};
 use crate::state::ApiState;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use httpd::{HttpError, body};
+use model::distribution::Fallback;
 use model::{Service, ServiceSpec};
 use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;

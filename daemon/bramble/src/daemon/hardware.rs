@@ -2,7 +2,7 @@
 
 use appliance::board::Files;
 use appliance::{led, watchdog};
-use backend::Backend;
+use controllers::Backend;
 use futures::FutureExt as _;
 use model::BoardState;
 use node::daemon_tasks::Tasks;

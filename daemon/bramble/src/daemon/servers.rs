@@ -3,8 +3,8 @@
 use super::web_page::WebPage;
 use crate::tcp;
 use anyhow::Context as _;
-use backend::Backend;
 use builder::Builder;
+use controllers::Backend;
 use manager::CurrentManager;
 use node::Node;
 use node::daemon_tasks::Tasks;
@@ -44,7 +44,7 @@ impl Sockets {
     /// If a socket cannot be bound.
     pub fn bind(config: &Config, web: WebPage) -> anyhow::Result<Self> {
         let listen = config.node.listen;
-        let boards = server::http::listen(listen);
+        let boards = httpd::listen(listen);
         let buildkit = config.buildkit_image.clone();
         Ok(Self {
             boards: boards.with_context(|| format!("listening on {listen}"))?,
@@ -81,10 +81,7 @@ impl Sockets {
         tasks.spawn("server for other boards", boards);
         // Every client that can open the socket is an administrator.
         let local = server::for_client(server::router_with(backend, Arc::new(builder)), Client::local());
-        tasks.spawn(
-            "Engine API",
-            server::http::serve(self.api, local, shutdown.clone()),
-        );
+        tasks.spawn("Engine API", httpd::serve(self.api, local, shutdown.clone()));
         let tls = Arc::new(tcp::BoardTls::default());
         let certifying = tcp::certify(node.clone(), tls.clone(), shutdown.clone());
         tasks.spawn("certificates", certifying);
@@ -108,18 +105,18 @@ fn serve_boards(
     shutdown: &CancellationToken,
     ended: CancellationToken,
 ) -> impl Future<Output = ()> + Send + use<> {
-    let containers = ContainersServer::new(backend::ContainersService {
+    let containers = ContainersServer::new(controllers::ContainersService {
         current: CurrentManager(node.manager.clone()),
         containers: server::containers_of(backend.clone()),
         backend: backend.clone(),
     });
-    let images = ImagesServer::new(backend::ImagesService(backend.clone()));
+    let images = ImagesServer::new(controllers::ImagesService(backend.clone()));
     let services = manager::services(
         CurrentManager(node.manager.clone()),
         node.standby.clone(),
         node.callers.clone(),
         Arc::new(JoinRequests(node.clone())),
-        Arc::new(backend::ForwardedRequests { router, backend }),
+        Arc::new(controllers::ForwardedRequests { router, backend }),
     )
     .add_service(IntroductionService::server(node.clone()))
     .add_service(PathsServer::new(node::paths::ProbeService).max_decoding_message_size(4 << 10))
@@ -150,7 +147,7 @@ fn listen_at_loopback(listen: SocketAddr) -> Option<TcpListener> {
     if listen.ip().is_unspecified() || listen == loopback {
         return None;
     }
-    let listener = server::http::listen(loopback);
+    let listener = httpd::listen(loopback);
     listener
         .inspect_err(|error| tracing::warn!(%error, %loopback, "cannot listen on the loopback address"))
         .ok()

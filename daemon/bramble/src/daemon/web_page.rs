@@ -115,7 +115,7 @@ async fn serve_port_80(
     shutdown: CancellationToken,
 ) {
     if let Some(listener) = listener {
-        server::http::serve_tcp(listener, web::port_80(shown), shutdown).await;
+        httpd::serve_tcp(listener, web::port_80(shown), shutdown).await;
     }
 }
 
@@ -131,10 +131,10 @@ impl Page<'_> {
     async fn serve_once(&self, listen: Listen, stop: CancellationToken) {
         let listener = match listen {
             Listen::At(address) => tokio::select! {
-                listener = server::http::listen_when_free(address) => Some(listener),
+                listener = httpd::listen_when_free(address) => Some(listener),
                 () = stop.cancelled() => None,
             },
-            Listen::Usual => server::http::listen((Ipv6Addr::UNSPECIFIED, USUAL.port()).into())
+            Listen::Usual => httpd::listen((Ipv6Addr::UNSPECIFIED, USUAL.port()).into())
                 .ok()
                 .or_else(|| tcp::listen("web", listen, USUAL).ok().flatten()),
             Listen::Off => None,
@@ -150,7 +150,7 @@ impl Page<'_> {
         let address = listener.local_addr().ok();
         let address = address.filter(|address| !address.ip().is_loopback());
         self.shown.send_replace(address);
-        server::http::serve_both(listener, reach, self.tls.clone(), self.router.clone(), stop).await;
+        httpd::serve_both(listener, reach, self.tls.clone(), self.router.clone(), stop).await;
         self.shown.send_replace(None);
     }
 }

@@ -46,7 +46,7 @@ pub mod nodes;
 pub mod operations;
 mod port_ranges;
 mod public_view;
-pub mod registry_logins;
+mod registry_logins;
 mod releases;
 mod request;
 mod routes;

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeSet;
 
+/// The route of the Engine API at which a board works on a repository. Requests to it carry the repository's key.
+pub const BACKUP_WORK_ROUTE: &str = "/bramble/board/backup";
+
 /// The secret with the key of the backup repository. Its labels have the settings, and the state of the schedule.
 pub mod backup_secret {
     /// Its name.

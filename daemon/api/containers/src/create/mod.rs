@@ -22,7 +22,6 @@ mod volumes;
 mod warnings;
 
 pub(crate) use host_config::update;
-pub use mounts::bind as volume_option;
 pub(crate) use networks::attachment;
 pub use warnings::log as log_warnings;
 pub(crate) use warnings::usage as usage_warnings;

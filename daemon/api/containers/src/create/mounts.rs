@@ -1,7 +1,7 @@
 //! Mounts of a new container, in the forms that `docker run` has for them.
 
 use crate::Error;
-use model::{BindOptions, Driver, HostConfig, Mount, TmpfsOptions, VolumeOptions, path_parts};
+use model::{Driver, HostConfig, Mount, TmpfsOptions, path_parts};
 
 /// Reads `--mount`, `--volume` and `--tmpfs`.
 ///
@@ -10,7 +10,7 @@ use model::{BindOptions, Driver, HostConfig, Mount, TmpfsOptions, VolumeOptions,
 pub(super) fn read(config: &HostConfig) -> Result<Vec<Mount>, Error> {
     let mut mounts = config.mounts.clone().unwrap_or_default();
     for text in config.binds.iter().flatten() {
-        let mut mount = bind(text)?;
+        let mut mount = spec::volume_option(text)?;
         let names_volume = mount.kind.as_deref() == Some("volume") && mount.source.is_some();
         // Also `local`: without a name it would be the cluster's usual driver.
         if names_volume && !config.volume_driver.is_empty() {
@@ -35,60 +35,6 @@ pub(super) fn read(config: &HostConfig) -> Result<Vec<Mount>, Error> {
 pub(super) fn cleaned(path: &str) -> String {
     let root = if path.starts_with('/') { "/" } else { "" };
     format!("{root}{}", path_parts(path).join("/"))
-}
-
-/// Reads a value of `--volume`: `/srv:/data:ro`, `volume:/data`, or `/data` for a volume of its own.
-///
-/// # Errors
-/// 400 for a wrong one.
-pub fn bind(text: &str) -> Result<Mount, Error> {
-    let invalid = |why: &str| Error::Invalid(format!("invalid volume specification: '{text}'{why}"));
-    let parts: Vec<&str> = text.split(':').collect();
-    let (source, target, options) = match parts[..] {
-        [target] if target.starts_with('/') => {
-            return Ok(Mount {
-                kind: Some("volume".to_owned()),
-                target: Some(target.to_owned()),
-                ..Mount::default()
-            });
-        }
-        [source, target] => (source, target, ""),
-        [source, target, options] => (source, target, options),
-        _ => return Err(invalid("")),
-    };
-    if source.is_empty() || !target.starts_with('/') {
-        return Err(invalid(": the path in the container must be absolute"));
-    }
-    let is_folder = source.starts_with('/');
-    let (mut read_only, mut no_copy, mut propagation) = (false, false, None);
-    for option in options.split(',').filter(|option| !option.is_empty()) {
-        match option {
-            "ro" => read_only = true,
-            "nocopy" if !is_folder => no_copy = true,
-            "shared" | "rshared" | "slave" | "rslave" | "private" | "rprivate" if is_folder => {
-                propagation = Some(option.to_owned());
-            }
-            // Labels of SELinux, which boards have not; and what is so anyway.
-            "rw" | "z" | "Z" | "cached" | "delegated" | "consistent" => {}
-            other => return Err(invalid(&format!(": unknown option {other}"))),
-        }
-    }
-    Ok(Mount {
-        kind: Some(if is_folder { "bind" } else { "volume" }.to_owned()),
-        source: Some(source.to_owned()),
-        target: Some(target.to_owned()),
-        read_only: Some(read_only).filter(|set| *set),
-        bind_options: is_folder.then(|| BindOptions {
-            propagation,
-            create_mountpoint: Some(true),
-            ..BindOptions::default()
-        }),
-        volume_options: (!is_folder && no_copy).then(|| VolumeOptions {
-            no_copy: Some(true),
-            ..VolumeOptions::default()
-        }),
-        ..Mount::default()
-    })
 }
 
 /// `size=64m,mode=1777,noexec`
@@ -135,11 +81,6 @@ mod tests {
         assert_eq!(mounts[0].read_only, Some(true));
         let tmpfs = mounts[2].tmpfs_options.as_ref().unwrap();
         assert_eq!((tmpfs.size_bytes, tmpfs.mode), (Some(1 << 20), Some(0o700)));
-        let own = bind("/a").unwrap();
-        assert!(own.is_anonymous() && own.target.as_deref() == Some("/a"));
-        for wrong in ["a", "v:b", ":/b", "v:/b:what", "a:/b:ro:x"] {
-            assert!(bind(wrong).is_err(), "{wrong}");
-        }
     }
 
     #[test]

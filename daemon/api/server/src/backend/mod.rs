@@ -3,7 +3,6 @@
 pub mod backups;
 pub mod diagnostics;
 mod discovery;
-mod distribution;
 mod facts;
 pub mod hardware;
 pub mod operations;
@@ -13,7 +12,6 @@ pub mod volumes;
 
 pub use containers::Stream;
 pub use discovery::{DISCOVERY_ROUTE, DiscoveryEntry, DiscoverySource};
-pub use distribution::{Distribution, Fallback};
 pub use facts::{Facts, KernelLimits};
 pub use requests::{ContextRequest, InitRequest, JoinRequest, Swarm, UnlockRequest};
 
@@ -25,6 +23,7 @@ use controlapi::access::ClientCredentials;
 use diagnostics::Diagnostics;
 use exec::local::LocalRuntime;
 use hardware::Hardware;
+use model::distribution::Distribution;
 use model::{BoardReport, Condition, Event, Hidden, LogLine, LogOptions, LogSelector, Timestamp};
 use operations::Operations;
 use std::sync::Arc;

@@ -4,13 +4,13 @@ use super::IdempotencyKey;
 use super::failover::Retry;
 use crate::Error;
 use crate::backend::Stream;
-use crate::http::body::{self, incoming, whole};
-use crate::http::read_list;
 use crate::roles::Client;
 use axum::http::{Method, Request, header};
 use axum::response::Response;
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
+use httpd::body::{self, incoming, whole};
+use httpd::read_list;
 use model::errdefs::REASON_HEADER;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -184,7 +184,7 @@ fn escape(value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::query;
+    use httpd::query;
 
     #[test]
     fn arguments_cannot_change_the_route() {

@@ -5,15 +5,15 @@
 use super::Call;
 use super::failover::Retry;
 use crate::backend::{RegistryAuth, Stream};
-use crate::routes::backups::BACKUP_WORK;
 use crate::routes::diagnostics::BOARD_HISTORY;
 use crate::routes::images::{ListedImage, PrunedImages};
-use crate::routes::operations::{LOCAL_VOLUMES, OPERATIONS, STEPS};
+use crate::routes::operations::{LOCAL_VOLUMES, STEPS};
 use crate::routes::volumes::REPLICATED_VOLUMES;
 use axum::http::Method;
 use bytes::Bytes;
 use containers::volumes::{NewVolume, ReplicatedVolumeState};
 use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
+use model::{BACKUP_WORK_ROUTE, OPERATIONS_ROUTE};
 use model::{
     BoardReport, CONDITIONS_ROUTE, Cluster, Condition, HistoryFilter, HistoryPage, ImageNames, LocalVolume,
     NameChange, Node, Operation, Service, ServiceId, StepRequest, Timestamp, Volume,
@@ -107,7 +107,7 @@ pub fn shared_history(after: &str) -> Call<HistoryPage> {
 
 /// All operations.
 pub fn operations() -> Call<Vec<Operation>> {
-    Call::new(Method::GET, OPERATIONS).list(MAX_LIST)
+    Call::new(Method::GET, OPERATIONS_ROUTE).list(MAX_LIST)
 }
 
 /// The local volumes and folders of all nodes.
@@ -358,7 +358,9 @@ pub fn perform_step(step: &StepRequest) -> Call<Stream<String>> {
 
 /// Has a node work on the backup repository. The lines report progress and results.
 pub fn backup_work(request: &Value) -> Call<Stream<String>> {
-    Call::new(Method::POST, BACKUP_WORK).body(request).lines(MAX_LINE)
+    Call::new(Method::POST, BACKUP_WORK_ROUTE)
+        .body(request)
+        .lines(MAX_LINE)
 }
 
 /// A board's disks.

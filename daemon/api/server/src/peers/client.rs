@@ -3,13 +3,13 @@
 use super::{Call, IdempotencyKey, Target, Unanswered};
 use crate::Error;
 use crate::backend::{Backend, Stream};
-use crate::http::HttpError;
-use crate::http::body::{once, stream};
 use axum::Json;
 use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use futures::future::{join_all, ready};
+use httpd::HttpError;
+use httpd::body::{once, stream};
 use model::{Node, NodeState};
 use serde::Serialize;
 use std::time::Duration;

@@ -6,11 +6,11 @@
 //! Requests to a particular node are not retried, as no other node can take over.
 
 use super::{Forwarded, IdempotencyKey, PeerClient, Place, Target, Unanswered, calls};
-use crate::http::body::{once, refused};
 use crate::{Backend, Error};
 use axum::http::{HeaderValue, Method, Request, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
+use httpd::body::{once, refused};
 use model::Backoff;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

@@ -8,19 +8,17 @@
 
 use crate::Error;
 use crate::backend::backups::BackupRequest;
-use crate::http::HttpError;
-use crate::http::body::{JsonBody, incoming, stream};
-use crate::http::json_lines::lines;
 use crate::state::ApiState;
 use axum::Json;
 use axum::Router;
 use axum::extract::{Path, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get, post};
+use httpd::HttpError;
+use httpd::body::{JsonBody, incoming, stream};
+use httpd::json_lines::lines;
+use model::BACKUP_WORK_ROUTE;
 use model::Secret;
-
-/// The path at which a board works on a repository. Requests to it carry the repository's key.
-pub const BACKUP_WORK: &str = "/bramble/board/backup";
 
 /// The route that only the leader answers.
 pub(crate) fn routes_of_leader() -> Router<ApiState> {
@@ -30,7 +28,7 @@ pub(crate) fn routes_of_leader() -> Router<ApiState> {
 /// The routes that every board answers for itself.
 pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
-        .route(BACKUP_WORK, post(work))
+        .route(BACKUP_WORK_ROUTE, post(work))
         .route("/bramble/board/repository/{folder}/", any(repository))
         .route("/bramble/board/repository/{folder}/{*file}", any(repository))
 }

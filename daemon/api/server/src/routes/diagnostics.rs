@@ -2,7 +2,6 @@
 
 use crate::Error;
 use crate::backend::diagnostics::Checkup;
-use crate::http::{HttpError, Query};
 use crate::peers::{Target, calls};
 use crate::roles::Client;
 use crate::state::ApiState;
@@ -11,6 +10,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use controlapi::history;
 use futures::future::join_all;
+use httpd::{HttpError, Query};
 use model::errdefs::Reason;
 use model::{AccessRole, CHECKUP_ROUTE, HistoryFilter, HistoryPage, Node, NodeRole, NodeState};
 use serde_json::Value;

@@ -1,12 +1,12 @@
 //! Data disks, for `bramble disk` and the web page. Docker has no such routes. Each board answers for its own disks.
 
-use crate::http::{HttpError, body};
 use crate::peers::calls;
 use crate::state::ApiState;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use httpd::{HttpError, body};
 use model::{BOARD_DISKS_ROUTE, DISKS_ROUTE, DataDisk, DiskList};
 use std::time::Duration;
 

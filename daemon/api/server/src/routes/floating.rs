@@ -1,8 +1,6 @@
 //! The floating address; [`FLOATING_ROUTE`] describes the requests. Docker has no such route.
 
 use crate::Error;
-use crate::http::body::refused;
-use crate::http::{HttpError, Query, query};
 use crate::peers::Forwarded;
 use crate::peers::proxy::forward_to_leader;
 use crate::state::ApiState;
@@ -12,6 +10,8 @@ use axum::response::Response;
 use axum::routing::{delete, get, put};
 use axum::{Json, Router};
 use controlapi::cluster::Rotate;
+use httpd::body::refused;
+use httpd::{HttpError, Query, query};
 use model::errdefs::Reason;
 use model::{FLOATING_ADDRESS, FLOATING_ROUTE, FloatingSetting, FloatingStatus};
 

@@ -26,8 +26,6 @@ pub(crate) mod volumes;
 use crate::Error;
 use crate::backend::{Backend, Stream};
 use crate::builds::{Builds, NoBuilds};
-use crate::http::body::{incoming, refused, stream};
-use crate::http::{HttpError, form, hijack, parse_uri};
 use crate::peers::proxy::forward_to_leader;
 use crate::peers::{Forwarded, IdempotencyKey};
 use crate::roles::{Client, HEADER};
@@ -40,6 +38,8 @@ use axum::middleware::{self, Next, from_fn_with_state as layer};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use bytes::Bytes;
+use httpd::body::{incoming, refused, stream};
+use httpd::{HttpError, form, hijack, parse_uri};
 use std::sync::Arc;
 use swarm::{networks, show_as_manager};
 

@@ -2,7 +2,6 @@
 //! Commands in containers have routes of their own (`container::on_node`), as they become streams.
 
 use crate::Error;
-use crate::http::{HttpError, parse_uri};
 use crate::peers::proxy;
 use crate::routes::{backups, diagnostics, disks, operations, updates};
 use crate::state::ApiState;
@@ -11,6 +10,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{any, post};
+use httpd::{HttpError, parse_uri};
 use tower::ServiceExt as _;
 
 /// The routes of this board, and the same for any other.

@@ -12,9 +12,6 @@
 //! | `POST /bramble/board/changes/{volume}` | what has changed in a volume of this board; boards ask each other |
 
 use crate::Error;
-use crate::http::body::{self, ExactJson, incoming};
-use crate::http::json_lines::lines;
-use crate::http::{HttpError, JsonList, Query};
 use crate::peers::proxy::forward_to_leader;
 use crate::routes::ensure_store;
 use crate::state::ApiState;
@@ -26,10 +23,12 @@ use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use bytes::Bytes;
 use futures::StreamExt as _;
+use httpd::body::{self, ExactJson, incoming};
+use httpd::json_lines::lines;
+use httpd::{HttpError, JsonList, Query};
+use model::OPERATIONS_ROUTE;
 use model::{LocalVolume, Operation, OperationSpec, StepRequest};
 
-/// The path of all operations.
-pub const OPERATIONS: &str = "/bramble/operations";
 /// The path of all local volumes.
 pub const LOCAL_VOLUMES: &str = "/bramble/local-volumes";
 /// The path at which a board performs steps.
@@ -37,9 +36,9 @@ pub const STEPS: &str = "/bramble/board/steps";
 
 pub(crate) fn routes_of_leader(state: &ApiState) -> Router<ApiState> {
     Router::new()
-        .route(OPERATIONS, get(list))
-        .route(&format!("{OPERATIONS}/{{id}}"), get(inspect).put(create))
-        .route(&format!("{OPERATIONS}/{{id}}/cancel"), put(cancel))
+        .route(OPERATIONS_ROUTE, get(list))
+        .route(&format!("{OPERATIONS_ROUTE}/{{id}}"), get(inspect).put(create))
+        .route(&format!("{OPERATIONS_ROUTE}/{{id}}/cancel"), put(cancel))
         .route(LOCAL_VOLUMES, get(local_volumes))
         .route(&format!("{LOCAL_VOLUMES}/use"), put(use_copy))
         .route(&format!("{LOCAL_VOLUMES}/start-empty"), post(start_empty))

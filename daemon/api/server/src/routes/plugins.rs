@@ -2,11 +2,11 @@
 //! has not found elsewhere.
 
 use crate::Error;
-use crate::http::HttpError;
 use crate::state::ApiState;
 use axum::extract::Path;
 use axum::routing::get;
 use axum::{Json, Router};
+use httpd::HttpError;
 use serde_json::Value;
 
 pub(crate) fn routes() -> Router<ApiState> {

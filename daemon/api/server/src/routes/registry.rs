@@ -1,8 +1,7 @@
 //! Questions to registries: `POST /auth` and `GET /distribution/NAME/json`.
 
-use crate::backend::{Distribution, Fallback, RegistryAuth};
+use crate::backend::RegistryAuth;
 use crate::headers::is_own_client;
-use crate::http::{HttpError, body, parse_uri};
 use crate::peers::proxy::forward_if_led;
 use crate::roles::Client;
 use crate::state::ApiState;
@@ -14,6 +13,8 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use base64::prelude::{BASE64_URL_SAFE, Engine as _};
+use httpd::{HttpError, body, parse_uri};
+use model::distribution::{Distribution, Fallback};
 use model::{AccessRole, Platform};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,13 +1,13 @@
 //! `/_ping`, `/version` and `/metrics`, and what people see of a board.
 
 use crate::backend::DiscoverySource;
-use crate::http::HttpError;
 use crate::routes::version::{API_VERSION, ENGINE_VERSION, MIN_API_VERSION, RELEASE, text};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
+use httpd::HttpError;
 use model::{BoardReport, Condition};
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
 //! A standby's takeover; [`TAKEOVER_ROUTE`] describes the requests. Docker has no such route.
 
 use crate::Error;
-use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::routing::get;
 use axum::{Json, Router};
+use httpd::{HttpError, Query};
 use model::{TAKEOVER_ROUTE, TakeoverStatus};
 
 pub(crate) fn routes() -> Router<ApiState> {

@@ -4,15 +4,15 @@
 
 use crate::Error;
 use crate::backend::updates::{Manifest, Source, Step};
-use crate::http::body::{self, incoming};
-use crate::http::json_lines::{error_line, line, lines};
-use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::routing::post;
 use axum::{Json, Router};
 use futures::StreamExt as _;
+use httpd::body::{self, incoming};
+use httpd::json_lines::{error_line, line, lines};
+use httpd::{HttpError, Query};
 use serde_json::{Value, json};
 
 /// The route, which every board answers for itself.

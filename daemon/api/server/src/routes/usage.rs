@@ -1,6 +1,5 @@
 //! `GET /system/df`: what images, containers and volumes of all boards take.
 
-use crate::http::{HttpError, Query};
 use crate::peers::{Forwarded, calls};
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::{images, volumes};
@@ -8,6 +7,7 @@ use crate::state::ApiState;
 use axum::extract::State;
 use axum::{Extension, Json};
 use containers::summary;
+use httpd::{HttpError, Query};
 use model::{LocalContainer, LocalImage, LocalLayer, Timestamp};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

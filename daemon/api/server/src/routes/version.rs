@@ -1,8 +1,8 @@
 //! `/v1.NN/…`: which versions of the API are spoken, and of which Docker Engine they are.
 
 use crate::Error;
-use crate::http::parse_uri;
 use axum::http::Uri;
+use httpd::parse_uri;
 
 /// The newest version spoken.
 pub const API_VERSION: (u32, u32) = (1, 51);

@@ -3,11 +3,12 @@
 use super::check;
 use super::mock_backend::{MockBackend, ask};
 use super::mock_runtime::HEAD_READ;
-use crate::http::body::whole;
-use crate::http::connection;
 use crate::roles::Client;
-use crate::{Engine, for_client, router};
+use crate::{for_client, router};
 use futures::StreamExt as _;
+use httpd::Engine;
+use httpd::body::whole;
+use httpd::connection;
 use model::AccessRole;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -72,7 +72,7 @@ async fn null_is_as_good_as_absent() {
 
 #[tokio::test]
 async fn a_body_that_is_too_large_is_refused_by_its_length() {
-    let body = "x".repeat(crate::http::body::MAX_BODY + 1);
+    let body = "x".repeat(httpd::body::MAX_BODY + 1);
     assert_eq!(ask("POST", "/services/create", &body).await.0, 413);
 }
 

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use controlapi::access::ClientCredentials;
 use exec::local::LocalRuntime;
 use futures::StreamExt as _;
+use model::distribution::Distribution;
 use model::*;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};

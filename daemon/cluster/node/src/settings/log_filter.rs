@@ -1,18 +1,24 @@
 //! The filter in the setting `log`.
 
-/// Crates of earlier releases that a filter may name, and the module that has their code today.
-const MOVED: [(&str, &str); 15] = [
+/// Crates and modules of earlier releases that a filter may name, and where their code is today. Code that was split has several rows.
+const MOVED: [(&str, &str); 21] = [
+    ("backend", "controllers"),
+    ("backend", "controllers::backend"),
+    ("backend", "controllers::upkeep"),
     ("bramble_api", "bramble_server::routes"),
     ("bramble_apiserver", "bramble_server"),
     ("bramble_board", "appliance::board"),
     ("bramble_disk", "bramble_fsutil"),
     ("bramble_filter", "bramble_nftables"),
-    ("bramble_httpserver", "bramble_server::http"),
+    ("bramble_httpserver", "bramble_httpd"),
     ("bramble_logs", "bramble_runtime::logs"),
     ("bramble_lookup", "bramble_resolver"),
     ("bramble_names", "bramble_dns"),
     ("bramble_network", "bramble_dataplane"),
     ("bramble_replication", "bramble_drbd"),
+    ("bramble_server", "bramble_httpd"),
+    ("bramble_server", "bramble_server"),
+    ("bramble_server::http", "bramble_httpd"),
     ("bramble_swarmapi", "bramble_server::routes::swarm"),
     ("bramble_wire", "bramble_rpc"),
     ("slots", "appliance::slots"),
@@ -21,13 +27,20 @@ const MOVED: [(&str, &str); 15] = [
 
 /// The filter with today's names of crates, so that a card's filter selects the same lines after an update.
 pub fn current_log_filter(filter: &str) -> String {
-    let directives = filter.split(',').map(|directive| {
-        let end = directive.find([':', '=', '[']).unwrap_or(directive.len());
-        let (name, rest) = directive.split_at(end);
-        let moved = MOVED.iter().find(|(old, _)| *old == name);
-        format!("{}{rest}", moved.map_or(name, |(_, new)| new))
-    });
+    let directives = filter.split(',').flat_map(current_directives);
     directives.collect::<Vec<_>>().join(",")
+}
+
+fn current_directives(directive: &str) -> Vec<String> {
+    let renamed = MOVED.iter().filter_map(|(old, new)| {
+        let rest = directive.strip_prefix(old)?;
+        (rest.is_empty() || rest.starts_with([':', '=', '['])).then(|| format!("{new}{rest}"))
+    });
+    let renamed: Vec<String> = renamed.collect();
+    match renamed.is_empty() {
+        true => vec![directive.to_owned()],
+        false => renamed,
+    }
 }
 
 #[cfg(test)]
@@ -40,5 +53,19 @@ mod tests {
             current_log_filter("info,bramble_store=trace,bramble_wire,bramble_network::kernel=debug"),
             "info,bramble_store=trace,bramble_rpc,bramble_dataplane::kernel=debug"
         );
+    }
+
+    #[test]
+    fn a_crate_that_was_split_is_selected_in_all_its_places() {
+        for (old, new) in [
+            ("bramble_server=debug", "bramble_server=debug"),
+            ("bramble_server=debug", "bramble_httpd=debug"),
+            ("bramble_server::http::tls=trace", "bramble_httpd::tls=trace"),
+            ("backend::alerts=debug", "controllers::alerts=debug"),
+            ("backend::peers=debug", "controllers::backend::peers=debug"),
+        ] {
+            let filter = current_log_filter(old);
+            assert!(filter.split(',').any(|directive| directive == new), "{filter}");
+        }
     }
 }

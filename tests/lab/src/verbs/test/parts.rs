@@ -89,7 +89,7 @@ const SYSTEM: &[&str] = &[
     "tests/lab/src/verbs/image",
 ];
 const UPDATES: &[&str] = &[
-    "daemon/api/cli/src/update",
+    "daemon/clients/cli/src/update",
     "daemon/api/server/src/routes/updates",
 ];
 const REPLICATION: &[&str] = &[
@@ -150,7 +150,7 @@ pub const SECOND_TIER: [&Part; 21] = [
         covers: "Ready apps with their real programs",
         needs: &[&BUILD],
         paths: &[&[
-            "daemon/api/apps",
+            "daemon/clients/apps",
             "tests/e2e/tests/ready_apps",
             "tests/lab-library/programs/ready",
         ]],
@@ -166,7 +166,7 @@ pub const SECOND_TIER: [&Part; 21] = [
                 "Cargo.lock",
                 "daemon/cluster",
                 "daemon/storage",
-                "daemon/api/backend",
+                "daemon/controllers",
                 "tests/lab/src/verbs/upgrade",
             ],
         ],
@@ -230,7 +230,7 @@ pub const SECOND_TIER: [&Part; 21] = [
         paths: &[
             REPLICATION,
             FAILOVER,
-            &["daemon/storage/backup", "daemon/api/cli/src/backup"],
+            &["daemon/storage/backup", "daemon/clients/cli/src/backup"],
         ],
         work: Work::OtherKernel(&[
             "tests/vm/run failover --program postgres --only power --without-drain",
@@ -389,11 +389,11 @@ mod tests {
     #[test]
     fn a_change_calls_for_the_parts_of_its_subject() {
         let called = |file| names(all().filter(|part| part.called_for_by(&[file]).is_some()));
-        assert_eq!(called("daemon/api/apps/ready/immich.yaml"), ["apps"]);
+        assert_eq!(called("daemon/clients/apps/ready/immich.yaml"), ["apps"]);
         assert!(called("daemon/storage/drbd/src/lib.rs").contains(&"failover"));
         assert!(called("image/initramfs/init").contains(&"image-cuts"));
         assert_eq!(called("image/README.md"), [""; 0]);
-        assert_eq!(called("daemon/api/web/src/app.rs"), [""; 0]);
+        assert_eq!(called("daemon/clients/web/src/app.rs"), [""; 0]);
     }
 
     #[test]

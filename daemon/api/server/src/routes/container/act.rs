@@ -2,8 +2,6 @@
 
 use super::extract::OwnContainer;
 use crate::Error;
-use crate::http::json_lines::lines;
-use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, State};
@@ -12,6 +10,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use exec::local::Action;
 use futures::FutureExt as _;
+use httpd::json_lines::lines;
+use httpd::{HttpError, Query};
 use model::WaitCondition;
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -2,8 +2,6 @@
 
 use super::extract::OwnContainer;
 use crate::Error;
-use crate::http::body::{incoming, stream};
-use crate::http::{HttpError, Query};
 use crate::routes::compressed::decompressed;
 use crate::state::ApiState;
 use axum::Json;
@@ -11,6 +9,8 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
+use httpd::body::{incoming, stream};
+use httpd::{HttpError, Query};
 use model::{LocalPath, LocalUnpack};
 use serde_json::{Value, json};
 

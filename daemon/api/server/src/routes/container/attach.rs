@@ -1,8 +1,6 @@
 //! `/containers/{id}/logs` and `/containers/{id}/attach`: what one container writes.
 
 use crate::Error;
-use crate::http::hijack::{self, Framing};
-use crate::http::{HttpError, Query};
 use crate::routes::swarm::log_options;
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
@@ -11,6 +9,8 @@ use axum::extract::{Path, Request, State};
 use axum::response::Response;
 use containers::local::{AttachOptions, DetachKeys};
 use futures::StreamExt as _;
+use httpd::hijack::{self, Framing};
+use httpd::{HttpError, Query};
 
 /// Before this version of the API, a WebSocket had all streams.
 const STREAMS_ARE_CHOSEN: ClientVersion = ClientVersion((1, 42));

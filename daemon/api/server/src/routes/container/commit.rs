@@ -1,7 +1,6 @@
 //! `docker commit`
 
 use crate::Error;
-use crate::http::{HttpError, Query, body};
 use crate::peers::proxy;
 use crate::routes::images;
 use crate::state::ApiState;
@@ -10,6 +9,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use exec::local::Commit;
+use httpd::{HttpError, Query, body};
 use model::{CreateRequest, LocalContainer, Node};
 use serde_json::{Value, json};
 use spec::ImageChanges;

@@ -4,8 +4,6 @@
 //! client disconnects, no container is left.
 
 use crate::backend::RegistryAuth;
-use crate::http::body::{ExactJson, JsonBody};
-use crate::http::{HttpError, Query};
 use crate::peers::{IdempotencyKey, calls};
 use crate::routes::images;
 use crate::state::ApiState;
@@ -14,6 +12,8 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use containers::{ContainerCreateConfig, CreatedContainer};
+use httpd::body::{ExactJson, JsonBody};
+use httpd::{HttpError, Query};
 use model::{CreateRequest, EndpointSettings, ServiceId};
 use tokio::sync::oneshot;
 

@@ -1,14 +1,14 @@
 //! `/containers/{id}/exec` and `/exec/{id}/…`: commands in this board's containers.
 
-use crate::http::body::{self, JsonBody};
-use crate::http::hijack::{self, Framing};
-use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use containers::local::DetachKeys;
+use httpd::body::{self, JsonBody};
+use httpd::hijack::{self, Framing};
+use httpd::{HttpError, Query};
 use model::LocalExec;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,10 +1,10 @@
 //! The container of this board that a request's path names.
 
 use crate::Error;
-use crate::http::HttpError;
 use crate::state::ApiState;
 use axum::extract::{FromRequestParts, Path};
 use axum::http::request::Parts;
+use httpd::HttpError;
 use model::LocalContainer;
 
 /// Of a route with one parameter, which is the container's id or name.

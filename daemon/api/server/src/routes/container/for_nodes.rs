@@ -1,11 +1,11 @@
 //! Routes by which nodes ask each other about standalone containers. Docker has no such routes.
 
 use crate::Error;
-use crate::http::{HttpError, JsonList, Query};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::State;
 use containers::{BoardContainer, ClusterContainer};
+use httpd::{HttpError, JsonList, Query};
 use model::{Node, NodeDescription};
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,7 +1,5 @@
 //! `GET /containers/{id}/json`
 
-use crate::http::body;
-use crate::http::{HttpError, Query};
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
@@ -9,6 +7,8 @@ use axum::extract::{Path, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use httpd::body;
+use httpd::{HttpError, Query};
 use model::Standalone;
 use serde_json::{Value, json};
 use std::slice;

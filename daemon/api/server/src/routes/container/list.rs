@@ -1,7 +1,6 @@
 //! `GET /containers/json`
 
 use super::others::{name_board, of_others};
-use crate::http::{HttpError, JsonList, Query};
 use crate::peers::Forwarded;
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::images;
@@ -9,6 +8,7 @@ use crate::state::ApiState;
 use axum::Extension;
 use axum::extract::State;
 use containers::{ClusterContainer, LIST_FILTERS, ListOptions, summary};
+use httpd::{HttpError, JsonList, Query};
 use model::Timestamp;
 use serde_json::Value;
 use std::cmp::Reverse;

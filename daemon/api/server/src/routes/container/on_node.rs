@@ -2,8 +2,6 @@
 //! container of a task, and its use of resources, which only its own board knows. Docker has no such routes.
 
 use super::{exec, stats};
-use crate::http::body::JsonBody;
-use crate::http::{HttpError, Query, parse_uri};
 use crate::peers::proxy;
 use crate::state::ApiState;
 use axum::Router;
@@ -11,6 +9,8 @@ use axum::extract::{Path, Request, State};
 use axum::middleware::{Next, from_fn_with_state as layer};
 use axum::response::Response;
 use axum::routing::{get, post};
+use httpd::body::JsonBody;
+use httpd::{HttpError, Query, parse_uri};
 
 /// The routes; every board answers them for itself.
 pub(super) fn routes(state: &ApiState) -> Router<ApiState> {

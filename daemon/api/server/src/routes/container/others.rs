@@ -1,12 +1,12 @@
 //! Containers of other boards in `docker ps`.
 
 use crate::Error;
-use crate::http::Query;
 use crate::peers::Target;
 use crate::peers::calls::{self, ContainerQuery};
 use crate::state::ApiState;
 use containers::ClusterContainer;
 use futures::future::join_all;
+use httpd::Query;
 use model::{LocalContainer, LocalState, Node, NodeState};
 use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};

@@ -1,7 +1,6 @@
 //! Chooses the node that answers a request about a container: the container's own node, or the leader.
 
 use crate::Error;
-use crate::http::{HttpError, query};
 use crate::peers::proxy::{forward_to_leader, to_node};
 use crate::peers::{Forwarded, is_for_leader};
 use crate::routes::swarm::networks::put_back;
@@ -11,6 +10,7 @@ use axum::http::Uri;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use containers::ClusterContainer;
+use httpd::{HttpError, query};
 
 /// Forwards changes of a standalone container to the leader. This node answers for a task's container.
 pub(super) async fn to_leader(State(state): State<ApiState>, request: Request, next: Next) -> Response {

@@ -1,11 +1,11 @@
 //! `DELETE /containers/{id}` and `POST /containers/prune`. The leader answers them.
 
 use crate::Error;
-use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use httpd::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::{Task, Timestamp, container_labels};
 use serde_json::{Value, json};

@@ -1,13 +1,13 @@
 //! `GET /containers/{id}/stats`
 
-use crate::http::json_lines::lines;
-use crate::http::{HttpError, Query};
 use crate::state::ApiState;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
 use containers::local::StatsOptions;
 use futures::TryStreamExt as _;
+use httpd::json_lines::lines;
+use httpd::{HttpError, Query};
 
 /// `GET /containers/{id}/stats`: a line of JSON for each sample.
 pub(super) async fn stats(

@@ -1,10 +1,10 @@
 //! `POST /containers/{id}/rename` and `update`. The leader answers them.
 
-use crate::http::{HttpError, Query, body};
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
+use httpd::{HttpError, Query, body};
 use model::HostConfig;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -3,8 +3,6 @@
 
 mod others;
 
-use crate::http::json_lines::lines;
-use crate::http::{HttpError, Query};
 use crate::peers::Forwarded;
 use crate::state::ApiState;
 use axum::Extension;
@@ -12,6 +10,8 @@ use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _};
+use httpd::json_lines::lines;
+use httpd::{HttpError, Query};
 use model::{Event, Timestamp};
 use others::RemoteEvents;
 use serde::Deserialize;

@@ -3,11 +3,11 @@
 
 use crate::Error;
 use crate::backend::Stream;
-use crate::http::Query;
 use crate::peers::{Call, Target, calls};
 use crate::state::ApiState;
 use futures::future::join_all;
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
+use httpd::Query;
 use model::{Node, Timestamp};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior};

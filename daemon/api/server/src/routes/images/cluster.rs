@@ -4,10 +4,10 @@
 
 use super::is_dangling;
 use crate::Error;
-use crate::http::Query;
 use crate::peers::calls;
 use crate::state::ApiState;
 use containers::images;
+use httpd::Query;
 use model::{Labels, LocalImage, LocalLayer, NameClaim, Node, Platform, Protocol, Timestamp, familiar};
 use serde::Deserialize;
 use serde_json::Value;

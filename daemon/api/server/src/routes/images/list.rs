@@ -2,13 +2,13 @@
 
 use super::{cluster, is_dangling, repository};
 use crate::Error;
-use crate::http::{HttpError, Query};
 use crate::peers::Forwarded;
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::{Extension, Json};
 use containers::images;
+use httpd::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::{LocalContainer, LocalImage, Timestamp, familiar};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Platforms in queries about images. A board has an image for one platform only.
 
 use crate::Error;
-use crate::http::Query;
+use httpd::Query;
 use model::{LocalImage, Platform};
 
 /// Reads `linux/arm/v7`, or the same in JSON, which the docker command sends with all but a pull.

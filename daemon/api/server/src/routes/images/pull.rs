@@ -2,9 +2,6 @@
 
 use super::changes;
 use crate::Error;
-use crate::http::body::incoming;
-use crate::http::json_lines::{error_line, line, lines};
-use crate::http::{HttpError, Query};
 use crate::registry_auth;
 use crate::roles::Client;
 use crate::routes::compressed::decompressed;
@@ -12,6 +9,9 @@ use crate::state::ApiState;
 use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
+use httpd::body::incoming;
+use httpd::json_lines::{error_line, line, lines};
+use httpd::{HttpError, Query};
 use model::{AccessRole, Platform, Reference, Timestamp, familiar};
 use serde_json::json;
 use std::time::Duration;

@@ -3,12 +3,12 @@
 use super::list::{dangling, meant, users};
 use super::{cluster, platforms, repository, short};
 use crate::Error;
-use crate::http::{HttpError, Query};
 use crate::peers::Forwarded;
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
+use httpd::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::{ImageNames, LocalContainer, LocalImage, LocalState, familiar};
 use serde_json::{Value, json};

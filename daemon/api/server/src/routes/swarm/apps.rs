@@ -4,13 +4,13 @@
 
 use super::services;
 use crate::Error;
-use crate::http::{HttpError, JsonList};
 use crate::state::ApiState;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, put};
 use axum::{Json, Router};
 use controlapi::Request;
+use httpd::{HttpError, JsonList};
 use model::{APPS_ROUTE, AppStatus, AppUpdateMode};
 
 /// The routes; only the leader answers them.

@@ -2,8 +2,6 @@
 
 use crate::Error;
 use crate::backend::{InitRequest, JoinRequest, UnlockRequest};
-use crate::http::body::JsonBody;
-use crate::http::{HttpError, Query};
 use crate::roles::Client;
 use crate::state::ApiState;
 use axum::Json;
@@ -11,6 +9,8 @@ use axum::extract::State;
 use controlapi::Request;
 use controlapi::cluster::Rotate;
 use controlapi::key_rotation::Keys;
+use httpd::body::JsonBody;
+use httpd::{HttpError, Query};
 use model::{AccessRole, Cluster, ClusterSpec, JoinTokens, KeyStatus};
 use serde_json::{Value, json};
 

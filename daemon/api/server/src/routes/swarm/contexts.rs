@@ -1,8 +1,6 @@
 //! `/bramble/contexts`: client certificates for this API, for `bramble context`. Docker has no such routes.
 
 use crate::backend::ContextRequest;
-use crate::http::HttpError;
-use crate::http::body::JsonBody;
 use crate::state::ApiState;
 use axum::Json;
 use axum::Router;
@@ -11,6 +9,8 @@ use axum::http::StatusCode;
 use axum::routing::{delete, get};
 use controlapi::Request;
 use controlapi::access::ClientCredentials;
+use httpd::HttpError;
+use httpd::body::JsonBody;
 use model::Grant;
 
 /// The routes; only the leader answers them.

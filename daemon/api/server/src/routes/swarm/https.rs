@@ -1,7 +1,5 @@
 //! `/bramble/https`: the routes and their certificates, for `bramble https` and the web page. Docker has no such routes.
 
-use crate::http::HttpError;
-use crate::http::body::ExactJson;
 use crate::state::ApiState;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
@@ -9,6 +7,8 @@ use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use controlapi::Request;
 use controlapi::certificates::HttpsChange;
+use httpd::HttpError;
+use httpd::body::ExactJson;
 use model::https::{AcmeSettings, HTTPS_ROUTE, HttpsStatus};
 
 /// The routes; only the leader answers them.

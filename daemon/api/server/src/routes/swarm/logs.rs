@@ -1,9 +1,6 @@
 //! `/services/{id}/logs` and `/tasks/{id}/logs`: Docker's framed streams.
 
 use crate::Error;
-use crate::http::body::stream;
-use crate::http::hijack::{Framing, frame};
-use crate::http::{HttpError, Query};
 use crate::routes::swarm::{services, tasks};
 use crate::state::ApiState;
 use axum::extract::{Path, State};
@@ -11,6 +8,9 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::StreamExt as _;
+use httpd::body::stream;
+use httpd::hijack::{Framing, frame};
+use httpd::{HttpError, Query};
 use model::{LogLine, LogOptions, LogSelector, TaskSpec};
 
 /// `GET /services/{id}/logs`

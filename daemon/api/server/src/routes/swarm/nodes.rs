@@ -3,8 +3,6 @@
 use crate::Error;
 use crate::find::find;
 use crate::headers::is_own_client;
-use crate::http::body::{self, JsonBody};
-use crate::http::{HttpError, Query};
 use crate::peers::{Target, calls};
 use crate::state::ApiState;
 use axum::Json;
@@ -12,6 +10,8 @@ use axum::extract::{Path, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use httpd::body::{self, JsonBody};
+use httpd::{HttpError, Query};
 use model::{BoardReport, Node, NodeRole, NodeSpec};
 use serde_json::{Value, json};
 

@@ -3,11 +3,11 @@
 //! That command doesn't ask for the tag's digest, with or without `--no-resolve-image` (docker/cli issue 7302). The service would keep whichever
 //! image a board has under the tag, so the leader does what earlier releases of the command do.
 
-use crate::backend::Fallback;
 use crate::state::ApiState;
 use crate::unconfirmed_images::{self, image_of};
 use crate::{Error, registry_auth};
 use axum::http::HeaderMap;
+use model::distribution::Fallback;
 use model::{Service, ServiceSpec};
 
 /// Adds the digest and the platforms to an update that names a new image by its tag alone. Returns a warning if no registry has confirmed the image.

@@ -1,8 +1,6 @@
 //! `/secrets` and `/configs`: the same verbs for both.
 
 use crate::find::{Named, find};
-use crate::http::body::JsonBody;
-use crate::http::{HttpError, JsonList, Query};
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::state::ApiState;
@@ -12,6 +10,8 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use controlapi::secrets_configs::{Edit, SecretOrConfig};
 use controlapi::{PublicView, Request};
+use httpd::body::JsonBody;
+use httpd::{HttpError, JsonList, Query};
 use model::{Config, ConfigSpec, Labels, Secret, SecretSpec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;

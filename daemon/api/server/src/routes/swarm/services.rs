@@ -1,7 +1,6 @@
 //! `/services`
 
 use crate::find::find;
-use crate::http::{HttpError, JsonList, Query, body};
 use crate::peers::IdempotencyKey;
 use crate::roles::Client;
 use crate::routes::swarm::unfolded::Unfolded;
@@ -15,6 +14,7 @@ use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
 use controlapi::PublicView;
 use controlapi::services::{ServiceRequest, SpecSource};
+use httpd::{HttpError, JsonList, Query, body};
 use model::{
     AccessRole, Replicated, Service, ServiceId, ServiceMode, ServiceSpec, ServiceStatus, Task, TaskState,
     Timestamp,

@@ -2,13 +2,13 @@
 
 use crate::Error;
 use crate::find::{Named, find};
-use crate::http::{HttpError, JsonList, Query};
 use crate::routes::swarm::services;
 use crate::routes::swarm::unfolded::Unfolded;
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::{Path, State};
 use controlapi::PublicView;
+use httpd::{HttpError, JsonList, Query};
 use model::errdefs::Reason;
 use model::{Node, NodeId, Service, ServiceId, Task, TaskState};
 use spec::Filters;
@@ -167,7 +167,7 @@ pub(crate) async fn inspect(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::Query;
+    use httpd::Query;
     use model::{Placement, Version};
 
     #[test]

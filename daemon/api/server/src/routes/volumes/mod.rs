@@ -10,8 +10,6 @@ pub use replicated::REPLICATED_VOLUMES;
 pub(crate) use replicated::usage as usage_of_replicated;
 
 use crate::Error;
-use crate::http::body::JsonBody;
-use crate::http::{HttpError, Query};
 use crate::peers::{Forwarded, IdempotencyKey};
 use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
@@ -21,6 +19,8 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 use axum::{Extension, Json, Router};
 use containers::volumes::{ClusterVolume, NewVolume, find, no_such_volume};
+use httpd::body::JsonBody;
+use httpd::{HttpError, Query};
 use model::{Labels, Volume, VolumeId};
 use serde::Deserialize;
 use serde_json::{Value, json};

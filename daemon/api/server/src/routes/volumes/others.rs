@@ -1,10 +1,10 @@
 //! Questions about volumes that all other boards answer for themselves.
 
 use crate::Error;
-use crate::http::Query;
 use crate::peers::Call;
 use crate::peers::calls::{self, PrunedVolumes};
 use crate::state::ApiState;
+use httpd::Query;
 use model::{Node, Protocol, Volume};
 use serde_json::json;
 use spec::ServiceReferences;

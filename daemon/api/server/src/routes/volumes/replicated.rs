@@ -1,7 +1,6 @@
 //! `/bramble/volumes`: replicated volumes, which only the leader knows whole. Docker has no such routes.
 
 use crate::Error;
-use crate::http::{HttpError, JsonList, Query};
 use crate::peers::calls;
 use crate::peers::proxy::forward_to_leader;
 use crate::state::ApiState;
@@ -11,6 +10,7 @@ use axum::http::StatusCode;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{delete, get, post};
 use containers::volumes::{ClusterVolume, ReplicatedVolumeState};
+use httpd::{HttpError, JsonList, Query};
 use model::Volume;
 
 /// The path by which boards ask the leader for all replicated volumes.

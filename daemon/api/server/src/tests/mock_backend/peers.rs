@@ -2,12 +2,12 @@
 
 use super::{MockBackend, streamed};
 use crate::backend::Stream;
-use crate::http::body::whole;
 use crate::peers::{Peers, Target, Unanswered, calls};
 use crate::{Error, Place, answer, router};
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::StreamExt as _;
+use httpd::body::whole;
 use model::Node;
 use serde_json::json;
 use std::sync::atomic::Ordering;

@@ -1,14 +1,14 @@
 //! `POST /networks/{id}/connect` and `disconnect`, of standalone containers.
 
 use crate::find::find;
-use crate::http::HttpError;
-use crate::http::body::JsonBody;
 use crate::peers::calls;
 use crate::state::ApiState;
 use crate::{Error, Place};
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use containers::ClusterContainer;
+use httpd::HttpError;
+use httpd::body::JsonBody;
 use model::{EndpointSettings, PREDEFINED};
 use serde::Deserialize;
 

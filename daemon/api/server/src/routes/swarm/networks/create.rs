@@ -3,13 +3,13 @@
 mod configuration;
 
 use crate::Error;
-use crate::http::HttpError;
-use crate::http::body::JsonBody;
 use crate::peers::IdempotencyKey;
 use crate::state::ApiState;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
+use httpd::HttpError;
+use httpd::body::JsonBody;
 use model::{
     Driver, ENCRYPTED_OPTION, IpamConfig, IpamOptions, Labels, MTU_OPTION, Network, NetworkId, NetworkSpec,
     PARENT_OPTION, PREDEFINED,

@@ -1,9 +1,9 @@
 //! The default network's containers on other boards, which alone know their addresses.
 
 use super::show;
-use crate::http::body::MAX_ANSWER;
 use crate::peers::calls::{self, ContainerQuery};
 use crate::state::ApiState;
+use httpd::body::MAX_ANSWER;
 use model::{BRIDGE, Node};
 use serde_json::Value;
 use std::time::Duration;

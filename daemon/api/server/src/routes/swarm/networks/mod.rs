@@ -10,7 +10,6 @@ pub use connect::put_back;
 
 use crate::Error;
 use crate::find::find;
-use crate::http::{HttpError, Query};
 use crate::peers::proxy::forward_if_led;
 use crate::state::ApiState;
 use crate::{Backend, Place};
@@ -20,6 +19,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
+use httpd::{HttpError, Query};
 use model::{Network, PREDEFINED, Service};
 use serde_json::Value;
 use show::Members;

@@ -1,12 +1,12 @@
 //! `POST /networks/prune`
 
-use crate::http::{HttpError, Query};
 use crate::routes::swarm::services;
 use crate::state::ApiState;
 use crate::{Error, Place};
 use axum::Json;
 use axum::extract::State;
 use controlapi::Request;
+use httpd::{HttpError, Query};
 use jiff::ZonedDateTime;
 use model::Timestamp;
 use serde_json::{Value, json};

@@ -1,0 +1,286 @@
+//! Access to the page: passwords and sessions.
+
+use crate::credentials::Credentials;
+use crate::guesses::SignInThrottle;
+use crate::object::change;
+use crate::password;
+use crate::refusal::{Refusal, at};
+use crate::sessions::Sessions;
+use axum::http::{HeaderMap, header};
+use httpd::Engine;
+use model::errdefs::Error;
+use model::{AccessRole, BoardReport, Cluster, ClusterSpec, Hidden, Timestamp};
+use parking_lot::Mutex;
+use serde::Deserialize;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// How long the credentials are cached.
+const MAX_AGE: Duration = Duration::from_secs(5);
+
+/// The board's settings that the page needs.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The cluster that the board is to be in.
+    pub cluster: Option<String>,
+    /// That cluster's join key, from which the initial password is derived.
+    pub join_key: watch::Receiver<Option<Hidden<String>>>,
+    /// The board's host name.
+    pub hostname: String,
+    /// A folder on tmpfs.
+    pub run_dir: PathBuf,
+    /// A persistent folder.
+    pub state_dir: PathBuf,
+    /// The Engine API's socket, which has admin rights.
+    pub socket: PathBuf,
+    /// The cluster's CA certificate (PEM), while this board serves HTTPS.
+    pub authority: watch::Receiver<Option<String>>,
+}
+
+/// Authenticates users.
+pub(crate) struct Access {
+    settings: Settings,
+    engine: Engine,
+    sessions: Sessions,
+    guesses: Arc<Mutex<SignInThrottle>>,
+    /// Passwords are checked one at a time, which limits the rate and the cost of guesses from many addresses.
+    checking: Arc<tokio::sync::Mutex<()>>,
+    /// Addresses with failed attempts queue here first, so they cannot delay other users.
+    retrying: tokio::sync::Mutex<()>,
+    credentials: tokio::sync::Mutex<Option<(Instant, Arc<Credentials>)>>,
+    /// The join key that `credentials` were derived from.
+    join_key: tokio::sync::Mutex<Option<Hidden<String>>>,
+}
+
+/// The form for changing a password.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct NewPassword {
+    /// The role that it is for.
+    pub role: String,
+    /// The current admin password.
+    pub password: Hidden<String>,
+    pub new: Hidden<String>,
+    /// The new password, repeated.
+    pub again: Hidden<String>,
+}
+
+/// `GET /info`, as far as it is about the cluster.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Info {
+    swarm: Swarm,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Swarm {
+    cluster: Option<Cluster>,
+}
+
+fn wrong() -> Error {
+    Error::Unauthorized("Wrong password.".to_owned())
+}
+
+impl Access {
+    /// Starts without any sessions.
+    ///
+    /// # Errors
+    /// If the system cannot provide random numbers.
+    pub fn new(settings: Settings, engine: &Engine) -> Result<Self, String> {
+        Ok(Self {
+            sessions: Sessions::new(settings.join_key.clone())?,
+            settings,
+            engine: engine.with_role(AccessRole::Admin),
+            guesses: Arc::default(),
+            checking: Arc::default(),
+            retrying: tokio::sync::Mutex::default(),
+            credentials: tokio::sync::Mutex::default(),
+            join_key: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// Checks a password and starts a session.
+    ///
+    /// # Errors
+    /// If the password is wrong, the client is throttled, or the credentials are unavailable.
+    pub async fn sign_in(&self, password: String, from: IpAddr) -> Result<String, Error> {
+        let (role, credential) = self.prove(password, from).await?;
+        Ok(self.sessions.begin(&credential, role, Timestamp::now()))
+    }
+
+    /// Changes a role's password, which requires the current admin password and ends that role's sessions. Returns true if the admin
+    /// password was changed.
+    ///
+    /// # Errors
+    /// If the user is not an administrator, a password is wrong, or the cluster cannot be changed now.
+    pub async fn change_password(
+        &self,
+        headers: &HeaderMap,
+        from: IpAddr,
+        form: NewPassword,
+    ) -> Result<bool, Refusal> {
+        // All users of a role share its password, so one of them could lock out the others.
+        if self.role(headers).await? < AccessRole::Admin {
+            return Err(Error::Forbidden("Only administrators can change passwords.".to_owned()).into());
+        }
+        let role = AccessRole::parse(&form.role)
+            .ok_or_else(|| Error::Invalid(format!("Unknown role \"{}\".", form.role)))?;
+        if form.new != form.again {
+            return Err(at("again")(Error::invalid("The new passwords do not match.")));
+        }
+        let proven = self.prove(form.password.reveal().clone(), from).await;
+        if proven.map_err(at("password"))?.0 < AccessRole::Admin {
+            return Err(at("password")(wrong()));
+        }
+        let (known, working) = (
+            self.credentials().await?,
+            self.checking.clone().lock_owned().await,
+        );
+        let record = tokio::task::spawn_blocking(move || {
+            let record = match known.other_role(&form.new, role) {
+                Some(_) => Err("Another role has this password.".to_owned()),
+                None => password::record(&form.new),
+            };
+            drop(working);
+            record
+        });
+        let record = record.await.map_err(Error::internal)?;
+        let record = record.map_err(Error::Invalid).map_err(at("new"))?;
+        let set = |spec: &mut ClusterSpec| {
+            let labels = spec.labels.get_or_insert_default();
+            labels.insert(password::label(role), record.clone());
+            Ok(())
+        };
+        change(&self.engine, "/swarm", set).await?;
+        // Update the cache now: a worker only receives the change seconds later.
+        let mut known = self.credentials.lock().await;
+        if let Some((at, credentials)) = &mut *known {
+            (*at, *credentials) = (Instant::now(), Arc::new(credentials.with(role, record)));
+        }
+        Ok(role == AccessRole::Admin)
+    }
+
+    /// The role that a password grants, and its credential.
+    async fn prove(&self, password: String, from: IpAddr) -> Result<(AccessRole, String), Error> {
+        let mut checking = self.checking.clone().lock_owned().await;
+        let has_failed = self.guesses.lock().has_failed(from);
+        if has_failed {
+            drop(checking);
+            let _turn = self.retrying.lock().await;
+            checking = self.checking.clone().lock_owned().await;
+        }
+        let wait = self.guesses.lock().wait(from, Instant::now());
+        if let Some(wait) = wait {
+            let seconds = wait.as_secs() + 1;
+            return Err(Error::Forbidden(format!(
+                "Too many wrong passwords: try again in {seconds} s."
+            )));
+        }
+        let credentials = self.credentials().await?;
+        let (asked, guesses) = (credentials.clone(), self.guesses.clone());
+        // The check continues if the client disconnects, so it records the attempt and releases the lock itself.
+        let check = tokio::task::spawn_blocking(move || {
+            let known = asked.opened_by(&password);
+            match known {
+                Some((AccessRole::Admin, _)) => guesses.lock().right(from),
+                // The password of a lower role must not reset the throttle on guesses at a higher role's.
+                Some(_) => {}
+                None => guesses.lock().wrong(from, Instant::now()),
+            }
+            drop(checking);
+            known.map(|(role, credential)| (role, credential.to_owned()))
+        });
+        let known = check.await.map_err(Error::internal)?;
+        known.ok_or_else(|| {
+            tracing::warn!(%from, "wrong password for the web page");
+            wrong()
+        })
+    }
+
+    /// The role of the request's session.
+    ///
+    /// # Errors
+    /// 401 without a valid session, or if the session cannot be verified now.
+    pub async fn role(&self, headers: &HeaderMap) -> Result<AccessRole, Error> {
+        let sent = headers
+            .get(header::AUTHORIZATION)
+            .and_then(|sent| sent.to_str().ok());
+        let token = sent
+            .and_then(|sent| sent.strip_prefix("Bearer "))
+            .unwrap_or_default();
+        let credentials = self.credentials().await?;
+        self.sessions
+            .role(token, |role| credentials.of(role), Timestamp::now())
+            .ok_or_else(|| Error::Unauthorized("Sign in first.".to_owned()))
+    }
+
+    /// The current credentials. The cached credentials stay valid while the cluster is unreachable.
+    async fn credentials(&self) -> Result<Arc<Credentials>, Error> {
+        let mut known = self.credentials.lock().await;
+        let join_key = self.settings.join_key.borrow().clone();
+        if std::mem::replace(&mut *self.join_key.lock().await, join_key.clone()) != join_key {
+            *known = None;
+        }
+        if let Some((at, credentials)) = &*known
+            && at.elapsed() < MAX_AGE
+        {
+            return Ok(credentials.clone());
+        }
+        let credentials = match (self.look_up().await, &*known) {
+            (Ok(credentials), _) => Arc::new(credentials),
+            (Err(Error::Unavailable(_)), Some((_, credentials))) => credentials.clone(),
+            (Err(error), _) => return Err(error),
+        };
+        *known = Some((Instant::now(), credentials.clone()));
+        Ok(credentials)
+    }
+
+    async fn look_up(&self) -> Result<Credentials, Error> {
+        let info: Info = self.engine.get("/info").await?;
+        // On a worker, /info waits only a moment for the leader.
+        let asked = match info.swarm.cluster {
+            Some(cluster) => Ok(cluster),
+            None => self.engine.get::<Cluster>("/swarm").await,
+        };
+        let cluster = asked.map_err(|_| {
+            Error::Unavailable(
+                "This board is not in a cluster, or cannot reach its cluster: open the page of another \
+                 board, or try again in a moment."
+                    .to_owned(),
+            )
+        })?;
+        let labels = cluster.spec.labels.unwrap_or_default();
+        let first = match labels.contains_key(model::WEB_PASSWORD) {
+            true => None,
+            false => Some(self.first().await?),
+        };
+        Ok(Credentials::new(&labels, first))
+    }
+
+    /// The initial password, derived from the join key.
+    async fn first(&self) -> Result<Hidden<String>, Error> {
+        let report: BoardReport = self.engine.get("/bramble/board").await?;
+        // The join key of another cluster, named on this board's card, must not give access to this cluster.
+        let is_meant = match (&report.cluster, &self.settings.cluster) {
+            (Some(cluster), Some(card)) => cluster.eq_ignore_ascii_case(card),
+            (cluster, card) => cluster == card,
+        };
+        let join_key = self.settings.join_key.borrow().clone();
+        match join_key.as_ref().filter(|_| is_meant) {
+            Some(key) => Ok(password::first(key)),
+            None => Err(Error::Conflict(
+                "This cluster has no password yet. Run bramble password on one of its boards to create one."
+                    .to_owned(),
+            )),
+        }
+    }
+}
+
+#[cfg(test)]
+#[path = "access_tests.rs"]
+pub(crate) mod tests;

@@ -1,0 +1,162 @@
+//! Actions on backups, with the code of `bramble backup` and `bramble restore`.
+
+use super::{Context, operation};
+use crate::form::{Fields, Reply};
+use crate::html;
+use crate::place::link;
+use crate::refusal::{Refusal, at, mistake, of_command};
+use axum::http::Method;
+use cli::backup::calls::{self, SetUp};
+use client::ApiClient;
+use model::BACKUP_WORK_ROUTE;
+use model::errdefs::Error;
+use model::{Backup, OperationSpec};
+use serde_json::{Value, json};
+
+/// The time of the nightly backup that a new repository gets.
+pub(crate) const USUAL_TIME: &str = "03:00";
+
+pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let client = &context.admin_client()?;
+    let spec = match form.act() {
+        "set-up" | "introduce" => return Box::pin(set_up(client, form)).await,
+        "schedule" => return schedule(client, form).await,
+        "unschedule" => {
+            calls::set_schedule(client, None, None)
+                .await
+                .map_err(of_command)?;
+            return Ok("Nightly backups are off.".into());
+        }
+        "download" => {
+            let (snapshot, path) = ((form.text("snapshot"), form.text("volume")), form.raw("path"));
+            let request = calls::read_request(client, "file", snapshot, path)
+                .await
+                .map_err(of_command)?;
+            let file = context
+                .engine
+                .open(Method::POST, BACKUP_WORK_ROUTE, Some(request))
+                .await?;
+            let name = path.rsplit('/').next().unwrap_or(path);
+            return Ok(Reply::File(name.to_owned(), file.into_body()));
+        }
+        "run" => OperationSpec::Backup(Backup {
+            volumes: form.optional("volume").into_iter().collect(),
+            ..Backup::default()
+        }),
+        "check" => OperationSpec::CheckBackups,
+        "restore" | "replace" => return Box::pin(restore(context, client, form)).await,
+        _ => return Err(form.unknown().into()),
+    };
+    Ok(operation::start(context, spec).await?)
+}
+
+async fn schedule(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+    let (time, days) = (form.required("time")?, form.number("days", 1..=3650)?);
+    let set = calls::set_schedule(client, Some((time, zone(form)?)), Some(days.into())).await;
+    set.map_err(|error| mistake(of_command(error), Some("time")))?;
+    Ok(format!("Everything is backed up daily at {time}.").into())
+}
+
+fn zone(form: &Fields) -> Result<&str, Error> {
+    let zone = form.text("zone");
+    let known = model::Timestamp::UNIX_EPOCH.in_tz(zone);
+    known
+        .map(|_| zone)
+        .map_err(|_| Error::Invalid(format!("\"{zone}\" is not a time zone.")))
+}
+
+/// The repository's location as restic writes it, and the server's credentials.
+fn repository(form: &Fields) -> Result<(String, Value), Refusal> {
+    let (kind, place) = (form.text("kind"), form.required("place")?);
+    let remote = || {
+        format!(
+            "{kind}:{}",
+            place.strip_prefix(&format!("{kind}:")).unwrap_or(place)
+        )
+    };
+    Ok(match kind {
+        "s3" => {
+            let (id, secret) = (form.required("id")?, form.required("secret")?);
+            (
+                remote(),
+                json!({ "AccessKey": id, "SecretKey": secret, "Region": "" }),
+            )
+        }
+        "sftp" => (
+            remote(),
+            serde_json::from_str(form.raw("access")).unwrap_or_default(),
+        ),
+        "rest" => (remote(), Value::Null),
+        "folder" => (format!("{}:{place}", form.required("board")?), Value::Null),
+        _ => (place.to_owned(), Value::Null),
+    })
+}
+
+async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+    let (repository, access) = repository(form)?;
+    let refusal = |error| mistake(of_command(error), Some("place"));
+    if form.act() == "introduce" {
+        let (access, fingerprint) = calls::introduce(client, &repository).await.map_err(refusal)?;
+        return Ok(Reply::Shown(html::repository::introduction(
+            &access,
+            &fingerprint,
+        )));
+    }
+    let zone = zone(form)?;
+    let (message, next) = match calls::set_up(client, &repository, access, form.text("key"))
+        .await
+        .map_err(refusal)?
+    {
+        SetUp::NeedsKey => {
+            return Err(at("key")(Error::invalid(
+                "This place already has backups. Enter their key.",
+            )));
+        }
+        SetUp::Adopted => (
+            "Backups are set up, with those that were there.",
+            link(&["backups"]),
+        ),
+        SetUp::Created {
+            on_system_disk: false,
+        } => ("Backups are set up.", link(&["backups", "key"])),
+        SetUp::Created { on_system_disk: true } => (
+            "Backups are set up, but on the board's own card: if the card fails, they are lost too.",
+            link(&["backups", "key"]),
+        ),
+    };
+    if form.is_set("nightly") {
+        calls::set_schedule(client, Some((USUAL_TIME, zone)), None)
+            .await
+            .map_err(of_command)?;
+    }
+    Ok(Reply::Go(message.to_owned(), next))
+}
+
+async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+    let (snapshot, volume) = (form.required("snapshot")?, form.required("volume")?);
+    let replaces = form.act() == "replace";
+    let name = if replaces { volume } else { form.required("name")? };
+    model::check_volume_name(name)
+        .map_err(Error::Invalid)
+        .map_err(at("name"))?;
+    let board = form.optional("board");
+    let spec = cli::backup::plan_restore(client, (snapshot, volume), name, replaces, board.as_deref()).await;
+    let spec = OperationSpec::Restore(spec.map_err(of_command)?);
+    Ok(operation::start(context, spec).await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_place_is_taken_with_or_without_its_prefix() {
+        for (form, expected) in [
+            ("kind=sftp&place=me@nas:/b", "sftp:me@nas:/b"),
+            ("kind=rest&place=rest:http://nas/", "rest:http://nas/"),
+            ("kind=folder&board=home-2&place=/mnt/b", "home-2:/mnt/b"),
+        ] {
+            assert_eq!(repository(&Fields::parse(form.as_bytes())).unwrap().0, expected);
+        }
+    }
+}

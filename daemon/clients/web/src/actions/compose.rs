@@ -1,0 +1,215 @@
+//! Apps from compose files: the page's forms as requests to the crate `apps`.
+
+use super::Context;
+use crate::form::{Fields, Reply};
+use crate::html;
+use crate::place::link;
+use crate::refusal::Refusal;
+use apps::{Content, File, Source, Value, ready};
+use axum::http::Method;
+use bytes::Bytes;
+use httpd::Engine;
+use model::errdefs::Error;
+use model::{AccessRole, Hidden};
+
+/// The prefix of the fields with variables.
+pub(crate) const VARIABLE: &str = "variable:";
+/// The prefix of the fields that say that a variable's empty text is its value.
+pub(crate) const EMPTY: &str = "empty:";
+/// The prefix of the fields that keep a variable secret, though neither its name nor its text looks so.
+pub(crate) const SECRET: &str = "secret:";
+/// The prefix of the fields with the files that a compose file names.
+pub(crate) const FILE: &str = "file:";
+/// The prefix of the check boxes that declare such a path a folder.
+pub(crate) const FOLDER: &str = "folder:";
+/// The prefix of the check boxes that turn profiles on.
+pub(crate) const PROFILE: &str = "profile:";
+
+/// The Engine API, with the user's role.
+pub(crate) struct AppsApi(pub Engine);
+
+#[async_trait::async_trait]
+impl apps::Api for AppsApi {
+    async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<serde_json::Value>,
+    ) -> Result<Bytes, Error> {
+        self.0.ask(method, path, body).await
+    }
+}
+
+/// Shows the plan of a file or a ready app, or applies it if the action is `start`.
+pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Deploy)?;
+    let api = AppsApi(context.engine.clone());
+    if let Some(ready) = ready::find(form.text("ready")) {
+        return install(context, &api, &ready, form).await;
+    }
+    let mut source = Source::default();
+    if let Ok(number) = form.text("version").parse::<u32>() {
+        let versions = apps::versions(&api, form.text("name")).await?;
+        let base = versions.into_iter().find(|version| version.number == number);
+        let missing = || {
+            Error::NotFound(format!(
+                "The cluster no longer has version {number}: open the app's file again."
+            ))
+        };
+        source = base.ok_or_else(missing)?.source;
+    }
+    // Without a file, the form goes back to a version as it was.
+    if form.has("file") {
+        edit(&mut source, form);
+    }
+    let check = apps::check(&api, &context.page.loader, form.text("name"), source).await?;
+    if form.act() != "start" || !check.is_ready() {
+        let current = current(&api, &check.name).await?;
+        return Ok(Reply::Shown(html::file::checked(&check, current.as_ref(), form)));
+    }
+    let version = apps::apply(&api, &check).await?;
+    let message = format!(
+        "Version {version} of {} is applied. Pulling images may take a few minutes.",
+        check.name
+    );
+    Ok(Reply::Go(message, link(&["apps", &check.name])))
+}
+
+/// The source of an app's newest version.
+async fn current(api: &AppsApi, name: &str) -> Result<Option<Source>, Error> {
+    let newest = apps::versions(api, name).await?.into_iter().next();
+    Ok(newest.map(|version| version.source))
+}
+
+/// Removes an app, or forgets the files of a removed app.
+pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Deploy)?;
+    let (api, name) = (AppsApi(context.engine.clone()), form.required("name")?);
+    match form.act() {
+        "remove" => {
+            let message = match &apps::remove(&api, name).await?[..] {
+                [] => format!("{name} is removed."),
+                volumes => format!(
+                    "{name} is removed. Its volumes stay in Storage: {}.",
+                    model::first_names(volumes)
+                ),
+            };
+            Ok(Reply::Go(message, link(&["apps"])))
+        }
+        "forget" => {
+            apps::forget(&api, name).await?;
+            Ok(format!("The files and secrets of {name} are deleted.").into())
+        }
+        _ => Err(form.unknown().into()),
+    }
+}
+
+/// Changes a source as the form says. An empty field keeps a secret, which the form never shows.
+fn edit(source: &mut Source, form: &Fields) {
+    form.raw("file").clone_into(&mut source.file);
+    if form.is_set("env") {
+        source.files.insert(".env".to_owned(), File::new(form.raw("env")));
+    }
+    for (name, text) in form.below(VARIABLE) {
+        let is_kept = matches!(source.variables.get(name), Some(Value::Kept(_)));
+        let is = |prefix: &str| form.is_set(&format!("{prefix}{name}"));
+        let value = match text {
+            "" if is_kept => continue,
+            "" if !is(EMPTY) => {
+                source.variables.remove(name);
+                continue;
+            }
+            _ if is_kept || is(SECRET) => Value::Secret(Hidden::new(text.to_owned())),
+            _ => Value::guess(name, text.to_owned()),
+        };
+        source.variables.insert(name.to_owned(), value);
+    }
+    for (path, text) in form.below(FILE) {
+        if text.is_empty() {
+            // A file that was emptied is removed. The field of a secret is always empty.
+            source
+                .files
+                .retain(|known, file| known != path || file.text().is_none_or(str::is_empty));
+            continue;
+        }
+        let mut file = File::new(text.replace("\r\n", "\n"));
+        if let Some(old) = source.files.get(path) {
+            file.executable |= old.executable;
+            if let (Content::Kept(_), Content::Plain(bytes)) = (&old.content, &file.content) {
+                file.content = Content::Secret(Hidden::new(bytes.clone()));
+            }
+        }
+        source.files.insert(path.to_owned(), file);
+    }
+    let ticked = |prefix| form.below(prefix).map(|(name, _)| name.to_owned()).collect();
+    (source.folders, source.profiles) = (ticked(FOLDER), ticked(PROFILE));
+}
+
+async fn install(
+    context: &Context,
+    api: &AppsApi,
+    ready: &ready::Ready,
+    form: &Fields,
+) -> Result<Reply, Refusal> {
+    let answer = |field: &ready::Field| (field.name.clone(), form.raw(&field.name).to_owned());
+    let previous = current(api, &ready.name).await?;
+    let filled = match ready.fill(&ready.fields.iter().map(answer).collect(), previous.as_ref()) {
+        Ok(filled) => filled,
+        Err(problems) => return Ok(Reply::Shown(html::file::problems(&problems, ""))),
+    };
+    let mut check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
+    check.refuse_abandoning_data();
+    if !check.is_ready() {
+        return Ok(Reply::Shown(html::file::problems(&check.problems, "")));
+    }
+    apps::apply(api, &check).await?;
+    Ok(Reply::Shown(html::add::installed(
+        ready,
+        &filled,
+        &check.problems,
+    )))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_field_keeps_a_secret_and_unsets_any_other_variable() {
+        let mut source = Source::default();
+        for name in ["KEPT", "CHANGED"] {
+            source
+                .variables
+                .insert(name.to_owned(), Value::Kept("s".to_owned()));
+        }
+        source
+            .variables
+            .insert("TZ".to_owned(), Value::Plain("UTC".to_owned()));
+        let form = "variable:KEPT=&variable:CHANGED=x&variable:TZ=&variable:DB_PASSWORD=y&profile:debug=on";
+        edit(&mut source, &Fields::parse(form.as_bytes()));
+        let get = |name: &str| source.variables.get(name);
+        assert!(matches!(get("KEPT"), Some(Value::Kept(_))) && get("TZ").is_none());
+        for name in ["CHANGED", "DB_PASSWORD"] {
+            assert!(matches!(get(name), Some(Value::Secret(_))), "{name}");
+        }
+        assert!(source.profiles.contains("debug"));
+    }
+
+    #[test]
+    fn an_emptied_file_is_removed_unless_it_is_secret() {
+        let secret = File {
+            content: Content::Kept("s".to_owned()),
+            executable: false,
+        };
+        let mut source = Source {
+            files: [
+                ("a.conf".to_owned(), File::new("old")),
+                ("key".to_owned(), secret),
+            ]
+            .into(),
+            ..Source::default()
+        };
+        edit(&mut source, &Fields::parse(b"file:a.conf=&file:key="));
+        assert_eq!(source.files.keys().collect::<Vec<_>>(), ["key"]);
+    }
+}

@@ -1,0 +1,113 @@
+//! Actions: a form is parsed, and performed through the Engine API with the user's role.
+
+mod alerts;
+pub(crate) mod backups;
+mod board;
+pub(crate) mod compose;
+mod new_board;
+mod operation;
+mod service;
+pub(crate) mod settings;
+mod storage;
+
+pub(crate) use compose::AppsApi;
+
+use crate::form::{Fields, Reply};
+use crate::page::Page;
+use crate::refusal::Refusal;
+use client::ApiClient;
+use httpd::Engine;
+use model::AccessRole;
+use model::errdefs::Error;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The user of an action.
+pub(crate) struct Context {
+    pub page: Arc<Page>,
+    role: AccessRole,
+    /// The Engine API, with that role.
+    engine: Engine,
+}
+
+impl Context {
+    pub fn new(page: Arc<Page>, role: AccessRole) -> Self {
+        let engine = page.engine.with_role(role);
+        Self { page, role, engine }
+    }
+
+    fn require(&self, least: AccessRole) -> Result<(), Error> {
+        require(self.role, least)
+    }
+
+    fn admin_client(&self) -> Result<ApiClient, Error> {
+        admin_client(self.role, &self.page.socket)
+    }
+}
+
+fn require(role: AccessRole, least: AccessRole) -> Result<(), Error> {
+    match role >= least {
+        true => Ok(()),
+        false => Err(Error::Forbidden(format!(
+            "This needs the role {least}; you have the role {role}."
+        ))),
+    }
+}
+
+/// A client for code that the page shares with the command `bramble`. The socket has admin rights, so the role is checked here.
+pub(crate) fn admin_client(role: AccessRole, socket: &Path) -> Result<ApiClient, Error> {
+    require(role, AccessRole::Admin)?;
+    Ok(ApiClient::new(socket.to_owned()))
+}
+
+/// An object's path in the Engine API, built from untrusted parts.
+pub(crate) fn path(kind: &str, id: &str) -> Result<String, Error> {
+    let is_id = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    match is_id && ["services", "containers", "nodes", "operations"].contains(&kind) {
+        true => Ok(format!("/{kind}/{id}")),
+        false => Err(Error::NotFound(
+            "There is no such service, container, board or operation.".to_owned(),
+        )),
+    }
+}
+
+/// Performs the action of a form that was posted to `target`. Must run to completion even if the client disconnects: half an update would
+/// leave a container stopped.
+///
+/// # Errors
+/// A mistake in the form, or the API's error.
+pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Result<Reply, Refusal> {
+    let segments: Vec<&str> = target.split('/').skip(1).collect();
+    match segments[..] {
+        ["stack"] => Box::pin(compose::submit(context, form)).await,
+        ["act", "apps"] => Box::pin(compose::remove(context, form)).await,
+        ["act", "services", id] => Box::pin(service::on_service(context, id, form)).await,
+        ["act", "containers", id] => Box::pin(service::on_container(context, id, form)).await,
+        ["act", "updates", id] => Box::pin(operation::on_update(context, id, form)).await,
+        ["act", "operations", id] => Box::pin(operation::cancel(context, id, form)).await,
+        ["act", "nodes", id] => Box::pin(board::on_board(context, id, form)).await,
+        ["act", "boards"] => Box::pin(board::on_cluster(context, form)).await,
+        ["act", "storage"] => Box::pin(storage::on_storage(context, form)).await,
+        ["act", "disks", id] => Box::pin(storage::on_disk(context, id, form)).await,
+        ["act", "backups"] => Box::pin(backups::act(context, form)).await,
+        ["act", "alerts"] => Box::pin(alerts::act(context, form)).await,
+        ["act", "secrets"] => Box::pin(settings::on_secrets(context, form)).await,
+        ["act", "https"] => Box::pin(settings::on_https(context, form)).await,
+        ["act", "contexts"] => Box::pin(settings::on_contexts(context, form)).await,
+        _ => Err(form.unknown().into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_no_path() {
+        assert_eq!(path("services", "a1"), Ok("/services/a1".to_owned()));
+        for id in ["", "..", "a/b", "a?force=1"] {
+            assert!(path("services", id).is_err(), "{id}");
+        }
+        assert!(path("distribution/10.0.0.1/a/json?", "a1").is_err());
+    }
+}

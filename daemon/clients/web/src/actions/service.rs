@@ -1,0 +1,209 @@
+//! Actions on a service or a container.
+
+use super::{Context, path};
+use crate::form::{Fields, Reply};
+use crate::image::{self, Image};
+use crate::object::{Object, change, to_json};
+use crate::place::link;
+use crate::refusal::{Refusal, at, mistake};
+use crate::{recreate, start};
+use axum::http::Method;
+use httpd::Engine;
+use model::errdefs::Error;
+use model::{Service, ServiceSpec, UPDATE_LABEL};
+use spec::ROUTE_LABEL;
+
+/// A change of a service's specification.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum SpecChange {
+    Scale(u64),
+    Image(Image),
+    Restart,
+    Environment(Vec<String>),
+    /// Sets a label, or removes it.
+    Label(&'static str, Option<String>),
+}
+
+impl SpecChange {
+    fn read(form: &Fields) -> Result<Self, Refusal> {
+        match form.act() {
+            "scale" => Ok(Self::Scale(form.number("value", 0..=u16::MAX)?.into())),
+            "restart" => Ok(Self::Restart),
+            "environment" => {
+                let lines = form.raw("value").lines().filter(|line| !line.trim().is_empty());
+                let variables = lines.map(|line| start::variable(line.trim_start()).map(str::to_owned));
+                Ok(Self::Environment(
+                    variables.collect::<Result<_, _>>().map_err(at("value"))?,
+                ))
+            }
+            "route" => Ok(Self::Label(ROUTE_LABEL, form.optional("value"))),
+            "updates" => Ok(Self::Label(UPDATE_LABEL, form.optional("value"))),
+            _ => Err(form.unknown().into()),
+        }
+    }
+
+    fn apply(&self, spec: &mut ServiceSpec) -> Result<(), Error> {
+        let nothing = || Error::Invalid("This service cannot be changed in this way.".to_owned());
+        match self {
+            Self::Scale(replicas) => {
+                let mode = spec.mode.replicated.as_mut().ok_or_else(nothing)?;
+                mode.replicas = Some(*replicas);
+            }
+            Self::Image(image) => {
+                let is_given = image.give_to(&mut spec.task_template);
+                is_given.then_some(()).ok_or_else(nothing)?;
+            }
+            Self::Restart => spec.task_template.force_update += 1,
+            Self::Environment(variables) => {
+                let container = spec.task_template.container_spec.as_mut().ok_or_else(nothing)?;
+                container.env = Some(variables.clone()).filter(|all| !all.is_empty());
+            }
+            Self::Label(name, Some(value)) => drop(spec.labels.insert((*name).to_owned(), value.clone())),
+            Self::Label(name, None) => drop(spec.labels.remove(*name)),
+        }
+        Ok(())
+    }
+
+    fn done(&self, name: &str) -> String {
+        match self {
+            Self::Scale(0) => format!("{name} is stopped."),
+            Self::Scale(1) => format!("{name} is set to 1 replica."),
+            Self::Scale(replicas) => format!("{name} is set to {replicas} replicas."),
+            Self::Image(image) => image.with_warning(format!("{name} is updated to {}.", image.short())),
+            Self::Restart => format!("{name} is restarting."),
+            Self::Environment(_) => {
+                format!("The variables of {name} are saved. It restarts if they have changed.")
+            }
+            Self::Label(ROUTE_LABEL, _) => format!("The address of {name} is saved."),
+            Self::Label(..) => format!("The setting of {name} is saved."),
+        }
+    }
+}
+
+/// The field at which mistakes are shown, if the action has one for text.
+fn field(form: &Fields) -> Option<&'static str> {
+    ["image", "route", "environment"]
+        .contains(&form.act())
+        .then_some("value")
+}
+
+pub(super) async fn on_service(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
+    let (engine, path) = (&context.engine, path("services", id)?);
+    let done = match form.act() {
+        "remove" => {
+            engine.ask(Method::DELETE, &path, None).await?;
+            return Ok(Reply::Go("The service is removed.".to_owned(), link(&["apps"])));
+        }
+        "rollback" => roll_back(engine, &path).await,
+        "image" => Box::pin(set_image(engine, &path, form.raw("value"))).await,
+        _ => change_service(engine, &path, &SpecChange::read(form)?).await,
+    };
+    Ok(done.map_err(|error| mistake(error, field(form)))?.into())
+}
+
+async fn roll_back(engine: &Engine, path: &str) -> Result<String, Error> {
+    let service: Object<ServiceSpec> = engine.get(path).await?;
+    let path = format!(
+        "{path}/update?rollback=previous&version={}",
+        service.version.index
+    );
+    engine
+        .ask(Method::POST, &path, Some(to_json(&service.spec)?))
+        .await?;
+    Ok(format!(
+        "{} is rolling back to its previous configuration.",
+        service.spec.name
+    ))
+}
+
+async fn set_image(engine: &Engine, path: &str, name: &str) -> Result<String, Error> {
+    let image = image::find(engine, name).await?;
+    let service: Service = engine.get(path).await?;
+    let known = service.spec.image();
+    let is_same = known == image.name && known.contains('@');
+    match image.no_update(&service.spec.name, (known, service.meta.updated_at), is_same)? {
+        Some(said) => Ok(said),
+        None => change_service(engine, path, &SpecChange::Image(image)).await,
+    }
+}
+
+async fn change_service(engine: &Engine, path: &str, wanted: &SpecChange) -> Result<String, Error> {
+    let spec = Box::pin(change(engine, path, |spec: &mut ServiceSpec| wanted.apply(spec))).await?;
+    Ok(wanted.done(&spec.name))
+}
+
+pub(super) async fn on_container(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
+    let (engine, path) = (&context.engine, path("containers", id)?);
+    match form.act() {
+        act @ ("start" | "stop" | "restart" | "unpause") => {
+            engine.ask(Method::POST, &format!("{path}/{act}"), None).await?;
+            Ok(Reply::from(match act {
+                "start" | "unpause" => "The container is running.",
+                "stop" => "The container is stopped.",
+                _ => "The container was restarted.",
+            }))
+        }
+        "image" => {
+            let refusal = |error| mistake(error, field(form));
+            let image = image::find(engine, form.raw("value")).await.map_err(refusal)?;
+            Ok(Box::pin(recreate::update(engine, id, &image))
+                .await
+                .map_err(refusal)?
+                .into())
+        }
+        "remove" => {
+            engine
+                .ask(Method::DELETE, &format!("{path}?force=1"), None)
+                .await?;
+            Ok(Reply::Go("The container is removed.".to_owned(), link(&["apps"])))
+        }
+        _ => Err(form.unknown().into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn form(act: &str, value: &str) -> Fields {
+        Fields::parse(format!("act={act}&value={value}").as_bytes())
+    }
+
+    #[test]
+    fn a_form_becomes_a_change_or_a_sentence() {
+        assert_eq!(SpecChange::read(&form("scale", " 3 ")), Ok(SpecChange::Scale(3)));
+        assert_eq!(SpecChange::read(&form("restart", "")), Ok(SpecChange::Restart));
+        for (act, value) in [
+            ("scale", "-1"),
+            ("scale", "many"),
+            ("explode", ""),
+            ("environment", "COLOUR"),
+        ] {
+            assert!(SpecChange::read(&form(act, value)).is_err(), "{act} {value}");
+        }
+    }
+
+    #[test]
+    fn a_change_touches_what_it_is_about() {
+        let mut spec: ServiceSpec = serde_json::from_value(serde_json::json!({
+            "Name": "web", "Mode": { "Replicated": { "Replicas": 1 } },
+            "TaskTemplate": { "ContainerSpec": { "Image": "nginx:1.10" } },
+        }))
+        .unwrap();
+        for change in [
+            SpecChange::Scale(3),
+            SpecChange::Image(Image {
+                name: "nginx:1.11".to_owned(),
+                ..Image::default()
+            }),
+            SpecChange::Restart,
+        ] {
+            change.apply(&mut spec).unwrap();
+        }
+        assert_eq!((spec.replicas(), spec.task_template.force_update), (Some(3), 1));
+        let container = spec.task_template.container_spec.unwrap();
+        assert_eq!(container.image.as_deref(), Some("nginx:1.11"));
+        let global = &mut ServiceSpec::default();
+        assert!(SpecChange::Scale(3).apply(global).is_err());
+    }
+}

@@ -1,0 +1,162 @@
+//! Actions on secrets, registry logins, certificates of routes, and client certificates.
+
+use super::Context;
+use crate::form::{Fields, Reply};
+use crate::place::escape;
+use crate::refusal::{Refusal, at, mistake, of_command};
+use axum::http::Method;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use httpd::Engine;
+use model::AccessRole;
+use model::errdefs::Error;
+use model::https::HTTPS_ROUTE;
+use model::registry_login::secret_name;
+use serde_json::{Value, json};
+
+/// The label of a login's secret that names its registry.
+pub(crate) const REGISTRY_LABEL: &str = "bramble.registry";
+
+pub(super) async fn on_secrets(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Deploy)?;
+    let engine = &context.engine;
+    match form.act() {
+        "add" => {
+            let name = form.required("name")?;
+            form.required("value")?;
+            // Browsers send the ends of lines as CRLF.
+            let created = create(engine, name, &form.raw("value").replace("\r\n", "\n"), json!({})).await;
+            created.map_err(|error| match error.status() {
+                400 | 409 => at("name")(error),
+                _ => error.into(),
+            })?;
+            Ok(format!("The secret {name} is saved.").into())
+        }
+        "remove" => {
+            let name = form.required("name")?;
+            remove(engine, name).await?;
+            Ok("The secret is removed.".into())
+        }
+        "log-in" => log_in(engine, form).await,
+        _ => Err(form.unknown().into()),
+    }
+}
+
+async fn create(engine: &Engine, name: &str, value: &str, labels: Value) -> Result<(), Error> {
+    let spec = json!({ "Name": name, "Labels": labels, "Data": BASE64_STANDARD.encode(value) });
+    engine
+        .ask(Method::POST, "/secrets/create", Some(spec))
+        .await
+        .map(drop)
+}
+
+async fn remove(engine: &Engine, name: &str) -> Result<(), Error> {
+    match engine
+        .ask(Method::DELETE, &format!("/secrets/{}", escape(name)), None)
+        .await
+    {
+        Err(error) if error.status() != 404 => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// The registry that an owner means by a host name, a URL or an image's name.
+fn registry(typed: &str) -> String {
+    let host = typed.split_once("://").map_or(typed, |(_, rest)| rest);
+    match host.split('/').next().unwrap_or(host).to_ascii_lowercase() {
+        host if host == "index.docker.io" => "docker.io".to_owned(),
+        host => host,
+    }
+}
+
+/// Tries a login, and stores it for the cluster.
+async fn log_in(engine: &Engine, form: &Fields) -> Result<Reply, Refusal> {
+    let registry = registry(form.required("registry")?);
+    let login = json!({ "serveraddress": registry, "username": form.required("user")?, "password": form.raw("password") });
+    let tried = engine.ask(Method::POST, "/auth", Some(login.clone())).await;
+    tried.map_err(|error| match error.status() == 401 {
+        true => at("password")(Error::Invalid(format!(
+            "{registry} does not accept this user and password."
+        ))),
+        false => at("registry")(error),
+    })?;
+    let name = secret_name(&registry);
+    remove(engine, &name).await?;
+    create(
+        engine,
+        &name,
+        &login.to_string(),
+        json!({ REGISTRY_LABEL: registry }),
+    )
+    .await?;
+    Ok(format!("The cluster is logged in to {registry}.").into())
+}
+
+pub(super) async fn on_https(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let (method, path, body, done) = match form.act() {
+        "acme" => {
+            let dns = form.optional("domain").map(|domain| json!({ "Domain": domain, "Provider": form.text("provider"), "Secret": form.text("token") }));
+            let settings =
+                json!({ "Directory": cli::LETS_ENCRYPT, "Email": form.optional("email"), "Dns": dns });
+            (
+                Method::PUT,
+                "acme".to_owned(),
+                Some(settings),
+                "The cluster orders certificates now.",
+            )
+        }
+        "off" => (
+            Method::DELETE,
+            "acme".to_owned(),
+            None,
+            "The cluster orders no more certificates.",
+        ),
+        "renew" => (
+            Method::POST,
+            format!("certificates/{}/renew", escape(form.text("name"))),
+            None,
+            "The certificate is ordered again.",
+        ),
+        _ => return Err(form.unknown().into()),
+    };
+    context
+        .engine
+        .ask(method, &format!("{HTTPS_ROUTE}/{path}"), body)
+        .await?;
+    Ok(done.into())
+}
+
+pub(super) async fn on_contexts(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let client = context.admin_client()?;
+    match form.act() {
+        "create" => {
+            let role = AccessRole::parse(form.text("role"))
+                .ok_or_else(|| at("role")(Error::invalid("Choose a role.")))?;
+            let (name, days) = (form.required("name")?, form.number("days", 1..=3650)?);
+            let issued = cli::issue_context(&client, name, role, days.into()).await;
+            let (name, file) = issued.map_err(|error| mistake(of_command(error), Some("name")))?;
+            Ok(Reply::File(name, file.into()))
+        }
+        "revoke" => {
+            let path = format!("/bramble/contexts/{}", escape(form.required("id")?));
+            context.engine.ask(Method::DELETE, &path, None).await?;
+            Ok("The certificate is revoked.".into())
+        }
+        _ => Err(form.unknown().into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_registry_is_named_as_images_name_it() {
+        for (typed, meant) in [
+            ("https://index.docker.io/v1/", "docker.io"),
+            ("GHCR.io/me/app:1", "ghcr.io"),
+            ("nas.lan:5000", "nas.lan:5000"),
+        ] {
+            assert_eq!(registry(typed), meant);
+        }
+    }
+}

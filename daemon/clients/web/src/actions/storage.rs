@@ -1,0 +1,167 @@
+//! Actions on volumes, disks and unused images.
+
+use super::{Context, operation, path};
+use crate::boards::size;
+use crate::form::{Fields, Reply};
+use crate::object::to_json;
+use crate::place::{escape, link};
+use crate::refusal::{Refusal, mistake};
+use axum::http::Method;
+use model::errdefs::Error;
+use model::{AccessRole, DiskAction, Move, MoveReplicated, OperationSpec, Replicate};
+use serde_json::Value;
+
+pub(super) async fn on_storage(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Admin)?;
+    match form.act() {
+        "prune" => Ok(prune(context).await?),
+        "move" | "replicate" => {
+            let started = operation::start(context, operation_of(form)?).await;
+            let field = if form.act() == "move" { "to" } else { "size" };
+            started.map_err(|error| mistake(error, Some(field)))
+        }
+        _ => on_volume(context, form).await,
+    }
+}
+
+/// `to` is a node's ID, and may have a slash and the name of a disk behind it. A replicated volume has no `node`.
+fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
+    let (volume, node) = (form.required("volume")?.to_owned(), form.text("node"));
+    if form.act() == "replicate" {
+        let size = form
+            .is_set("size")
+            .then(|| form.number("size", 1..=u16::MAX))
+            .transpose()?;
+        let (node, size) = (node.into(), size.map(|size| format!("{size}g")));
+        return Ok(OperationSpec::Replicate(Replicate { volume, node, size }));
+    }
+    let to = form.required("to")?;
+    let (to, disk) = to
+        .split_once('/')
+        .map_or((to, None), |(to, disk)| (to, Some(disk.to_owned())));
+    let mut volumes = vec![volume];
+    volumes.extend(form.below("with:").map(|(name, _)| name.to_owned()));
+    let (to, same_folders) = (to.into(), false);
+    Ok(match node {
+        "" => OperationSpec::MoveReplicated(MoveReplicated {
+            volumes,
+            to,
+            same_folders,
+            disk,
+        }),
+        from => OperationSpec::Move(Move {
+            volumes,
+            from: from.into(),
+            to,
+            same_folders,
+            disk,
+        }),
+    })
+}
+
+async fn on_volume(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    let volume = form.required("volume")?;
+    let [name, node, board] = [volume, form.text("node"), form.text("board")].map(escape);
+    let (method, path, done) = match form.act() {
+        "remove" if board.is_empty() => (Method::DELETE, format!("/volumes/{name}"), "is deleted"),
+        "remove" => (Method::DELETE, format!("/volumes/{board}/{name}"), "is deleted"),
+        "use" => (
+            Method::PUT,
+            format!("/bramble/local-volumes/use?name={name}&node={node}"),
+            "is used on this board now",
+        ),
+        "start-empty" => (
+            Method::POST,
+            format!("/bramble/local-volumes/start-empty?name={name}"),
+            "begins again without files",
+        ),
+        "accept-outdated" => (
+            Method::POST,
+            format!("/bramble/volumes/{name}/accept-outdated?board={board}"),
+            "continues with the older copy",
+        ),
+        _ => return Err(form.unknown().into()),
+    };
+    context.engine.ask(method, &path, None).await?;
+    Ok(Reply::Go(
+        format!("The volume {volume} {done}."),
+        link(&["storage"]),
+    ))
+}
+
+/// Removes the images that nothing uses. The API keeps those of services and their rollbacks.
+async fn prune(context: &Context) -> Result<Reply, Error> {
+    let path = format!("/images/prune?filters={}", escape(r#"{"dangling":["false"]}"#));
+    let answer = context.engine.ask(Method::POST, &path, None).await?;
+    let answer: Value = serde_json::from_slice(&answer).map_err(Error::internal)?;
+    Ok(
+        match (
+            answer["ImagesDeleted"].is_array(),
+            answer["SpaceReclaimed"].as_u64(),
+        ) {
+            (true, Some(bytes @ 1..)) => {
+                format!("Unused images are deleted, which has freed {}.", size(bytes)).into()
+            }
+            (true, _) => {
+                "Unused images are deleted. They shared their files with images that are in use.".into()
+            }
+            (false, _) => "There are no unused images.".into(),
+        },
+    )
+}
+
+pub(super) async fn on_disk(context: &Context, node: &str, form: &Fields) -> Result<Reply, Refusal> {
+    let (action, done) = match form.act() {
+        "erase" => (
+            DiskAction::Erase(form.text("consent").to_owned()),
+            "The disk is formatted, and in use.",
+        ),
+        "use" => (DiskAction::Use, "The disk is in use."),
+        "adopt" => (
+            DiskAction::Adopt,
+            "The disk and its volumes belong to this cluster now.",
+        ),
+        "eject" => (DiskAction::Eject, "You can unplug the disk now."),
+        "forget" => (DiskAction::Forget, "The disk is forgotten."),
+        _ => return Err(form.unknown().into()),
+    };
+    let path = format!(
+        "/bramble{}/disks/{}",
+        path("nodes", node)?,
+        escape(form.required("disk")?)
+    );
+    context
+        .engine
+        .ask(Method::POST, &path, Some(to_json(&action)?))
+        .await?;
+    Ok(done.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_move_has_its_disk_and_the_ticked_volumes() {
+        let spec = |form: &str| operation_of(&Fields::parse(form.as_bytes()));
+        let expected = Move {
+            volumes: vec!["db".to_owned(), "logs".to_owned()],
+            from: "a".into(),
+            to: "b".into(),
+            same_folders: false,
+            disk: Some("card".to_owned()),
+        };
+        assert_eq!(
+            spec("act=move&volume=db&node=a&to=b/card&with:logs=on"),
+            Ok(OperationSpec::Move(expected))
+        );
+        assert!(matches!(
+            spec("act=move&volume=db&to=b"),
+            Ok(OperationSpec::MoveReplicated(_))
+        ));
+        assert_eq!(
+            spec("act=replicate&volume=db&size=big").unwrap_err().field,
+            Some("size")
+        );
+    }
+}

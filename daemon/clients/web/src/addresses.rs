@@ -1,0 +1,138 @@
+//! The cluster's addresses: changes of the floating address, and routes as a person reads them.
+
+use crate::boards::Level;
+use crate::refusal::Refusal;
+use axum::http::Method;
+use httpd::Engine;
+use model::FLOATING_ROUTE;
+use model::Timestamp;
+use model::errdefs::Error;
+use model::https::{CertificateStatus, RouteStatus};
+use serde::Deserialize;
+
+/// The form of the floating address.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Form {
+    act: String,
+    address: String,
+}
+
+/// Sets or removes the floating address, and returns a message for the user.
+///
+/// # Errors
+/// The API's error: at the field, if the address is invalid or in use.
+pub(crate) async fn change(engine: &Engine, form: &Form) -> Result<&'static str, Refusal> {
+    let (setting, done) = match form.act.as_str() {
+        "set" => (form.address.trim(), "The floating address is set."),
+        "dhcp" => ("dhcp", "The boards ask your router for an address."),
+        "remove" => {
+            engine.ask(Method::DELETE, FLOATING_ROUTE, None).await?;
+            return Ok("The floating address is removed.");
+        }
+        other => return Err(Error::Invalid(format!("The action \"{other}\" is not available here.")).into()),
+    };
+    let setting: String = form_urlencoded::byte_serialize(setting.as_bytes()).collect();
+    let path = format!("{FLOATING_ROUTE}?setting={setting}");
+    match engine.ask(Method::PUT, &path, None).await {
+        Ok(_) => Ok(done),
+        Err(error) => {
+            let is_mistake = form.act == "set" && matches!(error.status(), 400 | 409);
+            let field = is_mistake.then_some("address");
+            Err(Refusal { error, field })
+        }
+    }
+}
+
+/// A route's URL: by HTTPS once the route has a certificate.
+pub(crate) fn url(route: &RouteStatus) -> String {
+    let scheme = match route.certificate.not_after {
+        Some(_) => "https",
+        None => "http",
+    };
+    format!("{scheme}://{}/", route.name)
+}
+
+/// The state of a certificate in a few words, and its colour.
+pub(crate) fn certificate_state(certificate: &CertificateStatus, now: Timestamp) -> (Level, String) {
+    let Some(end) = certificate.not_after else {
+        let (level, text) = match (&certificate.error, certificate.source) {
+            (Some(_), _) => (Level::Bad, "no certificate"),
+            (None, Some(_)) => (Level::Quiet, "getting a certificate"),
+            (None, None) => (Level::Quiet, "HTTP only"),
+        };
+        return (level, text.to_owned());
+    };
+    let day = end.strftime("%Y-%m-%d");
+    if end <= now {
+        return (Level::Bad, format!("certificate expired on {day}"));
+    }
+    let level = match certificate.is_expiring || certificate.error.is_some() {
+        true => Level::Warm,
+        false => Level::Well,
+    };
+    (level, format!("certificate valid until {day}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::Router;
+    use axum::http::Uri;
+    use httpd::HttpError;
+    use model::AccessRole;
+    use serde_json::json;
+
+    #[tokio::test]
+    async fn an_address_that_is_invalid_or_in_use_is_shown_at_its_field() {
+        let api = Router::new().fallback(async |uri: Uri| {
+            Err::<(), _>(HttpError(match uri.query().unwrap_or_default() {
+                "setting=10.0.0.1" => Error::Conflict("in use".to_owned()),
+                "setting=a%26b" => Error::invalid("invalid"),
+                _ => Error::Unavailable("no leader".to_owned()),
+            }))
+        });
+        let engine = Engine::new(api, AccessRole::Admin);
+        for (address, field) in [
+            (" 10.0.0.1 ", Some("address")),
+            ("a&b", Some("address")),
+            ("10.0.0.2", None),
+        ] {
+            let (act, address) = ("set".to_owned(), address.to_owned());
+            let refusal = change(&engine, &Form { act, address }).await.unwrap_err();
+            assert_eq!(refusal.field, field, "{refusal:?}");
+        }
+    }
+
+    #[test]
+    fn a_certificate_is_green_only_while_nothing_is_wrong() {
+        let (now, end) = ("2030-01-01T00:00:00Z", "2030-02-01T00:00:00Z");
+        for (certificate, level, text) in [
+            (json!({}), Level::Quiet, "HTTP only"),
+            (json!({ "Source": "local" }), Level::Quiet, "getting"),
+            (
+                json!({ "Source": "dns-01", "Error": "refused" }),
+                Level::Bad,
+                "no certificate",
+            ),
+            (json!({ "NotAfter": end }), Level::Well, "until 2030-02-01"),
+            (
+                json!({ "NotAfter": end, "Error": "refused" }),
+                Level::Warm,
+                "until",
+            ),
+            (
+                json!({ "NotAfter": end, "IsExpiring": true }),
+                Level::Warm,
+                "until",
+            ),
+            (json!({ "NotAfter": now }), Level::Bad, "expired"),
+        ] {
+            let found = certificate_state(
+                &serde_json::from_value(certificate).unwrap(),
+                now.parse().unwrap(),
+            );
+            assert!(found.0 == level && found.1.contains(text), "{found:?}");
+        }
+    }
+}

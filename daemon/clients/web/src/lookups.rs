@@ -1,0 +1,221 @@
+//! Data that only some places show. Rendering asks for it without waiting; it is fetched in the background, and shared by all browsers of a role.
+
+use crate::actions::{AppsApi, admin_client};
+use crate::cluster::ClusterState;
+use crate::refusal::of_command;
+use crate::usage;
+use axum::http::Method;
+use bytes::Bytes;
+use cli::backup::calls;
+use httpd::Engine;
+use model::AccessRole;
+use model::errdefs::Error;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// An answer that no place has shown for this long is dropped.
+const UNUSED: Duration = Duration::from_secs(60);
+/// The most answers that are kept.
+const MAX_ENTRIES: usize = 32;
+/// How soon a failed lookup is repeated at the latest.
+const RETRY: Duration = Duration::from_secs(20);
+/// Timeout of a lookup. A disk with backups may have to spin up.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A question whose answer is JSON.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Query {
+    /// A path of the Engine API that is cheap to ask.
+    Api(String),
+    /// A path for which boards read their disks.
+    Slow(String),
+    /// The memory and processor use of all containers: [`usage::Usages`].
+    Usage,
+    /// The stored versions of an app.
+    Versions(String),
+    /// The names of apps that were removed, and whose versions are kept.
+    Removed,
+    /// The key of the backups.
+    BackupKey,
+    /// All snapshots. The text names the operation that ended last, after which there may be new ones.
+    Snapshots(String),
+    /// A folder of a snapshot: the snapshot's ID, its volume, and the path.
+    Folder(String, String, String),
+}
+
+impl Query {
+    pub fn api(path: &str) -> Self {
+        Self::Api(path.to_owned())
+    }
+
+    fn max_age(&self) -> Duration {
+        Duration::from_secs(match self {
+            Self::Api(_) | Self::BackupKey => 3,
+            Self::Usage | Self::Versions(_) => 10,
+            Self::Slow(_) | Self::Removed => 60,
+            Self::Snapshots(_) | Self::Folder(..) => 900,
+        })
+    }
+
+    /// True if a place is worth delaying for the answer.
+    pub fn is_quick(&self) -> bool {
+        matches!(self, Self::Api(_) | Self::Versions(_) | Self::BackupKey)
+    }
+}
+
+/// The answer to a query; none before the first one has arrived.
+pub(crate) type Answer = Option<Result<Bytes, Error>>;
+
+struct Entry {
+    answer: Answer,
+    /// The time at which the answer was asked for, and the number of the page's changes until then.
+    asked: (Instant, usize),
+    is_loading: bool,
+    used: Instant,
+}
+
+/// The cache of answers.
+pub(crate) struct Lookups {
+    engine: Engine,
+    socket: PathBuf,
+    entries: Mutex<BTreeMap<(AccessRole, Query), Entry>>,
+    /// Notified when an answer has arrived.
+    pub arrived: Notify,
+}
+
+impl Lookups {
+    /// `socket`: the Engine API's admin socket.
+    pub fn new(engine: Engine, socket: PathBuf) -> Arc<Self> {
+        Arc::new(Self {
+            engine,
+            socket,
+            entries: Mutex::default(),
+            arrived: Notify::new(),
+        })
+    }
+
+    /// The last answer, and true if it is too outdated to show without waiting for the next. `changes`: the number of the page's changes.
+    pub fn get(
+        self: &Arc<Self>,
+        key: (AccessRole, Query),
+        state: &Arc<ClusterState>,
+        changes: usize,
+    ) -> (Answer, bool) {
+        let now = Instant::now();
+        let mut entries = self.entries.lock();
+        if entries.len() >= MAX_ENTRIES && !entries.contains_key(&key) {
+            let idle = entries.iter().filter(|(_, entry)| !entry.is_loading);
+            let Some((oldest, _)) = idle.min_by_key(|(_, entry)| entry.used) else {
+                return (None, true);
+            };
+            let oldest = oldest.clone();
+            entries.remove(&oldest);
+        }
+        let entry = entries.entry(key.clone()).or_insert(Entry {
+            answer: None,
+            asked: (now, changes),
+            is_loading: false,
+            used: now,
+        });
+        entry.used = now;
+        let max_age = match &entry.answer {
+            Some(Err(_)) => key.1.max_age().min(RETRY),
+            _ => key.1.max_age(),
+        };
+        let (age, is_void) = (
+            now - entry.asked.0,
+            entry.answer.is_none() || entry.asked.1 != changes,
+        );
+        if (is_void || age >= max_age) && !entry.is_loading {
+            entry.is_loading = true;
+            tokio::spawn(self.clone().refresh(key, state.clone(), (now, changes)));
+        }
+        (entry.answer.clone(), is_void || age >= max_age * 3)
+    }
+
+    /// Frees the answers that are no longer shown.
+    pub fn drop_unused(&self) {
+        let mut entries = self.entries.lock();
+        entries.retain(|_, entry| entry.is_loading || entry.used.elapsed() < UNUSED);
+    }
+
+    async fn refresh(
+        self: Arc<Self>,
+        key: (AccessRole, Query),
+        state: Arc<ClusterState>,
+        asked: (Instant, usize),
+    ) {
+        let answer = tokio::time::timeout(TIMEOUT, Box::pin(self.fetch(key.0, &key.1, &state))).await;
+        let answer = answer.unwrap_or_else(|_| Err(Error::Unavailable("The request timed out.".to_owned())));
+        if let Some(entry) = self.entries.lock().get_mut(&key) {
+            (entry.answer, entry.asked, entry.is_loading) = (Some(answer), asked, false);
+        }
+        self.arrived.notify_waiters();
+    }
+
+    async fn fetch(&self, role: AccessRole, query: &Query, state: &ClusterState) -> Result<Bytes, Error> {
+        let engine = self.engine.with_role(role);
+        let admin = || admin_client(role, &self.socket);
+        let json = match query {
+            Query::Api(path) | Query::Slow(path) => return engine.ask(Method::GET, path, None).await,
+            Query::Usage => serde_json::to_vec(&usage::measure(&engine, state).await),
+            Query::Versions(app) => serde_json::to_vec(&apps::versions(&AppsApi(engine), app).await?),
+            Query::Snapshots(_) => {
+                serde_json::to_vec(&calls::snapshots(&admin()?).await.map_err(of_command)?)
+            }
+            Query::Folder(snapshot, volume, path) => serde_json::to_vec(
+                &calls::folder(&admin()?, (snapshot, volume), path)
+                    .await
+                    .map_err(of_command)?,
+            ),
+            Query::BackupKey => serde_json::to_vec(&calls::key(&admin()?).await.map_err(of_command)?),
+            Query::Removed => {
+                let all = apps::list(&AppsApi(engine)).await?.into_iter();
+                let names: Vec<String> = all
+                    .filter(|app| app.members.is_empty())
+                    .map(|app| app.name)
+                    .collect();
+                serde_json::to_vec(&names)
+            }
+        };
+        json.map(Bytes::from).map_err(Error::internal)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::Router;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    #[tokio::test(start_paused = true)]
+    async fn an_answer_is_shared_until_it_is_old_or_the_page_changes_something() {
+        let asked = Arc::new(AtomicUsize::new(0));
+        let api = Router::new().fallback(move || std::future::ready(asked.fetch_add(1, Relaxed).to_string()));
+        let lookups = Lookups::new(Engine::new(api, AccessRole::View), PathBuf::new());
+        let state = Arc::default();
+        for (role, changes, pause, expected) in [
+            (AccessRole::View, 0, 0, "0"),
+            (AccessRole::View, 0, 1, "0"),
+            (AccessRole::Admin, 0, 0, "1"),
+            (AccessRole::View, 1, 0, "2"),
+            (AccessRole::View, 1, 10, "3"),
+        ] {
+            tokio::time::advance(Duration::from_secs(pause)).await;
+            let get = || lookups.get((role, Query::api("/secrets")), &state, changes);
+            let arrived = lookups.arrived.notified();
+            if get().1 {
+                arrived.await;
+            }
+            assert_eq!(get(), (Some(Ok(Bytes::from(expected))), false));
+        }
+        tokio::time::advance(UNUSED).await;
+        lookups.drop_unused();
+        assert!(lookups.entries.lock().is_empty());
+    }
+}

@@ -1,0 +1,170 @@
+//! The state that all routes share, and the rendering of a place from it.
+
+use crate::access::{Access, Settings};
+use crate::assets::tag;
+use crate::boards::gauges;
+use crate::cluster::{ClusterState, Observer};
+use crate::form::Fields;
+use crate::guard::host;
+use crate::history::{self, History};
+use crate::html;
+use crate::lookups::{Lookups, Query};
+use crate::shell::Shells;
+use crate::update::Updates;
+use crate::view::View;
+use axum::Router;
+use axum::http::{HeaderMap, HeaderValue};
+use httpd::Engine;
+use maud::Markup;
+use model::errdefs::Error;
+use model::{AccessRole, Timestamp};
+use parking_lot::Mutex;
+use std::cell::Cell;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// How often a long poll checks for a change.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a place waits for quick lookups, so that it does not appear in pieces.
+const LOOKUP_WAIT: Duration = Duration::from_millis(1500);
+
+/// The state that all routes share.
+pub(crate) struct Page {
+    pub name: String,
+    pub engine: Engine,
+    /// The Engine API's admin socket.
+    pub socket: PathBuf,
+    pub access: Access,
+    pub observer: Observer,
+    pub loader: apps::Loader,
+    pub shells: Shells,
+    pub updates: Updates,
+    pub authority: watch::Receiver<Option<String>>,
+    lookups: Arc<Lookups>,
+    history: Mutex<History>,
+}
+
+impl Page {
+    /// Starts to record the boards' readings.
+    ///
+    /// # Errors
+    /// If the system cannot provide random numbers.
+    pub fn start(settings: Settings, engine_api: Router) -> Result<Arc<Self>, String> {
+        let engine = Engine::new(engine_api, AccessRole::View);
+        let name = settings.cluster.clone();
+        let page = Arc::new(Self {
+            name: name.unwrap_or_else(|| settings.hostname.clone()),
+            socket: settings.socket.clone(),
+            observer: Observer::new(&engine),
+            loader: apps::Loader::confined(&settings.run_dir),
+            shells: Shells::default(),
+            updates: Updates::new(&settings.state_dir, &settings.socket),
+            authority: settings.authority.clone(),
+            lookups: Lookups::new(engine.clone(), settings.socket.clone()),
+            history: Mutex::default(),
+            access: Access::new(settings, &engine)?,
+            engine,
+        });
+        tokio::spawn(keep_history(Arc::downgrade(&page)));
+        Ok(page)
+    }
+
+    /// A place now, and its tag. `query` has its address `at`, and the browser's time `zone`.
+    pub async fn look(&self, headers: &HeaderMap, query: &Fields) -> Result<(HeaderValue, Markup), Error> {
+        let role = self.access.role(headers).await?;
+        let (changes, state) = (self.observer.changes(), self.observer.state().await);
+        let until = Instant::now() + LOOKUP_WAIT;
+        loop {
+            let arrived = self.lookups.arrived.notified();
+            let (seen, is_complete) = self.render((&state, changes), role, headers, query);
+            if is_complete || tokio::time::timeout_at(until, arrived).await.is_err() {
+                return Ok((tag(&seen.0), seen));
+            }
+        }
+    }
+
+    /// A place, and false if it lacks an answer that is worth waiting for.
+    fn render(
+        &self,
+        (state, changes): (&Arc<ClusterState>, usize),
+        role: AccessRole,
+        headers: &HeaderMap,
+        query: &Fields,
+    ) -> (Markup, bool) {
+        let is_complete = Cell::new(true);
+        let ask = |query: Query| {
+            let is_quick = query.is_quick();
+            let (answer, is_outdated) = self.lookups.get((role, query), state, changes);
+            is_complete.set(is_complete.get() && !(is_quick && is_outdated));
+            answer
+        };
+        let days = |board: &str| {
+            let report = state.reports.iter().find(|(id, _)| id.as_str() == board);
+            let now = report.map(|(_, report)| gauges(report)).unwrap_or_default();
+            self.history.lock().days(board, &now)
+        };
+        let (authority, now) = (host(headers), Timestamp::now());
+        let view = View {
+            state,
+            role,
+            host: authority
+                .as_ref()
+                .map_or("", |authority| authority.host().trim_matches(['[', ']'])),
+            port: authority
+                .as_ref()
+                .and_then(|authority| authority.port_u16())
+                .unwrap_or(80),
+            zone: Some(query.text("zone"))
+                .filter(|zone| now.in_tz(zone).is_ok())
+                .unwrap_or("UTC"),
+            now,
+            ask: &ask,
+        };
+        let seen = html::place(&view, query.text("at"), &days, self.updates.progress().as_ref());
+        (seen, is_complete.get())
+    }
+
+    /// A place, as soon as its tag differs from `known`.
+    pub async fn change(
+        &self,
+        headers: &HeaderMap,
+        query: &Fields,
+        known: &HeaderValue,
+    ) -> Result<(HeaderValue, Markup), Error> {
+        loop {
+            let _timeout = tokio::time::timeout(CHECK_INTERVAL, self.lookups.arrived.notified()).await;
+            let (tag, seen) = self.look(headers, query).await?;
+            if tag != *known {
+                return Ok((tag, seen));
+            }
+        }
+    }
+
+    /// Returns when a container can write more output: at once, unless it has exited.
+    pub async fn log_goes_on(&self, id: &str) {
+        loop {
+            let state = self.observer.state().await;
+            let container = state.containers.iter().find(|container| container.id == id);
+            let has_ended = |state: &str| ["created", "exited", "dead"].contains(&state);
+            if !container.is_some_and(|container| has_ended(&container.state)) {
+                return;
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+}
+
+/// Records the boards' readings, and frees unused answers, until the page is dropped.
+async fn keep_history(page: Weak<Page>) {
+    loop {
+        let Some(page) = page.upgrade() else { return };
+        let state = page.observer.state().await;
+        page.history.lock().note(&state);
+        page.lookups.drop_unused();
+        drop(page);
+        tokio::time::sleep(history::SAMPLE_INTERVAL).await;
+    }
+}

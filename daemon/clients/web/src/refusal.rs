@@ -1,0 +1,101 @@
+//! Errors as the page shows them.
+
+use axum::http::StatusCode;
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use model::errdefs::Error;
+use model::errdefs::{Reason, without_grpc_prefixes};
+
+/// The response header with the name of the form field at which the script shows the error.
+const FIELD_HEADER: &str = "bramble-field";
+
+/// An error response for the page's script: the message as plain text.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Refusal {
+    pub error: Error,
+    /// The form field that has the mistake, if it is known.
+    pub field: Option<&'static str>,
+}
+
+/// Attributes an error to a form field.
+pub(crate) fn at(field: &'static str) -> impl Fn(Error) -> Refusal {
+    move |error| Refusal {
+        error,
+        field: Some(field),
+    }
+}
+
+/// Attributes an error to a form's only field, if the input is invalid or names something that does not exist.
+pub(crate) fn mistake(error: Error, field: Option<&'static str>) -> Refusal {
+    let field = field.filter(|_| matches!(error.kind(), Error::Invalid(_) | Error::NotFound(_)));
+    Refusal { error, field }
+}
+
+/// The error of code that the page shares with the command `bramble`.
+pub(crate) fn of_command(error: anyhow::Error) -> Error {
+    let text = format!("{error:#}");
+    match client::status(&error) {
+        Some(500..) => Error::Unavailable(text),
+        _ => Error::Invalid(text),
+    }
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        Self { error, field: None }
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        let status = StatusCode::from_u16(self.error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        let field = AppendHeaders(self.field.map(|field| (FIELD_HEADER, field)));
+        (
+            status,
+            field,
+            readable(self.error.to_string(), self.error.reason()),
+        )
+            .into_response()
+    }
+}
+
+/// A message without gRPC's prefixes and a registry's error code, and with advice if the reason calls for some.
+pub(crate) fn readable(text: String, reason: Option<Reason>) -> String {
+    let text = without_grpc_prefixes(text);
+    let text = text.trim_end_matches(": manifest unknown: manifest unknown");
+    match reason {
+        Some(Reason::UnsupportedPlatform) => {
+            format!(
+                "{text}. The image is not made for the boards' processors: a Raspberry Pi needs one for arm64."
+            )
+        }
+        _ => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_for_programmers_are_removed() {
+        for (text, shown) in [
+            (
+                "rpc error: code = InvalidArgument desc = port '80' is taken",
+                "port '80' is taken",
+            ),
+            ("rpc error: code = A", "rpc error: code = A"),
+            (
+                "manifest for nginx:9 not found: manifest unknown: manifest unknown",
+                "manifest for nginx:9 not found",
+            ),
+        ] {
+            assert_eq!(readable(text.to_owned(), None), shown);
+        }
+    }
+
+    #[test]
+    fn the_response_names_the_field() {
+        let response = at("image")(Error::invalid("any words")).into_response();
+        assert_eq!(response.headers()[FIELD_HEADER], "image");
+    }
+}

@@ -1,0 +1,109 @@
+//! The manager of this board, and the one that leads.
+
+use super::peers::Unready;
+use crate::Backend;
+use manager::Manager;
+use node::LocalNodeState;
+use server::{Error, Place};
+
+/// Swarm's words outside of a cluster.
+pub(crate) const NOT_IN_SWARM: &str = "This node is not a swarm manager. Use \"docker swarm init\" or \"docker swarm join\" to connect this \
+     node to swarm and try again.";
+
+/// Swarm's refusal on a worker.
+pub(crate) const NOT_A_MANAGER: &str = "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. \
+     Please run this command on a manager node or promote the current node to a manager.";
+
+/// The reason why this board has no manager that answers.
+pub(crate) enum NoManager {
+    /// Its store is not open, with an explanation for a person.
+    NotOpen(String),
+    /// It is a worker.
+    Worker,
+    /// It is in no swarm.
+    NotInSwarm,
+}
+
+impl From<NoManager> for Error {
+    fn from(reason: NoManager) -> Self {
+        Self::Unavailable(match reason {
+            NoManager::NotOpen(text) => text,
+            NoManager::Worker => NOT_A_MANAGER.to_owned(),
+            NoManager::NotInSwarm => NOT_IN_SWARM.to_owned(),
+        })
+    }
+}
+
+impl Backend {
+    /// This board's manager.
+    ///
+    /// # Errors
+    /// The reason why there is none.
+    pub(crate) fn manager(&self) -> Result<Manager, NoManager> {
+        self.node
+            .manager
+            .borrow()
+            .clone()
+            .ok_or_else(|| match *self.node.state.borrow() {
+                LocalNodeState::Locked => NoManager::NotOpen(node::lock::LOCKED.to_owned()),
+                LocalNodeState::Active | LocalNodeState::Standalone
+                    if self.node.membership.borrow().is_manager() =>
+                {
+                    let obstacle = self.node.obstacle();
+                    let why = obstacle.as_deref().unwrap_or("it is being opened");
+                    NoManager::NotOpen(format!(
+                        "This manager's store is not open: {why}. Meanwhile ask another manager."
+                    ))
+                }
+                LocalNodeState::Active => NoManager::Worker,
+                LocalNodeState::Inactive | LocalNodeState::Standalone | LocalNodeState::Pending => {
+                    NoManager::NotInSwarm
+                }
+            })
+    }
+
+    /// True if this node is a member that is not, and is not to become, a manager.
+    pub(crate) fn is_worker(&self) -> bool {
+        matches!(self.manager(), Err(NoManager::Worker))
+    }
+
+    /// Where the leader is. During an election this waits for the result.
+    pub(crate) async fn find_leader(&self) -> Place {
+        let manager = match self.manager() {
+            Ok(manager) => manager,
+            // Only the leader can tell whether it answers this worker.
+            Err(NoManager::Worker) => {
+                return match self.leader_channel().await {
+                    Ok(_) => Place::Elsewhere,
+                    // The session has not noticed the failure yet: the caller's retries wait for the next leader.
+                    Err(Unready::Silent(_)) if self.node.wait_for_leader().await.is_some() => {
+                        Place::Elsewhere
+                    }
+                    Err(unready) => Place::Nobody(unready.into()),
+                };
+            }
+            Err(reason) => return Place::Nobody(reason.into()),
+        };
+        let me = manager.node_id().as_str();
+        if self.node.wait_for_leader().await.as_deref() == Some(me) {
+            manager.store().wait_until_caught_up().await;
+        }
+        match self.node.leader() {
+            _ if manager.leads() => Place::Here,
+            Some(leader) if leader != me => Place::Elsewhere,
+            _ => Place::Nobody(self.no_leader()),
+        }
+    }
+
+    /// The error while no leader is known.
+    pub(crate) fn no_leader(&self) -> Error {
+        let cause = self.node.session_error();
+        let cause = cause
+            .map(|cause| format!(" This board says: {cause}."))
+            .unwrap_or_default();
+        Error::Unavailable(format!(
+            "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the \
+             managers are online (running tasks keep running meanwhile).{cause}"
+        ))
+    }
+}

@@ -1,0 +1,60 @@
+//! Installing images, as the API asks for it.
+
+use crate::Backend;
+use appliance::slots::Progress;
+use async_trait::async_trait;
+use server::Error;
+use server::backend::Stream;
+use server::backend::updates::{Manifest, Source, Step, Updates};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+fn refused(error: appliance::slots::Error) -> Error {
+    let text = error.to_string();
+    match error {
+        appliance::slots::Error::Refused(_) => Error::Unimplemented(text),
+        appliance::slots::Error::Busy(_) => Error::Conflict(text),
+        appliance::slots::Error::Bundle(_) => Error::Invalid(text),
+        appliance::slots::Error::File { .. } | appliance::slots::Error::Program(_) => Error::Internal(text),
+    }
+}
+
+#[async_trait]
+impl Updates for Backend {
+    async fn install(&self, bundle: Source) -> Result<Stream<Step>, Error> {
+        let installer = &self.node.installer;
+        let received = match bundle {
+            Source::Sent(size, bundle) => installer.receive(size, bundle).await,
+            Source::Remote { url, version } => installer.stream(&url, version).await,
+        };
+        let received = received.map_err(refused)?;
+        let member = self.node.membership.borrow().member;
+        let (out, steps) = mpsc::channel(64);
+        // Continues if the client disconnects, so that a slot is not left half-written.
+        tokio::spawn(async move {
+            let tell = |progress| {
+                let step = match progress {
+                    Progress::Checking => Step::Checking,
+                    Progress::Writing { percent, what } => Step::Writing(percent, what),
+                    Progress::Restarting { slot, version } => Step::Restarting(slot.to_string(), version),
+                };
+                // A slow client misses a step.
+                let _ = out.try_send(Ok(step));
+            };
+            if let Err(error) = received.install(member, tell).await {
+                tracing::warn!(%error, "installing an update failed");
+                let _ = out.send(Err(error.to_string())).await;
+            }
+        });
+        Ok(Box::pin(ReceiverStream::new(steps)))
+    }
+
+    async fn bundle_manifest(&self, url: &str) -> Result<Manifest, Error> {
+        let bundle = self.node.installer.look(url).await.map_err(refused)?;
+        Ok(Manifest {
+            compatible: bundle.compatible,
+            version: bundle.version,
+            protocol: bundle.build.as_deref().and_then(model::Protocol::of_bundle),
+        })
+    }
+}

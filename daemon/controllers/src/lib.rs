@@ -1,0 +1,127 @@
+//! A board's controllers: work that needs several of the node, the runtime, storage and other boards.
+//!
+//! | module | work |
+//! |---|---|
+//! | [`upkeep`] | the list of loops that run without a request, and most of those loops |
+//! | `alerts` | sends alerts, with a leader or without |
+//! | `operations`, `backups` | perform the steps that the leader's plan names |
+//! | `backend` | answers the Engine API, as its [`server::Backend`] |
+//!
+//! This crate must not know routes or arguments.
+
+mod alerts;
+mod backend;
+mod backups;
+mod lines;
+mod operations;
+pub mod upkeep;
+
+pub use backend::{ContainersService, ForwardedRequests, ImagesService};
+pub use backups::{
+    CLUSTER as CLUSTER_BACKUP, FORMATS as FORMATS_IN_BACKUP, REPLICATED as REPLICATED_IN_BACKUP,
+};
+
+use backend::images_client::ClusterImages;
+use backend::worker::CachedClusterInfo;
+use backend::{conditions, diagnostics};
+use exec::events::EventLog;
+use history::History;
+use node::Node;
+use runtime::Runtime;
+use server::Error;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// The number of cluster events that are retained.
+const MAX_EVENTS: usize = 1_000;
+
+/// The parts of a board, as its controllers and the Engine API share them.
+pub struct Backend {
+    /// For tasks that outlive the start of a response.
+    this: std::sync::Weak<Self>,
+    /// The board.
+    pub node: Arc<Node>,
+    /// The board's containers and images.
+    pub runtime: Runtime,
+    /// The board's data disks.
+    disks: disks::Disks,
+    /// The agent's engine, which describes the board.
+    engine: exec::Engine,
+    /// The last events of the cluster.
+    cluster_events: Arc<EventLog>,
+    /// The leader's last answer about the cluster, on a worker.
+    cluster_info: CachedClusterInfo,
+    /// Tells the leader's alerts that a user has tested the targets, and may have mended one.
+    alerts_tested: tokio::sync::Notify,
+    /// Cached conditions.
+    condition_cache: conditions::Cache,
+    /// The Engine API's socket, by which jobs of backups reach other boards.
+    api_socket: std::path::PathBuf,
+    /// The usage of the data partition, in percent, above which unused images are removed; 0 disables that.
+    image_cleanup: u8,
+    /// Steps of operations that this board performs.
+    steps: operations::Steps,
+    /// The history on this board's card.
+    history: Arc<History>,
+    /// Limits the reads of the history, and the checkups, to one each.
+    turns: diagnostics::Turns,
+    /// Written by the task that feeds the hardware watchdog.
+    pub watchdog: watch::Sender<model::WatchdogStatus>,
+    /// When the LED stops blinking to identify this board.
+    blinking: watch::Sender<Option<Instant>>,
+}
+
+impl Backend {
+    /// Connects the parts of a board, and cleans up after a backup that a restart of the daemon interrupted.
+    pub async fn open(
+        config: &node::settings::Config,
+        node: Arc<Node>,
+        runtime: Runtime,
+        engine: exec::Engine,
+        history: Arc<History>,
+    ) -> Arc<Self> {
+        let disks = disks::Disks::open(disks::Config {
+            board_root: config.node.board_root.clone(),
+            state_dir: config.node.state_dir.clone(),
+            run_dir: config.node.run_dir.clone(),
+            prepare: volumes::prepare_disk,
+        })
+        .await;
+        let backend = Arc::new_cyclic(|this| Self {
+            disks,
+            this: this.clone(),
+            node,
+            runtime,
+            engine,
+            cluster_events: Arc::new(EventLog::with_limit(MAX_EVENTS)),
+            cluster_info: CachedClusterInfo::default(),
+            alerts_tested: tokio::sync::Notify::new(),
+            condition_cache: conditions::Cache::default(),
+            api_socket: config.api.clone(),
+            image_cleanup: config.image_cleanup,
+            steps: operations::Steps::default(),
+            history,
+            turns: diagnostics::Turns::default(),
+            watchdog: watch::Sender::default(),
+            blinking: watch::Sender::default(),
+        });
+        backups::remove_left_copy(&config.node.state_dir).await;
+        backups::resume_left_paused(backend.runtime.clone()).await;
+        let neighbours = Arc::new(ClusterImages(Arc::downgrade(&backend)));
+        backend.runtime.images().set_name_store(neighbours.clone());
+        backend.runtime.images().set_neighbours(neighbours);
+        backend
+    }
+
+    /// When the LED stops blinking to identify this board.
+    pub fn blinking(&self) -> watch::Receiver<Option<Instant>> {
+        self.blinking.subscribe()
+    }
+
+    /// A handle for tasks that outlive the start of a response.
+    fn shared(&self) -> Result<Arc<Self>, Error> {
+        let closing = || Error::Unavailable("this board's daemon is stopping".to_owned());
+        self.this.upgrade().ok_or_else(closing)
+    }
+}

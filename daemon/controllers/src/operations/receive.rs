@@ -1,0 +1,275 @@
+//! The files of volumes that come to this board, or into a replicated volume.
+
+use super::send::{THREAD_TIMEOUT, THREADS};
+use super::steps::StepContext;
+use crate::Backend;
+use appliance::board::Space;
+use backup::Report;
+use backup::copy::{Known, Received, receive};
+use bytes::Bytes;
+use containers::Cluster as _;
+use futures::StreamExt as _;
+use httpd::body::once;
+use model::{Progress, StepOutput, Transfer};
+use server::Error;
+use server::backend::Stream;
+use server::peers::{Target, calls};
+use std::io::{BufReader, Read};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio_util::io::{StreamReader, SyncIoBridge};
+use volumes::move_decisions::{check_name, check_room, copy_again_at_rest, copy_again_in_use};
+use volumes::{Side, VolumeError, Volumes};
+
+/// The copy of a volume before it is put in place. A restart of the daemon removes its folder.
+pub(super) struct Staged {
+    name: String,
+    folder: PathBuf,
+    known: Known,
+}
+
+impl Backend {
+    /// Copies volumes while programs write to them, until little is left.
+    pub(super) async fn copy_in_use(
+        &self,
+        context: &StepContext,
+        staged: &mut Vec<Staged>,
+        transfer: &Transfer,
+    ) -> Result<StepOutput, Error> {
+        self.stage(staged, transfer).await?;
+        let (mut output, mut copies) = (StepOutput::default(), 1);
+        while copy_again_in_use(
+            copies,
+            self.copy_all(context, staged, transfer, &mut output).await?.bytes,
+        ) {
+            copies += 1;
+        }
+        Ok(output)
+    }
+
+    /// Copies the last changes of volumes that nothing uses any more, and puts the copies in place.
+    pub(super) async fn copy_at_rest(
+        &self,
+        context: &StepContext,
+        staged: &mut Vec<Staged>,
+        transfer: &Transfer,
+    ) -> Result<StepOutput, Error> {
+        let (id, mut output) = (context.operation.clone(), StepOutput::default());
+        match self
+            .runtime
+            .volumes()
+            .journals()
+            .get(&id)
+            .map(|journal| &journal.side)
+        {
+            Some(Side::Arriving { is_complete: true }) => return Ok(output),
+            // The daemon ended while it put them in place.
+            Some(Side::Arriving { is_complete: false }) => {
+                drop(self.settle(&id, &mut Vec::new(), false).await?)
+            }
+            _ => {}
+        }
+        self.stage(staged, transfer).await?;
+        for copies in 1.. {
+            let changed = self
+                .copy_all(context, staged, transfer, &mut output)
+                .await?
+                .changed;
+            if !copy_again_at_rest(copies, changed).map_err(|error| Error::Conflict(error.to_string()))? {
+                break;
+            }
+        }
+        let folders: Vec<_> = staged
+            .iter()
+            .map(|one| (one.name.clone(), one.folder.clone()))
+            .collect();
+        let (into, board) = (transfer.into.clone(), self.node.config.hostname.clone());
+        let is_within_board = self.is_within_board(transfer);
+        self.on_disk(move |volumes| match &into {
+            None if is_within_board => volumes.switch_disks(&folders),
+            Some(into) => folders
+                .iter()
+                .try_for_each(|(_, folder)| volumes.finish_restore(folder, into, true)),
+            None => volumes.install(&id, &folders, &board),
+        })
+        .await?;
+        staged.clear();
+        Ok(output)
+    }
+
+    /// Removes copies that were not put in place.
+    pub(super) async fn discard_staged(&self, staged: &mut Vec<Staged>) {
+        for Staged { folder, .. } in staged.drain(..) {
+            if let Err(error) = self
+                .on_disk(move |volumes| volumes.abandon_restore(&folder))
+                .await
+            {
+                tracing::warn!(%error, "removing a partially received volume failed, retrying at the next start");
+            }
+        }
+    }
+
+    /// Makes the folders for the copies, unless an earlier step has.
+    async fn stage(&self, staged: &mut Vec<Staged>, transfer: &Transfer) -> Result<(), Error> {
+        if !staged.is_empty() {
+            return Ok(());
+        }
+        if let Some(into) = &transfer.into {
+            let mounted = self.runtime.volumes().wait_until_mounted(into).await;
+            mounted.map_err(|error| Error::Unavailable(error.to_string()))?;
+        }
+        let (wanted, board) = (transfer.clone(), self.node.config.hostname.clone());
+        let is_within_board = self.is_within_board(transfer);
+        *staged = self
+            .on_disk(move |volumes| make_folders(&volumes, &wanted, &board, is_within_board))
+            .await?;
+        Ok(())
+    }
+
+    /// True if the volumes go to another disk of this board.
+    fn is_within_board(&self, transfer: &Transfer) -> bool {
+        transfer.into.is_none() && transfer.from.as_str() == self.node.id()
+    }
+
+    /// Copies what has changed in all volumes.
+    async fn copy_all(
+        &self,
+        context: &StepContext,
+        staged: &mut [Staged],
+        transfer: &Transfer,
+        output: &mut StepOutput,
+    ) -> Result<Received, Error> {
+        let mut all = Received::default();
+        for one in staged {
+            let changes = context.cancellable(self.ask_for_changes(transfer, one)).await?;
+            let received = copy(context, one, changes).await?;
+            let problems = received.problems.iter();
+            output
+                .notes
+                .extend(problems.map(|problem| format!("{}: not set: {problem}", one.name)));
+            all.bytes += received.bytes;
+            all.changed += received.changed;
+        }
+        Ok(all)
+    }
+
+    /// Asks the board that has a volume, which may be this one.
+    async fn ask_for_changes(&self, transfer: &Transfer, staged: &Staged) -> Result<Stream<Bytes>, Error> {
+        let (name, has) = (&staged.name, Bytes::from(staged.known.to_bytes()));
+        let from = self
+            .members()
+            .await?
+            .into_iter()
+            .find(|node| node.id == transfer.from);
+        match from.ok_or_else(|| Error::NotFound(format!("node {} not found", transfer.from)))? {
+            from if self.is_me(&from) => self.send_changes(name, once(has)).await,
+            from => {
+                self.peers()
+                    .call(Target::Node(&from), calls::volume_changes(name, has))
+                    .await
+            }
+        }
+    }
+}
+
+/// Writes a volume's changes to its copy. After an interruption, the files that had arrived are not sent again.
+async fn copy(context: &StepContext, staged: &mut Staged, changes: Stream<Bytes>) -> Result<Received, Error> {
+    let changes = changes.take_until(Box::pin(context.cancel.clone().cancelled_owned()));
+    let changes = changes.map(|piece| piece.map_err(std::io::Error::other));
+    let mut input = Watched {
+        input: SyncIoBridge::new(StreamReader::new(Box::pin(changes))),
+        is_broken: false,
+    };
+    let (reporter, message) = (context.clone(), staged.name.clone());
+    let report = Report::new(move |current, total| {
+        let message = message.clone();
+        reporter.report(Progress {
+            message,
+            current,
+            total,
+        });
+    });
+    let thread = THREADS.acquire(THREAD_TIMEOUT).await;
+    let thread = thread.map_err(|error| Error::Unavailable(error.to_string()))?;
+    let (folder, mut known) = (staged.folder.clone(), std::mem::take(&mut staged.known));
+    let received = thread.run(move || {
+        let received = receive(&folder, &mut known, &mut BufReader::new(&mut input), &report);
+        (received, known, input.is_broken)
+    });
+    let (received, known, is_broken) = received.await?;
+    staged.known = known;
+    received.map_err(|error| match is_broken {
+        true => Error::Unavailable(error.to_string()),
+        false => Error::Internal(error.to_string()),
+    })
+}
+
+/// Tells a connection that broke from a file that can't be read or written.
+struct Watched<R> {
+    input: R,
+    is_broken: bool,
+}
+
+impl<R: Read> Read for Watched<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> std::io::Result<usize> {
+        let read = self.input.read(buffer);
+        self.is_broken |= !matches!(read, Ok(1..));
+        read
+    }
+}
+
+/// Makes folders for volumes that come, if there is room.
+fn make_folders(
+    volumes: &Volumes,
+    transfer: &Transfer,
+    board: &str,
+    is_within_board: bool,
+) -> Result<Vec<Staged>, VolumeError> {
+    let (mut staged, disk) = (Vec::new(), transfer.disk.as_deref());
+    // The daemon may have ended after it switched to the new files.
+    let has_arrived = |name: &str| is_within_board && disk.is_some_and(|disk| volumes.is_on(name, disk));
+    let made = transfer
+        .volumes
+        .iter()
+        .filter(|name| !has_arrived(name))
+        .try_for_each(|name| {
+            if transfer.into.is_none() && !is_within_board {
+                check_name(&volumes.list(), name, board)?;
+            }
+            staged.push(Staged {
+                name: name.clone(),
+                folder: volumes.begin_arrival(transfer.into.as_ref().unwrap_or(name), disk)?,
+                known: Known::default(),
+            });
+            Ok(())
+        });
+    let folder = staged.first().map(|one| one.folder.as_path());
+    let made =
+        made.and_then(|()| folder.map_or(Ok(()), |folder| make_room(volumes, transfer, folder, board)));
+    if made.is_err() {
+        staged
+            .iter()
+            .try_for_each(|one| volumes.abandon_restore(&one.folder))?;
+    }
+    made.map(|()| staged)
+}
+
+/// Refuses volumes for which this board has no room, also once the old files of moved volumes are gone.
+fn make_room(volumes: &Volumes, transfer: &Transfer, folder: &Path, board: &str) -> Result<(), VolumeError> {
+    let place = if transfer.into.is_some() {
+        "the new volume"
+    } else {
+        board
+    };
+    let check = || {
+        Space::of(folder).map_or(Ok(()), |Space { total, free }| {
+            check_room(place, transfer.bytes, free, total)
+        })
+    };
+    // They are on the board's own disks, and make no room in a replicated volume.
+    if transfer.into.is_none() && check().is_err() {
+        let discarded = volumes.discard_moved(Duration::ZERO);
+        discarded.map_err(|error| VolumeError::Failed(format!("freeing space: {error}")))?;
+    }
+    check()
+}

@@ -1,0 +1,84 @@
+//! The files of volumes that leave this board.
+
+use crate::Backend;
+use backup::copy::{Known, send};
+use bytes::Bytes;
+use fsutil::threads::ThreadPool;
+use httpd::body::whole;
+use model::StepOutput;
+use server::Error;
+use server::backend::Stream;
+use std::io::{BufWriter, Error as IoError, Write};
+use std::sync::LazyLock;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+
+/// The parts of a volume's folder that are copied.
+const ENTRIES: [&str; 2] = ["_data", "volume.json"];
+/// Longest list of what another board has, in bytes.
+const MAX_LIST: usize = 256 << 20;
+/// Pieces of a volume's files that wait for the other board.
+const QUEUE: usize = 4;
+/// Size of such a piece, in bytes.
+const CHUNK_SIZE: usize = 256 << 10;
+/// The timeout for getting a copy thread.
+pub(super) const THREAD_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Threads that copy: another board that stalls holds up nothing else.
+pub(super) static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::new("volume transfers", 4));
+
+impl Backend {
+    /// Adds up the room that volumes take.
+    pub(super) async fn measure(&self, names: Vec<String>) -> Result<StepOutput, Error> {
+        self.on_disk(move |volumes| {
+            let mut output = StepOutput::default();
+            for name in &names {
+                let (volume, bytes) = volumes.measure(name)?;
+                output.bytes += bytes;
+                output.labels.extend(volume.labels.unwrap_or_default());
+            }
+            Ok(output)
+        })
+        .await
+    }
+
+    /// Sends what has changed in a volume since another board got what it `has`.
+    pub(super) async fn send_changes(
+        &self,
+        volume: &str,
+        has: Stream<Bytes>,
+    ) -> Result<Stream<Bytes>, Error> {
+        model::check_volume_name(volume).map_err(Error::Invalid)?;
+        let has = whole(has, MAX_LIST).await?;
+        let known = Known::from_bytes(&has).map_err(|error| Error::Invalid(error.to_string()))?;
+        let name = volume.to_owned();
+        let folder = self.on_disk(move |volumes| volumes.source_folder(&name)).await?;
+        let (out, pieces) = mpsc::channel(QUEUE);
+        let thread = THREADS.acquire(THREAD_TIMEOUT).await;
+        thread
+            .map_err(|error| Error::Unavailable(error.to_string()))?
+            .spawn(move || {
+                let mut out = BufWriter::with_capacity(CHUNK_SIZE, Pieces(out));
+                if let Err(error) = send(&folder, &ENTRIES.map(str::to_owned), &known, &mut out) {
+                    tracing::info!(%error, "sending a volume to another board failed");
+                }
+            })?;
+        Ok(Box::pin(ReceiverStream::new(pieces)))
+    }
+}
+
+/// Sends what is written to it to another board.
+struct Pieces(mpsc::Sender<Result<Bytes, String>>);
+
+impl Write for Pieces {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        let sent = self.0.blocking_send(Ok(Bytes::copy_from_slice(bytes)));
+        sent.map_err(|_| IoError::other("the other board stopped receiving"))?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
