@@ -151,7 +151,7 @@ async fn set(api_client: &ApiClient, role: AccessRole, password: &Hidden<String>
         let labels = spec.labels.get_or_insert_default();
         labels.insert(password::label(role), record.clone());
     };
-    cli::change(api_client, "/swarm", set).await
+    client::change(api_client, "/swarm", set).await
 }
 
 async fn remove(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<()> {
@@ -159,7 +159,7 @@ async fn remove(api_client: &ApiClient, role: AccessRole) -> anyhow::Result<()> 
         let labels = spec.labels.get_or_insert_default();
         labels.remove(&password::label(role));
     };
-    cli::change(api_client, "/swarm", remove).await
+    client::change(api_client, "/swarm", remove).await
 }
 
 async fn cluster(api_client: &ApiClient) -> anyhow::Result<Cluster> {

@@ -9,6 +9,8 @@ use serde_with::skip_serializing_none;
 pub const HTTPS_ROUTE: &str = "/bramble/https";
 /// The path at which the web page offers the local authority's certificate, without sign-in.
 pub const AUTHORITY_PATH: &str = "/routes-authority.crt";
+/// The directory of the default ACME server.
+pub const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 /// The domains that the local authority can vouch for. No public authority certifies names in them.
 pub const PRIVATE_DOMAINS: [&str; 4] = ["local", "internal", "home.arpa", "lan"];
 

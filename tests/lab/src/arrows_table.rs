@@ -110,6 +110,32 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("state", &["model"]),
     ("store", &["model", "state"]),
     // api
+    ("builder", &["httpd", "images", "model", "server"]),
+    ("containers", &["controlapi", "exec", "model", "spec"]),
+    ("httpd", &["admission", "exec", "model", "spec"]),
+    (
+        "server",
+        &["containers", "controlapi", "exec", "httpd", "model", "spec"],
+    ),
+    // clients
+    ("apps", &["client", "model", "spec"]),
+    ("cli", &["apps", "client", "model", "workflows"]),
+    ("client", &["model"]),
+    (
+        "web",
+        &[
+            "apps",
+            "atomicfile",
+            "card",
+            "client",
+            "httpd",
+            "model",
+            "spec",
+            "workflows",
+        ],
+    ),
+    ("workflows", &["client", "model"]),
+    // These connect the wings.
     (
         "controllers",
         &[
@@ -136,29 +162,6 @@ pub const CRATES: &[(&str, &[&str])] = &[
             "sources",
             "spec",
             "volumes",
-        ],
-    ),
-    ("apps", &["client", "model", "spec"]),
-    ("httpd", &["admission", "exec", "model", "spec"]),
-    ("builder", &["httpd", "images", "model", "server"]),
-    ("cli", &["apps", "client", "model"]),
-    ("client", &["model"]),
-    ("containers", &["controlapi", "exec", "model", "spec"]),
-    (
-        "server",
-        &["containers", "controlapi", "exec", "httpd", "model", "spec"],
-    ),
-    (
-        "web",
-        &[
-            "apps",
-            "atomicfile",
-            "card",
-            "cli",
-            "client",
-            "httpd",
-            "model",
-            "spec",
         ],
     ),
     ("bramble", EVERYTHING),
@@ -200,6 +203,12 @@ pub const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
 ];
+
+/// The Engine API's clients, and their libraries.
+pub const CLIENTS: [&str; 5] = ["cli", "web", "workflows", "apps", "client"];
+
+/// Crates that a client may not depend on, not even through other crates: what decides behind the API, and the other client.
+pub const UNSEEN_BY_CLIENTS: [&str; 6] = ["server", "controlapi", "plan", "state", "cli", "web"];
 
 /// Crates that no part of the product may depend on.
 pub const FOR_TESTS: [&str; 4] = ["lab-library", "machine", "lab", "verdict"];

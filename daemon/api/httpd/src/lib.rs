@@ -1,6 +1,6 @@
 //! HTTP as the docker command speaks it: connections, bodies, query strings, errors, and connections that become streams.
 //!
-//! It serves the Engine API and the web page, and [`Engine`] calls the API without a connection. This crate must not know routes or roles.
+//! It serves the Engine API and the web page, and [`Engine`] calls the API without a connection. This crate must not know routes, or what a role may do.
 
 pub mod body;
 pub mod form;

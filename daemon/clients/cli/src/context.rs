@@ -1,20 +1,15 @@
 //! `bramble context`: creates, lists and revokes client certificates.
 
-use crate::bundle::Bundle;
 use anyhow::{Context as _, bail};
 use clap::{Subcommand, ValueEnum};
 use client::ApiClient;
 use http::Method;
-use model::{AccessRole, Grant, Hidden};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use model::{AccessRole, Grant};
 use std::fs::OpenOptions;
-use std::net::IpAddr;
+use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
-
-/// Docker's port for TLS.
-const PORT: u16 = 2376;
+use workflows::context::{Wanted, file_name, issue};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -105,15 +100,6 @@ impl From<Role> for AccessRole {
     }
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct CreatedContext {
-    grant: Grant,
-    root: String,
-    certificate: String,
-    key: Hidden<String>,
-}
-
 pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Result<()> {
     match command {
         Context::Create {
@@ -123,11 +109,20 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
             host,
             output,
         } => {
-            let output = output.unwrap_or_else(|| format!("{}.dockercontext", plain(&name)).into());
+            let output = output.unwrap_or_else(|| file_name(&name).into());
             // Open the file first, so that no certificate is issued that cannot be saved.
             let mut file = open(&output)?;
-            let wanted = json!({ "Name": name, "Role": AccessRole::from(role), "Days": days });
-            let made = create(api_client, wanted, host.as_deref(), &mut file).await;
+            let wanted = Wanted {
+                name: &name,
+                role: role.into(),
+                days,
+                host: host.as_deref(),
+            };
+            let made = issue(api_client, &wanted).await.and_then(|(grant, content)| {
+                let written = file.write_all(&content).and_then(|()| file.flush());
+                written.with_context(|| format!("writing {}", output.display()))?;
+                Ok(grant)
+            });
             if made.is_err() && output != Path::new("-") {
                 let _ = std::fs::remove_file(&output);
             }
@@ -158,7 +153,7 @@ pub(crate) async fn run(command: Context, api_client: &ApiClient) -> anyhow::Res
     }
 }
 
-fn open(output: &Path) -> anyhow::Result<Box<dyn std::io::Write + Send>> {
+fn open(output: &Path) -> anyhow::Result<Box<dyn Write>> {
     if output == Path::new("-") {
         return Ok(Box::new(std::io::stdout()));
     }
@@ -174,103 +169,6 @@ fn open(output: &Path) -> anyhow::Result<Box<dyn std::io::Write + Send>> {
             )
         })?;
     Ok(Box::new(file))
-}
-
-/// Requests a certificate, and returns the name and the content of a file for `docker context import`.
-///
-/// # Errors
-/// The API's error.
-pub async fn issue_context(
-    api_client: &ApiClient,
-    name: &str,
-    role: AccessRole,
-    days: u64,
-) -> anyhow::Result<(String, Vec<u8>)> {
-    let mut file = Vec::new();
-    let wanted = json!({ "Name": name, "Role": role, "Days": days });
-    create(api_client, wanted, None, &mut file).await?;
-    Ok((format!("{}.dockercontext", plain(name)), file))
-}
-
-/// Requests a certificate, and writes a bundle with it to `into`.
-async fn create(
-    api_client: &ApiClient,
-    wanted: Value,
-    host: Option<&str>,
-    into: &mut (dyn std::io::Write + Send),
-) -> anyhow::Result<Grant> {
-    let host = match host {
-        Some(host) => url(host)?,
-        None => own(api_client).await?,
-    };
-    let made: CreatedContext = api_client
-        .json(Method::POST, "/bramble/contexts", Some(wanted))
-        .await?;
-    let Grant { role, expires_at, .. } = &made.grant;
-    let bundle = Bundle {
-        name: &made.grant.name,
-        description: &format!("Bramble, role {role}, until {expires_at}"),
-        host: &host,
-        root: &made.root,
-        certificate: &made.certificate,
-        key: made.key.reveal(),
-    };
-    bundle.write(into).context("writing the bundle")?;
-    Ok(made.grant)
-}
-
-/// The address of this board, or of a manager if this is a worker: workers have no key to serve TCP with.
-async fn own(api_client: &ApiClient) -> anyhow::Result<String> {
-    let info: Value = api_client.get("/info").await?;
-    match reached(&info["Swarm"]) {
-        Some(address) => url(&address),
-        None => bail!(
-            "this board is not in a cluster yet: run docker swarm init or join first, and pass its address \
-             with --host"
-        ),
-    }
-}
-
-fn reached(swarm: &Value) -> Option<String> {
-    let own = swarm["NodeAddr"].as_str().filter(|address| !address.is_empty())?;
-    let managers = swarm["RemoteManagers"].as_array().map_or(&[][..], Vec::as_slice);
-    let is_manager = managers
-        .iter()
-        .any(|manager| manager["NodeID"] == swarm["NodeID"]);
-    let address = |manager: &Value| manager["Addr"].as_str()?.parse::<std::net::SocketAddr>().ok();
-    let other = managers.iter().find_map(address).filter(|_| !is_manager);
-    Some(other.map_or_else(|| own.to_owned(), |other| other.ip().to_string()))
-}
-
-/// `tcp://HOST:PORT` of a host name or address, with or without a port.
-fn url(host: &str) -> anyhow::Result<String> {
-    let host = host.strip_prefix("tcp://").unwrap_or(host);
-    if let Ok(address) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
-        return Ok(format!("tcp://{}", std::net::SocketAddr::new(address, PORT)));
-    }
-    let (name, port) = host.rsplit_once(':').unwrap_or((host, ""));
-    let port = match port {
-        "" => PORT,
-        port => port
-            .parse()
-            .with_context(|| format!("--host {host}: invalid port"))?,
-    };
-    let is_name = |c: char| c.is_ascii_alphanumeric() || "-._[]:".contains(c);
-    if name.is_empty() || !name.chars().all(is_name) {
-        bail!("--host {host}: expected a host name or an address, with or without a port");
-    }
-    Ok(format!("tcp://{name}:{port}"))
-}
-
-fn plain(name: &str) -> String {
-    let keep = |c: char| {
-        if c.is_ascii_alphanumeric() || "-_.".contains(c) {
-            c
-        } else {
-            '-'
-        }
-    };
-    name.trim_start_matches('.').chars().map(keep).collect()
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
@@ -299,5 +197,13 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
 }
 
 #[cfg(test)]
-#[path = "context_tests.rs"]
-mod tests;
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_exists_is_kept_and_the_option_for_another_one_named() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let error = open(file.path()).err().unwrap().to_string();
+        assert!(error.contains("--output"), "{error}");
+    }
+}

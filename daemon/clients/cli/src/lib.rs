@@ -5,8 +5,6 @@ mod address;
 mod alert;
 mod app;
 pub mod backup;
-mod bundle;
-mod change;
 mod console;
 mod context;
 mod disk;
@@ -19,15 +17,11 @@ mod small_file;
 mod swarm;
 mod takeover;
 mod terminal;
-pub mod update;
+mod update;
 mod volume;
 
-pub use change::change;
 pub use console::{AskPassword, PagePassword};
-pub use context::issue_context;
-pub use https::LETS_ENCRYPT;
 pub use question::ask;
-pub use volume::outdated_consequence;
 
 use clap::Subcommand;
 use client::ApiClient;

@@ -3,9 +3,9 @@
 mod keys;
 mod report;
 
-use crate::change::change;
 use clap::{ArgGroup, Subcommand, ValueEnum};
 use client::ApiClient;
+use client::change;
 use model::{ClusterSpec, TRUSTED_WORKERS, TrustedWorkers, VOLUME_AFFINITY, VOLUME_DRIVER, VolumeDriver};
 
 pub(crate) const EXAMPLES: &str = "\

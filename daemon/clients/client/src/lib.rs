@@ -1,7 +1,9 @@
 //! A client of the Engine API, for the commands of `bramble`, the web page and the health check after an update.
 
+mod change;
 mod host;
 
+pub use change::change;
 pub use host::{Host, socket};
 
 use anyhow::Context as _;

@@ -4,10 +4,9 @@ use crate::boards::Level;
 use crate::refusal::Refusal;
 use axum::http::Method;
 use httpd::Engine;
-use model::FLOATING_ROUTE;
-use model::Timestamp;
 use model::errdefs::Error;
 use model::https::{CertificateStatus, RouteStatus};
+use model::{FLOATING_ROUTE, Timestamp};
 use serde::Deserialize;
 
 /// The form of the floating address.

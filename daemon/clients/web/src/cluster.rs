@@ -4,12 +4,11 @@ use crate::conditions;
 use crate::refusal::readable;
 use futures::future::join_all;
 use httpd::Engine;
-use model::OPERATIONS_ROUTE;
 use model::errdefs::Error;
 use model::https::{HTTPS_ROUTE, HttpsStatus};
 use model::{
     AccessRole, BoardReport, CONDITIONS_ROUTE, Condition, FLOATING_ROUTE, FloatingStatus, Labels, Node,
-    NodeId, NodeState, Operation, Service, Task, Timestamp,
+    NodeId, NodeState, OPERATIONS_ROUTE, Operation, Service, Task, Timestamp,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -2,11 +2,10 @@
 
 use crate::actions::{AppsApi, admin_client};
 use crate::cluster::ClusterState;
-use crate::refusal::of_command;
+use crate::refusal::of_workflow;
 use crate::usage;
 use axum::http::Method;
 use bytes::Bytes;
-use cli::backup::calls;
 use httpd::Engine;
 use model::AccessRole;
 use model::errdefs::Error;
@@ -17,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
+use workflows::backup::{Settings, snapshots};
 
 /// An answer that no place has shown for this long is dropped.
 const UNUSED: Duration = Duration::from_secs(60);
@@ -166,14 +166,19 @@ impl Lookups {
             Query::Usage => serde_json::to_vec(&usage::measure(&engine, state).await),
             Query::Versions(app) => serde_json::to_vec(&apps::versions(&AppsApi(engine), app).await?),
             Query::Snapshots(_) => {
-                serde_json::to_vec(&calls::snapshots(&admin()?).await.map_err(of_command)?)
+                let client = admin()?;
+                let settings = Settings::read(&client).await.map_err(of_workflow)?;
+                let listing = snapshots::list(&client, &settings).await;
+                serde_json::to_vec(&listing.map_err(of_workflow)?.snapshots)
             }
             Query::Folder(snapshot, volume, path) => serde_json::to_vec(
-                &calls::folder(&admin()?, (snapshot, volume), path)
+                &snapshots::folder(&admin()?, (snapshot, volume), path)
                     .await
-                    .map_err(of_command)?,
+                    .map_err(of_workflow)?,
             ),
-            Query::BackupKey => serde_json::to_vec(&calls::key(&admin()?).await.map_err(of_command)?),
+            Query::BackupKey => {
+                serde_json::to_vec(&Settings::read(&admin()?).await.map_err(of_workflow)?.key)
+            }
             Query::Removed => {
                 let all = apps::list(&AppsApi(engine)).await?.into_iter();
                 let names: Vec<String> = all

@@ -30,8 +30,8 @@ pub(crate) fn mistake(error: Error, field: Option<&'static str>) -> Refusal {
     Refusal { error, field }
 }
 
-/// The error of code that the page shares with the command `bramble`.
-pub(crate) fn of_command(error: anyhow::Error) -> Error {
+/// The error of a function of [`workflows`].
+pub(crate) fn of_workflow(error: anyhow::Error) -> Error {
     let text = format!("{error:#}");
     match client::status(&error) {
         Some(500..) => Error::Unavailable(text),

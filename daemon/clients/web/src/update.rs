@@ -3,7 +3,6 @@
 
 use atomicfile::{read_json, write_json};
 use axum::body::Body;
-use cli::update::{BoardProgress, Follower, Plan, Rollout, Source};
 use client::ApiClient;
 use futures::StreamExt as _;
 use model::AccessRole;
@@ -15,6 +14,7 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::spawn_blocking;
+use workflows::update::{BoardProgress, Follower, Plan, Rollout, Source};
 
 /// Minutes that each step may take on one board.
 const STEP_MINUTES: u64 = 30;

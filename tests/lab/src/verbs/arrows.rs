@@ -1,13 +1,13 @@
 //! `cargo lab arrows`
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use lab::{cargo::cargo, run};
 use serde_json::Value;
 
-use crate::arrows_table::{CRATES, EVERYTHING, FOR_TESTS, PURE, UNSEEN_BY_PURE};
+use crate::arrows_table::{CLIENTS, CRATES, EVERYTHING, FOR_TESTS, PURE, UNSEEN_BY_CLIENTS, UNSEEN_BY_PURE};
 
 /// Check that each crate only has the allowed dependencies
 #[derive(Debug, Args)]
@@ -75,7 +75,24 @@ fn wrong(packages: &Packages) -> Vec<String> {
             found.push(format!("{name} is pure, and depends on {need}"));
         }
     }
+    for client in CLIENTS {
+        let reached = reached(packages, client);
+        let unseen = UNSEEN_BY_CLIENTS
+            .iter()
+            .filter(|unseen| reached.contains(*unseen));
+        found.extend(unseen.map(|unseen| format!("{client} is a client, and reaches {unseen}")));
+    }
     found
+}
+
+/// All packages that a package needs, directly or not.
+fn reached<'a>(packages: &'a Packages, from: &'a str) -> BTreeSet<&'a str> {
+    let (mut reached, mut open) = (BTreeSet::new(), vec![from]);
+    while let Some(name) = open.pop() {
+        let needs = packages.get(name).into_iter().flatten();
+        open.extend(needs.map(String::as_str).filter(|need| reached.insert(*need)));
+    }
+    reached
 }
 
 #[cfg(test)]
@@ -113,6 +130,25 @@ mod tests {
         assert_eq!(
             judged(&[package("bramble-plan", &[("tokio", None)])]),
             ["plan is pure, and depends on tokio"]
+        );
+    }
+
+    #[test]
+    fn a_client_reaches_no_decision_through_another_crate() {
+        let found = judged(&[
+            package(
+                "bramble-web",
+                &[("bramble-httpd", None), ("bramble-server", Some("dev"))],
+            ),
+            package("bramble-httpd", &[("bramble-controlapi", None)]),
+            package("bramble-controlapi", &[]),
+        ]);
+        assert_eq!(
+            found,
+            [
+                "httpd depends on controlapi",
+                "web is a client, and reaches controlapi"
+            ]
         );
     }
 

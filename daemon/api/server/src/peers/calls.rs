@@ -13,10 +13,10 @@ use axum::http::Method;
 use bytes::Bytes;
 use containers::volumes::{NewVolume, ReplicatedVolumeState};
 use containers::{BoardContainer, BoardImage, ClusterContainer, ContainerCreateConfig, CreatedContainer};
-use model::{BACKUP_WORK_ROUTE, OPERATIONS_ROUTE};
 use model::{
-    BoardReport, CONDITIONS_ROUTE, Cluster, Condition, HistoryFilter, HistoryPage, ImageNames, LocalVolume,
-    NameChange, Node, Operation, Service, ServiceId, StepRequest, Timestamp, Volume,
+    BACKUP_WORK_ROUTE, BoardReport, CONDITIONS_ROUTE, Cluster, Condition, HistoryFilter, HistoryPage,
+    ImageNames, LocalVolume, NameChange, Node, OPERATIONS_ROUTE, Operation, Service, ServiceId, StepRequest,
+    Timestamp, Volume,
 };
 use serde::Deserialize;
 use serde::de::IgnoredAny;

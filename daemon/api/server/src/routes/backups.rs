@@ -17,8 +17,7 @@ use axum::routing::{any, get, post};
 use httpd::HttpError;
 use httpd::body::{JsonBody, incoming, stream};
 use httpd::json_lines::lines;
-use model::BACKUP_WORK_ROUTE;
-use model::Secret;
+use model::{BACKUP_WORK_ROUTE, Secret};
 
 /// The route that only the leader answers.
 pub(crate) fn routes_of_leader() -> Router<ApiState> {

@@ -26,8 +26,7 @@ use futures::StreamExt as _;
 use httpd::body::{self, ExactJson, incoming};
 use httpd::json_lines::lines;
 use httpd::{HttpError, JsonList, Query};
-use model::OPERATIONS_ROUTE;
-use model::{LocalVolume, Operation, OperationSpec, StepRequest};
+use model::{LocalVolume, OPERATIONS_ROUTE, Operation, OperationSpec, StepRequest};
 
 /// The path of all local volumes.
 pub const LOCAL_VOLUMES: &str = "/bramble/local-volumes";

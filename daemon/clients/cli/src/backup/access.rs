@@ -1,13 +1,11 @@
 //! Credentials for a repository's server: S3 keys, or an SSH key. The cluster stores them with the repository's key.
 
-use super::run_job;
-use super::settings::Settings;
 use crate::question;
 use clap::{Args, ValueEnum};
 use client::ApiClient;
 use client::socket;
-use serde::Deserialize;
 use serde_json::{Value, json};
+use workflows::backup::{Settings, repository};
 
 /// S3 options that are not part of the server's address.
 #[derive(Args, Debug, Default)]
@@ -48,14 +46,6 @@ impl S3Options {
     }
 }
 
-/// The result of the first contact with a server.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Introduction {
-    pub access: Value,
-    pub fingerprint: String,
-}
-
 /// Prompts for the credentials that a repository's server needs. A disk and a REST server need none.
 ///
 /// # Errors
@@ -84,7 +74,7 @@ pub(super) async fn ask(
 
 /// Asks the user to verify the server's host key, and to authorize the cluster's key on the server.
 async fn log_in(api_client: &ApiClient, settings: &mut Settings) -> anyhow::Result<()> {
-    let known: Introduction = run_job(api_client, settings, "access").await?;
+    let known = repository::introduce(api_client, &settings.repository).await?;
     eprintln!("The server's host key is {}", known.fingerprint);
     question::confirm("Is this the correct key?")?;
     settings.access = known.access;
@@ -95,9 +85,9 @@ async fn log_in(api_client: &ApiClient, settings: &mut Settings) -> anyhow::Resu
     );
     loop {
         let may_try_again = question::wait_for_enter("Press Enter when you have added it: ")?;
-        match run_job::<Value>(api_client, settings, "access").await {
+        match repository::check_access(api_client, settings).await {
             Err(error) if may_try_again => eprintln!("{error:#}\n"),
-            tried => return tried.map(drop),
+            tried => return tried,
         }
     }
 }

@@ -1,22 +1,12 @@
 //! `bramble backup init`: creates a repository, or adopts an existing one.
 
 use super::access::{S3Options, ask};
-use super::settings::{self, Settings};
-use super::{key, run_job};
+use super::key;
+use crate::question;
 use anyhow::bail;
 use client::ApiClient;
-use serde::Deserialize;
 use serde_json::Value;
-
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-pub(super) struct Made {
-    pub created: bool,
-    pub opens: bool,
-    /// True if the folder is on the board's system disk.
-    #[serde(default)]
-    pub on_system_disk: bool,
-}
+use workflows::backup::repository::{SetUp, set_up, settings_for};
 
 /// Sets the cluster's backup repository.
 ///
@@ -30,39 +20,26 @@ pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) ->
         }
         false => place.to_owned(),
     };
-    let mut settings = Settings::new(repository, key::new()?);
-    if let Ok(before) = Settings::read(api_client).await
-        && before.repository == settings.repository
-    {
-        // Same repository: only the server's credentials may have changed.
-        settings.key = before.key;
-    }
+    let mut settings = settings_for(api_client, repository.clone()).await?;
     ask(api_client, &mut settings, s3).await?;
-    let made: Made = run_job(api_client, &settings, "create").await?;
-    if !made.opens {
-        let question = format!(
-            "There is already a repository at {}. Enter its key: ",
-            settings.repository
-        );
-        settings.key = key::ask_key(&question)?;
-        if !run_job::<Made>(api_client, &settings, "create").await?.opens {
-            bail!("wrong key for this repository; nothing was changed");
-        }
-    }
-    settings::keep(api_client, &settings).await?;
-    match made.created {
-        true => println!(
-            "Backups go to {}. Their key:\n\n    {}\n\n{}",
-            settings.repository,
+    let ask_key = || {
+        question::ask(&format!(
+            "There is already a repository at {repository}. Enter its key: "
+        ))
+    };
+    let outcome = set_up(api_client, &mut settings, ask_key).await?;
+    match outcome {
+        SetUp::NeedsKey => bail!("wrong key for this repository; nothing was changed"),
+        SetUp::Created { .. } => println!(
+            "Backups go to {repository}. Their key:\n\n    {}\n\n{}",
             settings.key,
             key::KEEP
         ),
-        false => println!(
-            "Backups go to {}, which already contains backups: see bramble backup ls",
-            settings.repository
-        ),
+        SetUp::Adopted { .. } => {
+            println!("Backups go to {repository}, which already contains backups: see bramble backup ls");
+        }
     }
-    if made.on_system_disk {
+    if let SetUp::Created { on_system_disk: true } | SetUp::Adopted { on_system_disk: true } = outcome {
         println!(
             "\nThis folder is on the board's own card: if the card fails, the backups are lost too. If you \
              meant to mount a disk there, remove the folder, mount the disk, and run this command again."

@@ -1,19 +1,9 @@
 //! Lost replicated volumes: finds them, the boards that may have newer data than the backups, and where to restore them. Pure.
 
-use model::{
-    CopyState, Node, NodeId, NodeState, ReplicatedVolume, Service, VolumeCopy, VolumeReport, restored_for,
-};
-use serde::Deserialize;
+use model::{CopyState, Node, NodeId, NodeState, ReplicatedVolume, Service, VolumeCopy, restored_for};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-
-/// A replicated volume, as the leader knows it.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub(super) struct Known {
-    pub volume: ReplicatedVolume,
-    pub reports: Vec<(NodeId, VolumeReport)>,
-}
+use workflows::volume::Known;
 
 /// Warns of boards that may have newer data than the backups: managers cannot tell a lost board from one that is switched off.
 pub(super) fn newer_files(lost: &[&ReplicatedVolume], nodes: &[Node]) -> String {
@@ -131,7 +121,7 @@ pub(super) fn container(new: &str, lost: &str, services: &[Service], there: &BTr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{ContainerSpec, Mount, Placement, restoring_name};
+    use model::{ContainerSpec, Mount, Placement, VolumeReport, restoring_name};
 
     #[test]
     fn only_volumes_without_a_board_are_lost() {

@@ -1,8 +1,6 @@
 //! `bramble backup`, and restores from its repositories.
 
 mod access;
-pub mod calls;
-mod choice;
 mod init;
 mod key;
 mod lost;
@@ -13,24 +11,19 @@ mod restore_lost;
 mod restore_steps;
 mod run;
 mod schedule;
-mod settings;
 
 pub use access::{S3Options, ask_access};
 pub use key::ask_key;
-pub use restore::{RestoreVolume, plan_restore, restore};
+pub use restore::{RestoreVolume, restore};
 pub use restore_all::{replicated_steps, restore_all};
 
 use crate::terminal::size;
-use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use client::ApiClient;
 use model::is_being_filled;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
-use settings::Settings;
 use std::path::PathBuf;
-use std::time::Duration;
+use workflows::backup::{Settings, Snapshot};
+use workflows::volume::Known;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -126,51 +119,6 @@ enum Command {
     Key,
 }
 
-/// Timeout for listing the backups, which is the first read: a hung disk never responds.
-const LIST_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// The result of a repository request that is answered with one line.
-#[derive(Deserialize)]
-struct Answer<T> {
-    aux: T,
-}
-
-/// A snapshot of a volume.
-#[derive(Clone, Debug, Default, Deserialize, serde::Serialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct Snapshot {
-    /// Its ID.
-    pub id: String,
-    /// Its time, as in RFC 3339.
-    pub time: String,
-    /// The board that made it.
-    pub host: String,
-    /// `/cluster`, or `/volumes/NAME`.
-    pub path: String,
-    /// The size of its files, in bytes.
-    pub size: u64,
-    incomplete: bool,
-    damaged: bool,
-    /// True if another board had the volume's primary copy.
-    pub twin: bool,
-    unreadable: bool,
-}
-
-impl Snapshot {
-    /// What the backup lacks, if anything.
-    pub fn defect(&self) -> Option<&'static str> {
-        let damaged = self.damaged.then_some("damaged: some files are lost");
-        damaged.or(self
-            .incomplete
-            .then_some("incomplete: some files could not be read, or changed during the backup"))
-    }
-
-    /// The volume's name, or a placeholder for the cluster itself.
-    fn volume(&self) -> &str {
-        self.path.strip_prefix("/volumes/").unwrap_or("(cluster)")
-    }
-}
-
 pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     let api_client = ApiClient::find(backup.api.clone())?;
     match backup.command {
@@ -189,31 +137,13 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     }
 }
 
-/// The body of a request for work on the repository.
-fn request(settings: &Settings, action: &str, more: Value) -> Value {
-    let mut request = json!({
-        "Repository": settings.repository, "Key": settings.key, "Access": settings.access, "Action": action,
-    });
-    if let (Some(all), Value::Object(more)) = (request.as_object_mut(), more) {
-        all.extend(more);
-    }
-    request
-}
-
-/// All snapshots of the cluster and its volumes, the oldest first.
+/// All snapshots of the cluster and its volumes, the oldest first. Warns of unreadable snapshots.
 async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Vec<Snapshot>> {
-    let listed = tokio::time::timeout(LIST_TIMEOUT, run_job(api_client, settings, "list")).await;
-    let mut all: Vec<Snapshot> =
-        listed.context("the disk or the server with the backups did not respond within ten minutes")??;
-    for bad in all.iter().filter(|one| one.unreadable) {
-        eprintln!(
-            "skipping unreadable snapshots/{}: bramble backup check removes it if it is damaged",
-            bad.id
-        );
+    let listing = workflows::backup::snapshots::list(api_client, settings).await?;
+    for id in &listing.unreadable {
+        eprintln!("skipping unreadable snapshots/{id}: bramble backup check removes it if it is damaged");
     }
-    // Users may back up other computers to the same repository.
-    all.retain(|one| one.path == "/cluster" || one.path.starts_with("/volumes/"));
-    Ok(all)
+    Ok(listing.snapshots)
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
@@ -245,7 +175,9 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
                 .collect::<String>()
         );
     }
-    let replicated = restore_lost::known(api_client).await.unwrap_or_default();
+    let replicated = workflows::volume::replicated(api_client)
+        .await
+        .unwrap_or_default();
     let unsaved = without_backup(&replicated, &all);
     if !unsaved.is_empty() {
         println!(
@@ -258,7 +190,7 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
 }
 
 /// Names of the replicated volumes that may have files, but no backup.
-fn without_backup<'a>(replicated: &'a [lost::Known], backups: &[Snapshot]) -> Vec<&'a str> {
+fn without_backup<'a>(replicated: &'a [Known], backups: &[Snapshot]) -> Vec<&'a str> {
     let volumes = replicated.iter().map(|one| &one.volume);
     let unsaved = volumes.filter(|volume| {
         let name = volume.spec.name.as_str();
@@ -267,40 +199,10 @@ fn without_backup<'a>(replicated: &'a [lost::Known], backups: &[Snapshot]) -> Ve
     unsaved.map(|volume| volume.spec.name.as_str()).collect()
 }
 
-/// Runs a job without arguments on this board, and returns its result.
-async fn run_job<T: DeserializeOwned>(
-    api_client: &ApiClient,
-    settings: &Settings,
-    action: &str,
-) -> anyhow::Result<T> {
-    let request = request(settings, action, json!({}));
-    let answer: Answer<T> = api_client.work("/bramble/board/backup", &request).await?;
-    Ok(answer.aux)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use model::{ReplicatedVolume, restoring_name};
-    use tokio::net::UnixListener;
-
-    #[tokio::test(start_paused = true)]
-    async fn nobody_waits_for_ever_for_a_disk_that_hangs() {
-        let folder = tempfile::tempdir().unwrap();
-        let socket = folder.path().join("docker.sock");
-        // It takes the request, and never answers.
-        let _listener = UnixListener::bind(&socket).unwrap();
-        let (api_client, settings) = (
-            ApiClient::new(socket),
-            Settings::new(String::new(), String::new()),
-        );
-        let listed = tokio::time::timeout(2 * LIST_TIMEOUT, snapshots(&api_client, &settings));
-        let error = listed.await.unwrap().unwrap_err().to_string();
-        assert!(
-            error.contains("the disk or the server with the backups"),
-            "{error}"
-        );
-    }
 
     #[test]
     fn a_person_sees_which_replicated_volumes_were_never_saved() {
@@ -310,9 +212,9 @@ mod tests {
                 ..ReplicatedVolume::default()
             };
             volume.spec.name = name.to_owned();
-            lost::Known {
+            Known {
                 volume,
-                ..lost::Known::default()
+                ..Known::default()
             }
         };
         let all = [

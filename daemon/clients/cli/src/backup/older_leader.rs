@@ -1,12 +1,11 @@
 //! Backups while the leader has a release without operations, as in the middle of an update: the command asks the boards itself.
 
-use super::request;
-use super::restore_steps::show;
-use super::settings::Settings;
 use anyhow::ensure;
 use client::{ApiClient, Upload};
 use model::{Backup, Cluster, Contents, LocalVolume, Node, TrustedWorkers};
 use serde_json::{Value, json};
+use workflows::backup::Settings;
+use workflows::volume::find;
 
 /// The local volumes of these names, as the boards report them.
 pub(super) async fn local_volumes(
@@ -16,7 +15,7 @@ pub(super) async fn local_volumes(
 ) -> anyhow::Result<Vec<LocalVolume>> {
     let mut all = Vec::new();
     for name in names {
-        let shown = show(api_client, name)
+        let shown = find(api_client, name)
             .await?
             .filter(|volume| volume.driver != model::REPLICATED);
         let Some(status) = shown.and_then(|volume| volume.status) else {
@@ -90,11 +89,8 @@ pub(super) async fn back_up(
                 unsaved.retain(|name| name != volume);
             }
         };
-        let upload = Upload::json(&request(
-            settings,
-            action,
-            json!({ "Volumes": spec.volumes, "Pause": !spec.live }),
-        ));
+        let upload =
+            Upload::json(&settings.request(action, json!({ "Volumes": spec.volumes, "Pause": !spec.live })));
         if let Err(error) = api_client
             .post(&format!("/bramble/nodes/{}/backup", node.id), upload, on_line)
             .await

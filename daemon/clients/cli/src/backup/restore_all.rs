@@ -1,13 +1,14 @@
 //! Restores all volumes from their backups, after the cluster itself (`bramble restore --cluster`).
 
-use super::restore_steps::{restore_at, show, tell_problems, warn_of_defects};
-use super::settings::Settings;
-use super::{Snapshot, choice, request, snapshots};
+use super::restore_steps::{restore_at, tell_problems, warn_of_defects};
+use super::snapshots;
 use client::ApiClient;
 use client::socket;
 use model::{LocalVolume, VolumeBackup, is_being_filled};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use workflows::backup::{Settings, Snapshot, choice};
+use workflows::volume::find;
 
 /// Restores the last backup of each volume on this board, which need not be in a cluster, and returns the volumes that the board then has.
 /// Skips existing volumes and those in `without`. `access`: the server's credentials ([`super::ask_access`]). `volumes`: the saved
@@ -29,7 +30,7 @@ pub fn restore_all(
         let all = snapshots(&api_client, &settings).await?;
         let mut restored = BTreeMap::new();
         for (name, snapshot) in last_of_each(&all, volumes, without) {
-            match show(&api_client, name).await? {
+            match find(&api_client, name).await? {
                 Some(_) => println!("{name} already exists and is left unchanged"),
                 None => restore(&api_client, &settings, snapshot, &all).await?,
             }
@@ -60,8 +61,8 @@ async fn restore(
     let name = snapshot.volume();
     warn_of_defects(snapshot, all);
     let more = json!({ "Snapshot": snapshot.id, "Path": snapshot.path, "Volume": name });
-    let request = request(settings, "restore", more);
-    let restored = restore_at(api_client, "/bramble/board/backup", name, &request).await;
+    let request = settings.request("restore", more);
+    let restored = restore_at(api_client, model::BACKUP_WORK_ROUTE, name, &request).await;
     let problems = restored.map_err(|error| {
         anyhow::anyhow!(
             "{error:#}. To skip this volume and restore it on another board later, add --without {name}"

@@ -6,10 +6,9 @@
 //! Until the last step, the users of the lost volume wait and the command can be retried. After that step the volume is no longer lost, and
 //! the command skips it. Of two concurrent commands the second fails, because a board restores one backup at a time.
 
-use super::lost::{Known, can_be_opened, container, is_undecided, lost, newer_files, state, useless};
+use super::lost::{can_be_opened, container, is_undecided, lost, newer_files, state, useless};
 use super::restore_steps::{restore_at, tell_problems};
-use super::settings::Settings;
-use super::{Snapshot, choice, request, snapshots};
+use super::snapshots;
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use crate::volume::{discard, keep_open, remove, when_closed};
@@ -21,19 +20,16 @@ use model::{
 };
 use serde_json::json;
 use std::collections::BTreeSet;
+use workflows::backup::{Settings, Snapshot, choice};
+use workflows::volume::replicated;
 
 /// The error for a volume that no longer exists.
 const GONE: &str = "another client has restored or removed the volume in the meantime";
 
-/// All replicated volumes, as the leader knows them.
-pub(super) async fn known(api_client: &ApiClient) -> anyhow::Result<Vec<Known>> {
-    api_client.get("/bramble/volumes").await
-}
-
 /// Restores all lost volumes for which there is a backup.
 pub(super) async fn run(api_client: &ApiClient) -> anyhow::Result<()> {
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let all = known(api_client).await?;
+    let all = replicated(api_client).await?;
     if is_undecided(&all, &nodes) {
         bail!("the managers have just started and are still waiting for the boards: try again in 30 seconds");
     }
@@ -124,7 +120,7 @@ async fn restore(
 ) -> anyhow::Result<()> {
     let (name, new) = (&lost.spec.name, restoring_name(&lost.id));
     show_progress(&format!("{name}: opening a new volume"));
-    let all = known(api_client).await?;
+    let all = replicated(api_client).await?;
     ensure!(all.iter().any(|one| one.volume.id == lost.id), GONE);
     // A volume left by an earlier attempt is reused: its contents are replaced completely.
     let volume = json!({ "Name": new, "Driver": REPLICATED, "DriverOpts": lost.spec.options });
@@ -141,7 +137,7 @@ async fn restore(
     };
     let more = json!({ "Snapshot": backup.id, "Path": backup.path, "Volume": new, "Replace": true, "Partial": true });
     let path = format!("/bramble/nodes/{board}/backup");
-    let problems = restore_at(api_client, &path, name, &request(settings, "restore", more)).await?;
+    let problems = restore_at(api_client, &path, name, &settings.request("restore", more)).await?;
     if let Err(error) = remove(api_client, &new).await
         && status(&error) != Some(404)
     {
@@ -161,7 +157,7 @@ async fn restore(
 /// The id of a new volume, and the board that has it open.
 async fn opened(api_client: &ApiClient, new: &str) -> anyhow::Result<Option<(VolumeId, NodeId)>> {
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
-    let mut all = known(api_client).await?.into_iter().map(|one| one.volume);
+    let mut all = replicated(api_client).await?.into_iter().map(|one| one.volume);
     let volume = all.find(|volume| volume.spec.name == new);
     Ok(volume.and_then(|volume| {
         let is_there = |writer: &NodeId| state(&nodes, writer) == Some(NodeState::Ready);

@@ -1,11 +1,10 @@
 //! Steps shared by all kinds of volume restore: warnings, and restoring on a board without an operation.
 
-use super::Snapshot;
 use crate::terminal::{percent, show_progress};
 use anyhow::{Context as _, bail};
-use client::{ApiClient, Upload, is_missing};
-use model::Volume;
+use client::{ApiClient, Upload};
 use serde_json::Value;
+use workflows::backup::Snapshot;
 
 /// Warns of defects in the chosen backup, and in later backups that were skipped.
 pub(super) fn warn_of_defects(snapshot: &Snapshot, all: &[Snapshot]) {
@@ -63,34 +62,4 @@ pub(super) async fn restore_at(
         bail!("{name} was not restored: {failure}");
     }
     restored.context("the board's response ended before the volume was restored")
-}
-
-/// The volume, if it exists. Fails if that is unknown, so that no volume of the same name is created on another board.
-pub(super) async fn show(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<Volume>> {
-    unless_missing(crate::volume::show(api_client, name).await)
-}
-
-/// None only if the API reports that the object does not exist.
-fn unless_missing<T>(asked: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
-    match asked {
-        Err(error) if is_missing(&error) => Ok(None),
-        asked => asked.map(Some),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_can_not_be_asked_for_is_not_taken_for_missing() {
-        let refused = |status| {
-            unless_missing::<()>(Err(
-                model::errdefs::Error::from_status(status, String::new()).into()
-            ))
-        };
-        assert!(matches!(refused(404), Ok(None)));
-        assert!(refused(503).is_err() && unless_missing::<()>(Err(anyhow::anyhow!("no answer"))).is_err());
-        assert!(matches!(unless_missing(Ok(7)), Ok(Some(7))));
-    }
 }

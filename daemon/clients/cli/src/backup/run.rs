@@ -1,10 +1,10 @@
 //! `bramble backup` and `bramble backup check`: they start an operation, and follow it.
 
-use super::settings::Settings;
 use super::{Backup, older_leader, snapshots};
 use crate::operation::carry_out;
 use client::ApiClient;
 use model::OperationSpec;
+use workflows::backup::Settings;
 
 /// Saves the volumes that were asked for.
 ///

@@ -1,49 +1,26 @@
-//! The backup schedule: a cron expression that the leader follows.
+//! `bramble backup --schedule`, and the schedule in words.
 
-use super::settings::Settings;
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use client::ApiClient;
-use model::Labels;
-use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::backup_secret::{FAILED, KEEP, LAST, SCHEDULE, UNFINISHED};
 use std::path::Path;
+use workflows::backup::{Settings, schedule};
 
-/// Default retention, in days.
-const DEFAULT_DAYS: usize = 14;
 /// The link to the board's time zone.
 const LOCALTIME: &str = "/etc/localtime";
 /// Most symbolic links to follow.
 const MAX_LINKS: usize = 8;
 
-/// `bramble backup --schedule`
+/// Schedules a daily backup in this computer's time zone, or removes the schedule.
 pub(super) async fn set(api_client: &ApiClient, time: &str, keep: Option<usize>) -> anyhow::Result<()> {
-    let mut settings = Settings::read(api_client).await?;
-    let schedule = match time {
+    let zone = zone(Path::new(LOCALTIME));
+    let daily = match time {
         "off" => None,
         _ if keep == Some(0) => bail!("--keep 0 would remove all backups"),
-        time => Some(cron(time, zone(Path::new(LOCALTIME)).as_deref())?),
+        time => Some((time, zone.as_deref().unwrap_or("UTC"))),
     };
-    change_labels(&mut settings.labels, schedule, keep);
-    settings.write_labels(api_client).await?;
-    println!("{}", describe(&settings));
+    println!("{}", describe(&schedule::set(api_client, daily, keep).await?));
     Ok(())
-}
-
-/// Sets or removes the schedule. The time of the last backup is cleared, so the leader counts from this change.
-///
-/// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
-pub(super) fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
-    for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED] {
-        labels.remove(label);
-    }
-    if let Some(schedule) = schedule {
-        labels.insert(SCHEDULE.to_owned(), schedule);
-        if let Some(days) = keep {
-            labels.insert(KEEP.to_owned(), days.to_string());
-        }
-        labels
-            .entry(KEEP.to_owned())
-            .or_insert_with(|| DEFAULT_DAYS.to_string());
-    }
 }
 
 /// The name of the time zone that a link points to. In the image, the link points to another link.
@@ -57,21 +34,6 @@ fn zone(link: &Path) -> Option<String> {
         link = link.parent()?.join(target);
     }
     None
-}
-
-/// Converts `HH:MM` to a cron expression.
-pub(super) fn cron(time: &str, zone: Option<&str>) -> anyhow::Result<String> {
-    let wrong = || format!("--schedule {time}: expected a time such as 03:00, or off");
-    let (hour, minute) = time.split_once(':').with_context(wrong)?;
-    let (hour, minute): (u8, u8) = (
-        hour.parse().with_context(wrong)?,
-        minute.parse().with_context(wrong)?,
-    );
-    if hour > 23 || minute > 59 {
-        bail!(wrong());
-    }
-    let zone = zone.unwrap_or("UTC");
-    Ok(format!("CRON_TZ={zone} {minute} {hour} * * *"))
 }
 
 /// Describes the schedule for the user.
@@ -115,27 +77,6 @@ mod tests {
     }
 
     #[test]
-    fn another_time_keeps_as_many_days() {
-        let mut settings = Settings::new(String::new(), String::new());
-        let mut kept = |schedule: Option<&str>, keep: Option<usize>| {
-            let schedule = schedule.map(str::to_owned);
-            change_labels(&mut settings.labels, schedule, keep);
-            settings
-                .labels
-                .get(SCHEDULE)
-                .and(settings.labels.get(KEEP))?
-                .parse::<usize>()
-                .ok()
-        };
-        assert_eq!(kept(Some("@daily"), None), Some(14));
-        assert_eq!(kept(Some("@daily"), Some(60)), Some(60));
-        assert_eq!(kept(Some("@hourly"), None), Some(60));
-        // The schedule was off for a while.
-        assert_eq!(kept(None, None), None);
-        assert_eq!(kept(Some("@daily"), None), Some(60));
-    }
-
-    #[test]
     fn the_time_zone_is_found_behind_several_links() {
         use std::os::unix::fs::symlink;
         let root = tempfile::tempdir().unwrap();
@@ -151,18 +92,6 @@ mod tests {
         symlink("/usr/share/zoneinfo/Europe/Berlin", &second).unwrap();
         for link in [first, second] {
             assert_eq!(zone(&link).as_deref(), Some("Europe/Berlin"));
-        }
-    }
-
-    #[test]
-    fn a_time_becomes_a_schedule() {
-        assert_eq!(
-            cron("03:05", Some("Europe/Berlin")).unwrap(),
-            "CRON_TZ=Europe/Berlin 5 3 * * *"
-        );
-        assert_eq!(cron("23:59", None).unwrap(), "CRON_TZ=UTC 59 23 * * *");
-        for wrong in ["", "3", "24:00", "12:60", "-1:00", "daily"] {
-            assert!(cron(wrong, None).is_err(), "{wrong}");
         }
     }
 }

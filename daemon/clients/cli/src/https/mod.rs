@@ -3,8 +3,6 @@
 mod report;
 mod settings;
 
-pub use settings::LETS_ENCRYPT;
-
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};

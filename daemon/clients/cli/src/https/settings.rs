@@ -3,11 +3,8 @@
 use crate::small_file::read;
 use clap::{Args, ValueEnum};
 use model::Hidden;
-use model::https::{AcmeSettings, DnsProvider, DnsSettings};
+use model::https::{AcmeSettings, DnsProvider, DnsSettings, LETS_ENCRYPT};
 use std::path::PathBuf;
-
-/// The directory of the default ACME server.
-pub const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 
 pub(super) const EXAMPLES: &str = "\
 Examples:

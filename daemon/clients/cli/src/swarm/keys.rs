@@ -1,11 +1,11 @@
 //! `bramble swarm join-key` and `lock-out`.
 
 use super::report;
-use crate::change::change;
 use crate::question::confirm;
 use crate::terminal::show_progress;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use client::change;
 use client::{ApiClient, explain_older_release};
 use http::Method;
 use model::{KeyStatus, NodeKeyStatus, NodeRole, NodeSpec};

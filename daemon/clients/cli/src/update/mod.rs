@@ -1,16 +1,6 @@
-//! `bramble update`: installs an image on all boards of the cluster, one at a time. [`step`] decides the next step, and [`rollout`]
-//! performs it through the Engine API. The web page uses the same code.
+//! `bramble update`: installs an image on all boards of the cluster, one at a time.
 
-mod cluster_info;
-mod manifest;
-mod rollout;
-mod send;
 mod show;
-mod source;
-mod step;
-
-pub use rollout::{BoardProgress, Follower, Plan, Rollout};
-pub use source::Source;
 
 use anyhow::bail;
 use clap::Args;
@@ -18,6 +8,7 @@ use client::ApiClient;
 use client::Host;
 use show::ShowUpdate;
 use std::path::PathBuf;
+use workflows::update::{Rollout, Source};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:

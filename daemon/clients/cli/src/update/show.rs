@@ -1,9 +1,9 @@
 //! An update on the screen: a table that changes on a terminal, else a line for each news.
 
-use super::rollout::{BoardProgress, Follower};
 use crate::terminal::{fitted, width};
 use std::collections::BTreeMap;
 use std::io::{IsTerminal as _, Write as _};
+use workflows::update::{BoardProgress, Follower};
 
 /// Shows an update to whoever watches.
 pub(crate) struct ShowUpdate {

@@ -5,7 +5,6 @@ mod choose;
 mod kept_open;
 mod moving;
 
-pub use accept_outdated::consequence as outdated_consequence;
 pub(crate) use kept_open::{discard, keep_open, remove, when_closed};
 
 use anyhow::{Context as _, bail};

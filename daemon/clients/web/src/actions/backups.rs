@@ -1,17 +1,18 @@
-//! Actions on backups, with the code of `bramble backup` and `bramble restore`.
+//! Actions on backups.
 
 use super::{Context, operation};
 use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
-use crate::refusal::{Refusal, at, mistake, of_command};
+use crate::refusal::{Refusal, at, mistake, of_workflow};
 use axum::http::Method;
-use cli::backup::calls::{self, SetUp};
 use client::ApiClient;
-use model::BACKUP_WORK_ROUTE;
 use model::errdefs::Error;
-use model::{Backup, OperationSpec};
+use model::{BACKUP_WORK_ROUTE, Backup, OperationSpec};
 use serde_json::{Value, json};
+use workflows::backup::repository::{self, SetUp};
+use workflows::backup::restore::{self, Wanted};
+use workflows::backup::{Settings, schedule, snapshots};
 
 /// The time of the nightly backup that a new repository gets.
 pub(crate) const USUAL_TIME: &str = "03:00";
@@ -22,16 +23,13 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
         "set-up" | "introduce" => return Box::pin(set_up(client, form)).await,
         "schedule" => return schedule(client, form).await,
         "unschedule" => {
-            calls::set_schedule(client, None, None)
-                .await
-                .map_err(of_command)?;
+            schedule::set(client, None, None).await.map_err(of_workflow)?;
             return Ok("Nightly backups are off.".into());
         }
         "download" => {
             let (snapshot, path) = ((form.text("snapshot"), form.text("volume")), form.raw("path"));
-            let request = calls::read_request(client, "file", snapshot, path)
-                .await
-                .map_err(of_command)?;
+            let settings = Settings::read(client).await.map_err(of_workflow)?;
+            let request = snapshots::read_request(&settings, "file", snapshot, path);
             let file = context
                 .engine
                 .open(Method::POST, BACKUP_WORK_ROUTE, Some(request))
@@ -52,8 +50,8 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
 
 async fn schedule(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let (time, days) = (form.required("time")?, form.number("days", 1..=3650)?);
-    let set = calls::set_schedule(client, Some((time, zone(form)?)), Some(days.into())).await;
-    set.map_err(|error| mistake(of_command(error), Some("time")))?;
+    let set = schedule::set(client, Some((time, zone(form)?)), Some(days.into())).await;
+    set.map_err(|error| mistake(of_workflow(error), Some("time")))?;
     Ok(format!("Everything is backed up daily at {time}.").into())
 }
 
@@ -94,25 +92,29 @@ fn repository(form: &Fields) -> Result<(String, Value), Refusal> {
 
 async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
     let (repository, access) = repository(form)?;
-    let refusal = |error| mistake(of_command(error), Some("place"));
+    let refusal = |error| mistake(of_workflow(error), Some("place"));
     if form.act() == "introduce" {
-        let (access, fingerprint) = calls::introduce(client, &repository).await.map_err(refusal)?;
+        let known = repository::introduce(client, &repository)
+            .await
+            .map_err(refusal)?;
         return Ok(Reply::Shown(html::repository::introduction(
-            &access,
-            &fingerprint,
+            &known.access,
+            &known.fingerprint,
         )));
     }
     let zone = zone(form)?;
-    let (message, next) = match calls::set_up(client, &repository, access, form.text("key"))
+    let mut settings = repository::settings_for(client, repository)
         .await
-        .map_err(refusal)?
-    {
+        .map_err(refusal)?;
+    settings.access = access;
+    let outcome = repository::set_up(client, &mut settings, || Ok(form.text("key").to_owned())).await;
+    let (message, next) = match outcome.map_err(refusal)? {
         SetUp::NeedsKey => {
             return Err(at("key")(Error::invalid(
                 "This place already has backups. Enter their key.",
             )));
         }
-        SetUp::Adopted => (
+        SetUp::Adopted { .. } => (
             "Backups are set up, with those that were there.",
             link(&["backups"]),
         ),
@@ -125,9 +127,9 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
         ),
     };
     if form.is_set("nightly") {
-        calls::set_schedule(client, Some((USUAL_TIME, zone)), None)
+        schedule::set(client, Some((USUAL_TIME, zone)), None)
             .await
-            .map_err(of_command)?;
+            .map_err(of_workflow)?;
     }
     Ok(Reply::Go(message.to_owned(), next))
 }
@@ -140,8 +142,15 @@ async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result
         .map_err(Error::Invalid)
         .map_err(at("name"))?;
     let board = form.optional("board");
-    let spec = cli::backup::plan_restore(client, (snapshot, volume), name, replaces, board.as_deref()).await;
-    let spec = OperationSpec::Restore(spec.map_err(of_command)?);
+    let wanted = Wanted {
+        volume,
+        snapshot: Some(snapshot),
+        new_name: Some(name),
+        replace: replaces,
+        board: board.as_deref(),
+        ..Wanted::default()
+    };
+    let spec = OperationSpec::Restore(restore::plan(client, &wanted).await.map_err(of_workflow)?);
     Ok(operation::start(context, spec).await?)
 }
 

@@ -54,7 +54,7 @@ fn require(role: AccessRole, least: AccessRole) -> Result<(), Error> {
     }
 }
 
-/// A client for code that the page shares with the command `bramble`. The socket has admin rights, so the role is checked here.
+/// A client for [`workflows`]. The socket has admin rights, so the role is checked here.
 pub(crate) fn admin_client(role: AccessRole, socket: &Path) -> Result<ApiClient, Error> {
     require(role, AccessRole::Admin)?;
     Ok(ApiClient::new(socket.to_owned()))

@@ -6,9 +6,10 @@ use crate::object::to_json;
 use crate::place::link;
 use crate::refusal::Refusal;
 use axum::http::Method;
-use model::OPERATIONS_ROUTE;
 use model::errdefs::Error;
-use model::{APPS_ROUTE, AccessRole, AppStatus, OperationId, OperationSpec, RestoreApp, UpdateApp};
+use model::{
+    APPS_ROUTE, AccessRole, AppStatus, OPERATIONS_ROUTE, OperationId, OperationSpec, RestoreApp, UpdateApp,
+};
 
 /// Starts an operation, and leads to its progress.
 pub(super) async fn start(context: &Context, spec: OperationSpec) -> Result<Reply, Error> {

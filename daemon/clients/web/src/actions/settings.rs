@@ -3,7 +3,7 @@
 use super::Context;
 use crate::form::{Fields, Reply};
 use crate::place::escape;
-use crate::refusal::{Refusal, at, mistake, of_command};
+use crate::refusal::{Refusal, at, mistake, of_workflow};
 use axum::http::Method;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use httpd::Engine;
@@ -12,6 +12,7 @@ use model::errdefs::Error;
 use model::https::HTTPS_ROUTE;
 use model::registry_login::secret_name;
 use serde_json::{Value, json};
+use workflows::context::{Wanted, file_name, issue};
 
 /// The label of a login's secret that names its registry.
 pub(crate) const REGISTRY_LABEL: &str = "bramble.registry";
@@ -95,8 +96,7 @@ pub(super) async fn on_https(context: &Context, form: &Fields) -> Result<Reply, 
     let (method, path, body, done) = match form.act() {
         "acme" => {
             let dns = form.optional("domain").map(|domain| json!({ "Domain": domain, "Provider": form.text("provider"), "Secret": form.text("token") }));
-            let settings =
-                json!({ "Directory": cli::LETS_ENCRYPT, "Email": form.optional("email"), "Dns": dns });
+            let settings = json!({ "Directory": model::https::LETS_ENCRYPT, "Email": form.optional("email"), "Dns": dns });
             (
                 Method::PUT,
                 "acme".to_owned(),
@@ -132,9 +132,15 @@ pub(super) async fn on_contexts(context: &Context, form: &Fields) -> Result<Repl
             let role = AccessRole::parse(form.text("role"))
                 .ok_or_else(|| at("role")(Error::invalid("Choose a role.")))?;
             let (name, days) = (form.required("name")?, form.number("days", 1..=3650)?);
-            let issued = cli::issue_context(&client, name, role, days.into()).await;
-            let (name, file) = issued.map_err(|error| mistake(of_command(error), Some("name")))?;
-            Ok(Reply::File(name, file.into()))
+            let wanted = Wanted {
+                name,
+                role,
+                days: days.into(),
+                host: None,
+            };
+            let issued = issue(&client, &wanted).await;
+            let (_, file) = issued.map_err(|error| mistake(of_workflow(error), Some("name")))?;
+            Ok(Reply::File(file_name(name), file.into()))
         }
         "revoke" => {
             let path = format!("/bramble/contexts/{}", escape(form.required("id")?));

@@ -9,12 +9,12 @@ use crate::boards::{Level, size};
 use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
-use cli::backup::Snapshot;
 use maud::{Markup, html};
 use model::backup_secret::{KEEP, NAME, REPOSITORY, SCHEDULE};
 use model::{ConditionKind, Labels, Secret, SubjectKind};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use workflows::backup::Snapshot;
 
 pub(super) const TO: &str = "/act/backups";
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/backups", "Backups"));

@@ -2,8 +2,8 @@
 
 use super::parts::head;
 use crate::update::Progress;
-use cli::update::Plan;
 use maud::{Markup, html};
+use workflows::update::Plan;
 
 /// The place for administrators. `last`: the running or most recent update.
 pub(crate) fn place(last: Option<&Progress>) -> Markup {

@@ -176,7 +176,7 @@ fn actions(view: &View<'_>, apps: &[App<'_>], one: &Listed, all: &[Listed]) -> M
         }
         @if view.state.conditions.iter().any(is_unavailable) {
             @for copy in status.copies.iter().filter(|copy| !copy.is_in_step()) {
-                @if let Ok(means) = cli::outdated_consequence(&one.volume, &copy.board) {
+                @if let Ok(means) = workflows::volume::outdated_consequence(&one.volume, &copy.board) {
                     @let label = format!("Continue with the older copy on {}", copy.board);
                     (Target(TO, &[("volume", name), ("board", &copy.board)]).confirm(&format!("outdated-{}", copy.board), &means, ("accept-outdated", &label)))
                 }

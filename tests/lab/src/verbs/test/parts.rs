@@ -90,6 +90,7 @@ const SYSTEM: &[&str] = &[
 ];
 const UPDATES: &[&str] = &[
     "daemon/clients/cli/src/update",
+    "daemon/clients/workflows/src/update",
     "daemon/api/server/src/routes/updates",
 ];
 const REPLICATION: &[&str] = &[
@@ -125,13 +126,7 @@ pub const SECOND_TIER: [&Part; 21] = [
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
         needs: &[&BUILD],
-        paths: &[&[
-            "daemon/api/server",
-            "daemon/api/containers",
-            "daemon/api/builder",
-            "daemon/engine",
-            "tests/clients",
-        ]],
+        paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
         work: Work::Clusters("package(bramble-clients) and not test(/^(manual|docker_releases)::/)"),
     },
     &Part {
@@ -230,7 +225,11 @@ pub const SECOND_TIER: [&Part; 21] = [
         paths: &[
             REPLICATION,
             FAILOVER,
-            &["daemon/storage/backup", "daemon/clients/cli/src/backup"],
+            &[
+                "daemon/storage/backup",
+                "daemon/clients/cli/src/backup",
+                "daemon/clients/workflows/src/backup",
+            ],
         ],
         work: Work::OtherKernel(&[
             "tests/vm/run failover --program postgres --only power --without-drain",

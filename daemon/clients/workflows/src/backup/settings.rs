@@ -13,11 +13,14 @@ use std::time::Duration;
 const RETRY_SECONDS: [u64; 4] = [0, 2, 5, 10];
 
 /// The cluster's repository.
-pub(super) struct Settings {
+pub struct Settings {
+    /// Its location, as restic writes it; a folder is `BOARD:PATH`.
     pub repository: String,
+    /// Its key.
     pub key: String,
     /// The credentials for the repository's server; null for a disk.
     pub access: Value,
+    /// The secret's labels, with the schedule and its state.
     pub labels: Labels,
     secret: Secret,
 }
@@ -53,11 +56,22 @@ impl Settings {
         })
     }
 
+    /// The body of a request for work on the repository. `more`: the action's arguments.
+    pub fn request(&self, action: &str, more: Value) -> Value {
+        let mut request = json!({
+            "Repository": self.repository, "Key": self.key, "Access": self.access, "Action": action,
+        });
+        if let (Some(all), Value::Object(more)) = (request.as_object_mut(), more) {
+            all.extend(more);
+        }
+        request
+    }
+
     /// Changes the labels.
     ///
     /// # Errors
     /// If the leader rejects the change.
-    pub async fn write_labels(&self, api_client: &ApiClient) -> anyhow::Result<()> {
+    pub(super) async fn write_labels(&self, api_client: &ApiClient) -> anyhow::Result<()> {
         let Secret { id, meta, .. } = &self.secret;
         let path = format!("/secrets/{id}/update?version={}", meta.version.index);
         let spec = json!({ "Name": SECRET, "Labels": self.labels });

@@ -1,8 +1,8 @@
 //! The cluster as the Engine API tells it, and what is done to its nodes.
 
 use super::step::{Cluster, ClusterNode};
-use crate::change::change;
 use client::ApiClient;
+use client::change;
 use model::{Availability, Node, NodeSpec, NodeState, Reachability, Service, Task, UPDATING};
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -27,7 +27,10 @@ pub(super) fn by_id<'a>(all: &'a [Snapshot], name: &str, id: &str) -> anyhow::Re
 }
 
 /// The last complete backup, or else the last backup. `copy`: the intended copy of the local volume, if the cluster knows one.
-pub(super) fn last<'a>(
+///
+/// # Errors
+/// If the volume has no backup.
+pub fn last<'a>(
     all: &'a [Snapshot],
     name: &str,
     copy: Option<(&LocalVolume, &LocalCopy)>,

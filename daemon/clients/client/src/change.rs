@@ -1,7 +1,7 @@
 //! Changes of the cluster's objects: nodes, services, the swarm itself.
 
+use crate::{ApiClient, reason};
 use anyhow::Context as _;
-use client::{ApiClient, reason};
 use http::Method;
 use model::Version;
 use model::errdefs::Reason;

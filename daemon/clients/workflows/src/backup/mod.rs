@@ -1,0 +1,27 @@
+//! The cluster's backup repository: its setup, its schedule, its snapshots, and the plan of a restore.
+
+pub mod choice;
+pub mod key;
+pub mod repository;
+pub mod restore;
+pub mod schedule;
+mod settings;
+pub mod snapshots;
+
+pub use settings::Settings;
+pub use snapshots::Snapshot;
+
+use client::ApiClient;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// Has the client's board work on a repository, and returns the result. `request` is a [`Settings::request`].
+async fn job<T: DeserializeOwned>(api_client: &ApiClient, request: &Value) -> anyhow::Result<T> {
+    #[derive(Deserialize)]
+    struct Answer<T> {
+        aux: T,
+    }
+    let answer: Answer<T> = api_client.work(model::BACKUP_WORK_ROUTE, request).await?;
+    Ok(answer.aux)
+}

@@ -1,0 +1,126 @@
+//! Questions about volumes that restores and their dialogs depend on.
+
+use anyhow::{Context as _, bail};
+use client::{ApiClient, is_missing};
+use model::{NodeId, REPLICATED, ReplicatedVolume, Volume, VolumeCopyStatus, VolumeReport};
+use serde::Deserialize;
+
+/// A replicated volume, as the leader knows it.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Known {
+    /// The store's object.
+    pub volume: ReplicatedVolume,
+    /// The boards' reports of their copies.
+    pub reports: Vec<(NodeId, VolumeReport)>,
+}
+
+/// All replicated volumes.
+///
+/// # Errors
+/// The API's error.
+pub async fn replicated(api_client: &ApiClient) -> anyhow::Result<Vec<Known>> {
+    api_client.get("/bramble/volumes").await
+}
+
+/// The volume, if it exists.
+///
+/// # Errors
+/// If that is unknown, so that no volume of the same name is created on another board.
+pub async fn find(api_client: &ApiClient, name: &str) -> anyhow::Result<Option<Volume>> {
+    unless_missing(api_client.get(&format!("/volumes/{name}")).await)
+}
+
+/// None only if the API reports that the object does not exist.
+fn unless_missing<T>(asked: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+    match asked {
+        Err(error) if is_missing(&error) => Ok(None),
+        asked => asked.map(Some),
+    }
+}
+
+/// Describes the data that is lost if a replicated volume continues with a board's outdated copy.
+///
+/// # Errors
+/// If the board has no copy.
+pub fn outdated_consequence(volume: &Volume, board: &str) -> anyhow::Result<String> {
+    let name = &volume.name;
+    if volume.driver != REPLICATED {
+        bail!("{name} is a {} volume: it has no other copy", volume.driver);
+    }
+    let copies = volume.status.clone().unwrap_or_default().copies;
+    let is_meant = |copy: &&VolumeCopyStatus| copy.board.eq_ignore_ascii_case(board);
+    let copy = copies.iter().find(is_meant);
+    let copy =
+        copy.with_context(|| format!("{board} has no copy of {name}: see docker volume inspect {name}"))?;
+    let mut text = match copy.since {
+        Some(since) => {
+            let since = since.strftime("%Y-%m-%d %H:%M UTC");
+            format!("{board} lacks what was written to {name} since {since}: that data will be lost.")
+        }
+        None => format!("{board} may lack the most recent writes to {name}: that data will be lost."),
+    };
+    if copy.mixed {
+        text += "\nThis copy was resynchronizing when the other board was lost: some files may be damaged.";
+    }
+    for other in copies
+        .iter()
+        .filter(|other| other.is_in_step() && other.board != copy.board)
+    {
+        text += &format!(
+            "\n{0} has all the data. If {0} can be repaired, wait for it: otherwise its files are only kept \
+             on that board, for you to copy by hand.",
+            other.board
+        );
+    }
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::VolumeStatus;
+
+    #[test]
+    fn a_person_is_told_what_is_lost() {
+        let copy = |board: &str, state: &str, since: Option<&str>| VolumeCopyStatus {
+            board: board.to_owned(),
+            state: state.to_owned(),
+            since: since.map(|since| since.parse().unwrap()),
+            ..VolumeCopyStatus::default()
+        };
+        let mut volume = Volume {
+            name: "db".to_owned(),
+            driver: REPLICATED.to_owned(),
+            status: Some(VolumeStatus {
+                copies: vec![
+                    copy("board-1", "in step", None),
+                    copy("board-2", "behind", Some("2026-05-01T10:20:30Z")),
+                    // The copy has never been up to date.
+                    copy("board-4", "behind", None),
+                ],
+                ..VolumeStatus::default()
+            }),
+            ..Volume::default()
+        };
+        let expected = "board-2 lacks what was written to db since 2026-05-01 10:20 UTC: that data will be lost.\n\
+                        board-1 has all the data. If board-1 can be repaired, wait for it: otherwise its files are only kept on that \
+                        board, for you to copy by hand.";
+        assert_eq!(outdated_consequence(&volume, "board-2").unwrap(), expected);
+        assert!(outdated_consequence(&volume, "board-3").is_err());
+        volume.driver = "local".to_owned();
+        assert!(outdated_consequence(&volume, "board-2").is_err());
+    }
+
+    #[test]
+    fn what_can_not_be_asked_for_is_not_taken_for_missing() {
+        let refused = |status| {
+            unless_missing::<()>(Err(
+                model::errdefs::Error::from_status(status, String::new()).into()
+            ))
+        };
+        assert!(matches!(refused(404), Ok(None)));
+        assert!(refused(503).is_err() && unless_missing::<()>(Err(anyhow::anyhow!("no answer"))).is_err());
+        assert!(matches!(unless_missing(Ok(7)), Ok(Some(7))));
+    }
+}
