@@ -44,6 +44,8 @@ pub(crate) struct Device {
     pub peer_disk: Disk,
     /// True while writes wait, and reads with them: the peer was lost.
     pub frozen: bool,
+    /// True if resyncs are paused on this board.
+    pub paused: bool,
     /// While one copy gets what it lacks: how much it has.
     pub percent: Option<u8>,
 }
@@ -70,6 +72,7 @@ impl Device {
             disk: disk(own),
             peer_disk: disk(peer),
             frozen: words.last().is_some_and(|flags| flags.starts_with('s')),
+            paused: words.last().is_some_and(|flags| flags.contains('u')),
             percent,
         })
     }
@@ -142,6 +145,7 @@ impl Device {
             disk,
             peer_disk: Disk::Unknown,
             frozen: false,
+            paused: false,
             percent: None,
         }
     }
@@ -157,7 +161,7 @@ mod tests {
         10: cs:SyncTarget ro:Secondary/Primary ds:Inconsistent/UpToDate C r-----\n    \
         ns:0 nr:333 dw:333 dr:0 al:0 bm:0 lo:1 pe:0 ua:0 ap:0 ep:1 wo:f oos:65028\n\t\
         [>...................] sync'ed:  6.3% (65028/65316)K\n\tfinish: 0:02:42 speed: 288 (288) want: 640 K/sec\n\n\
-        20: cs:StandAlone ro:Secondary/Unknown ds:UpToDate/Outdated   r-----\n    ns:0 nr:0\n\
+        20: cs:StandAlone ro:Secondary/Unknown ds:UpToDate/Outdated   r--u--\n    ns:0 nr:0\n\
         21: cs:Unconfigured\n";
 
     #[test]
@@ -176,14 +180,14 @@ mod tests {
             (device.connection, device.percent),
             (Connection::SyncTarget, Some(6))
         );
-        assert!(device.peer_primary && !device.frozen && device.is_connected());
+        assert!(device.peer_primary && !device.frozen && !device.paused && device.is_connected());
     }
 
     #[test]
     fn a_device_without_a_connection_has_no_protocol() {
         let device = Device::find(TEXT, 20).unwrap();
         assert_eq!(device.connection, Connection::StandAlone);
-        assert!(!device.frozen);
+        assert!(!device.frozen && device.paused);
         assert_eq!(Device::find(TEXT, 21), None);
         assert_eq!(Device::find(TEXT, 2), None);
     }

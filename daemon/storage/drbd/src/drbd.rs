@@ -14,6 +14,8 @@
 //!   peer may then take itself for the one that has everything, and the connection ends as a split brain. So no peer is looked for then.
 //! - A flush without data, which is all that `fdatasync` sends after an overwrite, does not wait for the peer's card. The planner allows for
 //!   that (`plan/src/volumes/last_writer.rs`).
+//! - After a power cut of both boards, the copy with the flag "crashed primary" overwrites the other. If both have it, chance decides. The
+//!   end of a resync clears the flag in memory, but the card keeps it until the device's next change of state, which may never come.
 //! - `disconnect` asks a peer that writes to let it go, and marks its own copy as outdated. With `--force` the peer freezes.
 
 use crate::program::{LONG_TIMEOUT, SHORT_TIMEOUT, run};
@@ -213,6 +215,16 @@ impl Drbd {
 
     pub async fn resume(&self) -> Result<(), Error> {
         setup(&["resume-io", &self.minor]).await.map(drop)
+    }
+
+    /// Makes the kernel write its flags to the card, by a change of state that has no other effect on copies in step.
+    pub async fn save_flags(&self) -> Result<(), Error> {
+        setup(&["pause-sync", &self.minor]).await?;
+        self.resume_sync().await
+    }
+
+    pub async fn resume_sync(&self) -> Result<(), Error> {
+        setup(&["resume-sync", &self.minor]).await.map(drop)
     }
 
     pub async fn detach(&self) -> Result<(), Error> {

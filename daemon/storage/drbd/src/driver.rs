@@ -66,6 +66,8 @@ pub(crate) struct Driver {
     behind: bool,
     /// As in [`Seen::was_in_step`]. A new daemon does not know it, and assumes the worse.
     was_in_step: bool,
+    /// As in [`Seen::stale_flags`]. A new daemon assumes the worse.
+    stale_flags: bool,
     connected: Option<Instant>,
     opening: Option<Instant>,
     bypass_updated: Instant,
@@ -101,6 +103,7 @@ impl Driver {
             peer: None,
             behind: false,
             was_in_step: false,
+            stale_flags: true,
             connected: None,
             opening: None,
             bypass_updated: Instant::now(),
@@ -323,6 +326,12 @@ impl Driver {
                 self.drbd.disconnect().await
             }
             Step::SkipFirstSync => self.drbd.skip_first_sync().await,
+            Step::SaveFlags => {
+                self.drbd.save_flags().await?;
+                self.stale_flags = false;
+                Ok(())
+            }
+            Step::ResumeSync => self.drbd.resume_sync().await,
             Step::OutdatePeer => self.outdate_peer(want).await,
             Step::Resume => {
                 tracing::info!(

@@ -44,6 +44,8 @@ pub(crate) struct Seen {
     pub incomplete: bool,
     /// True if it has been in step with the other copy since it was attached.
     pub was_in_step: bool,
+    /// True if its card may still have the flag "crashed primary" of a power cut before the last resync.
+    pub stale_flags: bool,
     /// True if hardly anything more can be written to its file system.
     pub full: bool,
     /// True if its file system is mounted, and if it is known to be ready for containers.
@@ -94,6 +96,10 @@ pub(crate) enum Step {
     Disconnect,
     /// Tells the kernel that two new copies are alike.
     SkipFirstSync,
+    /// Clears a stale flag "crashed primary" on the card. With it, this copy could overwrite the writer's last writes after a power cut.
+    SaveFlags,
+    /// Completes a [`Step::SaveFlags`] that was interrupted.
+    ResumeSync,
     OutdatePeer,
     /// Resumes frozen writes.
     Resume,
@@ -145,6 +151,9 @@ pub(crate) fn next(want: &VolumeAssignment, seen: &Seen) -> Step {
         (true, true) => keep_open(want, seen, device),
     };
     match step {
+        Step::Rest | Step::Wait(_) | Step::GrowDevice if device.paused => Step::ResumeSync,
+        // A writer's flags are saved when it closes the device.
+        Step::Rest if !want.writer && seen.stale_flags && device.is_in_step() => Step::SaveFlags,
         // Last: a card without room for more must not keep the volume from being opened.
         Step::Rest | Step::GrowDevice if seen.file_size < want.size => Step::GrowFile,
         step => step,

@@ -56,6 +56,8 @@ impl Driver {
         let in_step = device.is_some_and(|device| device.is_in_step());
         self.was_in_step = in_step || self.was_in_step && device.is_some();
         seen.was_in_step = self.was_in_step;
+        self.stale_flags |= !in_step;
+        seen.stale_flags = self.stale_flags;
         let last = self.assigned.flatten();
         seen.is_overruled =
             want.is_some_and(|want| want.files_state(last, in_step, false) == CopyFilesState::Overruled);

@@ -358,3 +358,27 @@ fn a_copy_that_is_not_wanted_is_closed_then_gone() {
     assert_eq!(next_of_removed(&opened(|_| {})), Some(Step::Unmount));
     assert_eq!(next_of_removed(&seen()), None);
 }
+
+#[test]
+fn a_copy_that_was_resynced_saves_its_flags() {
+    let stale = |seen| Seen {
+        stale_flags: true,
+        ..seen
+    };
+    assert_eq!(next(&want(false), &stale(seen())), Step::SaveFlags);
+    let resyncing =
+        with(|device| (device.connection, device.disk) = (Connection::SyncTarget, Disk::Inconsistent));
+    assert_eq!(next(&want(false), &stale(resyncing)), Step::Rest);
+    assert_eq!(next(&want(true), &stale(opened(|_| {}))), Step::Rest);
+}
+
+#[test]
+fn a_resync_never_stays_paused() {
+    let paused = with(|device| {
+        (device.connection, device.disk) = (Connection::SyncTarget, Disk::Inconsistent);
+        device.paused = true;
+    });
+    for writer in [false, true] {
+        assert_eq!(next(&want(writer), &paused), Step::ResumeSync);
+    }
+}

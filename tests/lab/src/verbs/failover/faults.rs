@@ -32,6 +32,9 @@ const REFUSALS: usize = 2;
 const RESYNC_TRIES: usize = 3;
 /// Prints the state of a machine's copies.
 const DEVICES: &str = "cat /proc/drbd";
+/// Prints the generation identifiers of a machine's copies. Each line ends with the flag "crashed primary", as the card has it.
+const GENERATIONS: &str =
+    "for device in /sys/block/drbd*; do /lib/drbd/drbdsetup-84 get-gi \"${device##*drbd}\" 2>&1; done";
 /// The last record that a program on a machine has synced.
 const SYNCED: &str = "cat /proc/[0-9]*/root/tmp/synced 2>/dev/null | sort -n | tail -n 1";
 
@@ -136,6 +139,9 @@ impl<'a> Drill<'a> {
                 self.lab.ready()
             },
         )?;
+        story.step("the other copy's card has no flag of a crash", &ask.log(), || {
+            self.wait_for_flags()
+        })?;
         let outcome = Outcome {
             what: fault.name(),
             boards: struck,
@@ -409,6 +415,18 @@ impl<'a> Drill<'a> {
                 copies.len() == 2 && copies.iter().all(|copy| copy.in_step),
                 "{copies:?}"
             );
+            Ok(Some(()))
+        })
+    }
+
+    /// Waits until only the writer's copy can count as crashed. Otherwise chance decides which copy survives the next power cut of both boards.
+    fn wait_for_flags(&self) -> Result<()> {
+        self.wait("the other copy's flags", |now| {
+            for board in self.boards_with_copies()? {
+                let said = self.lab.board(board).sh_in_machine(GENERATIONS)?;
+                let is_clear = said.lines().next().is_some_and(|line| line.ends_with(":0"));
+                ensure!(board == now.board || is_clear, "board-{board}: {said}");
+            }
             Ok(Some(()))
         })
     }
