@@ -49,7 +49,16 @@ pub fn form(task: &Task, story: &mut StepReport, site: &mut Site) -> Result<()> 
         machines.iter().try_for_each(|machine| sees(machine, BOARDS))
     })?;
     story.note(format!("one cluster {:.0} s after power on", since.seconds()));
-    Ok(())
+    // Machines that share processors start their units in unusual orders.
+    story.step("each has grown its data partition", &log, || {
+        let grown = |machine: &Machine| {
+            machine
+                .sh("systemctl status --no-pager bramble-grow 1>&2")
+                .ok()
+                .map(drop)
+        };
+        machines.iter().try_for_each(grown)
+    })
 }
 
 /// Waits until a board sees so many ready nodes with names of their own.

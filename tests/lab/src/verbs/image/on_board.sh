@@ -9,6 +9,7 @@ root_is_erofs() { findmnt -n -o FSTYPE,OPTIONS / && findmnt -n -o FSTYPE / | gre
 root_cannot_be_written() { ! touch /usr/written && ! touch /etc/written; }
 root_is_verified() { dmsetup status bramble-root && dmsetup status bramble-root | grep -q ' verity V'; }
 data_has_grown() { df -h --output=size,pcent /data | tail -n 1 && [ "$(df -m --output=size /data | tail -n 1)" -gt 5000 ]; }
+data_grows_before_udev() { unshare --mount sh -c 'mount -t tmpfs none /dev/disk && /usr/lib/bramble/grow'; }
 data_is_whole() { ! [ -e /run/bramble/data-trouble ] && findmnt -n -o FSTYPE,OPTIONS /data | grep '^ext4'; }
 journal_in_memory() { [ -d /run/log/journal ] && ! [ -d /var/log/journal ] && journalctl --disk-usage; }
 swap_in_zram() { swapon --noheadings --show=NAME,SIZE && swapon --noheadings --show=NAME | grep -q zram; }
@@ -40,6 +41,7 @@ check root-erofs root_is_erofs
 check root-read-only root_cannot_be_written
 check root-verified root_is_verified
 check data-grown data_has_grown
+check data-grows-before-udev data_grows_before_udev
 check data-whole data_is_whole
 check journal-in-memory journal_in_memory
 check zram swap_in_zram
