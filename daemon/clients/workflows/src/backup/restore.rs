@@ -16,7 +16,7 @@ pub struct Wanted<'a> {
     pub snapshot: Option<&'a str>,
     /// The name of the restored volume, if it is not the original name.
     pub new_name: Option<&'a str>,
-    /// True if an existing volume is to be replaced.
+    /// True if the restore replaces an existing volume.
     pub replace: bool,
     /// True if even a damaged backup may replace the volume.
     pub partial: bool,
@@ -84,7 +84,7 @@ pub fn choose<'a>(
 /// The restore of the chosen backup, and its board.
 ///
 /// # Errors
-/// If no board can take the volume, or the volume exists and is not to be replaced.
+/// If no board can take the volume, or the volume exists and `replace` is not set.
 pub async fn locate<'a>(
     api_client: &ApiClient,
     wanted: &Wanted<'_>,
