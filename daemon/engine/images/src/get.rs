@@ -243,14 +243,11 @@ impl Images {
         if let Some(image) = self.find_by_id(name, id).await? {
             return Ok(image);
         }
-        let sources = self.sources().await;
+        let mut sources = self.sources().await;
         let mut found = self.in_cluster(&named).await.filter(|found| found.id == id);
         let is_free = found.is_some() && records::get(&self.client, &full).await?.is_none();
         if found.is_none() {
-            found = sources.find(id).await.pop();
-        }
-        if found.is_none() {
-            found = sources.find_untrusted(id).await.pop();
+            found = sources.find_by_id(id).await;
         }
         let found = found.ok_or_else(|| {
             Error::Because(Reason::ImageNotFound, format!(

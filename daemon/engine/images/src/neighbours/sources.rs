@@ -20,6 +20,8 @@ use tokio::time::timeout;
 
 /// The timeout for a board to answer a short query.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same where boards are the only source. A board that is short of memory, or whose card stalls, takes far longer than an idle one.
+const LAST_RESORT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The timeout for the next bytes of content.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -41,6 +43,9 @@ impl Offers {
 pub(crate) struct Sources {
     neighbours: Option<Arc<dyn Neighbours>>,
     boards: Mutex<Vec<Arc<dyn Neighbour>>>,
+    answer_timeout: Duration,
+    /// True once a board has not answered a search in time.
+    has_timed_out: AtomicBool,
     /// False once coordinating turns has failed: retrying would only cost time.
     has_turns: AtomicBool,
     /// Origins of layers that still come, by their archives' digests.
@@ -57,6 +62,8 @@ impl Sources {
         Self {
             has_turns: AtomicBool::new(!boards.is_empty()),
             boards: Mutex::new(boards),
+            answer_timeout: ANSWER_TIMEOUT,
+            has_timed_out: AtomicBool::new(false),
             neighbours,
             origins: Mutex::default(),
         }
@@ -113,9 +120,23 @@ impl Sources {
         self.find_on(true, wanted).await
     }
 
-    /// What the other boards claim to have by an id. Nothing in it is verified.
-    pub async fn find_untrusted(&self, id: &str) -> Vec<SharedImage> {
-        self.find_on(false, id).await
+    /// The image with this id, for which there is no registry. An untrusted board's answer is not verified. If no board has the image
+    /// but one was too slow to say so, all boards get more time, also for the later queries.
+    pub async fn find_by_id(&mut self, id: &str) -> Option<SharedImage> {
+        let all = self.boards();
+        let found = self.find_on_any(id).await;
+        if found.is_some() || !self.has_timed_out.load(Relaxed) {
+            return found;
+        }
+        (self.boards, self.answer_timeout) = (Mutex::new(all), LAST_RESORT_TIMEOUT);
+        self.find_on_any(id).await
+    }
+
+    async fn find_on_any(&self, id: &str) -> Option<SharedImage> {
+        match self.find_on(true, id).await.pop() {
+            None => self.find_on(false, id).await.pop(),
+            found => found,
+        }
     }
 
     async fn find_on(&self, trusted: bool, wanted: &str) -> Vec<SharedImage> {
@@ -124,11 +145,12 @@ impl Sources {
             .into_iter()
             .filter(|board| board.is_trusted() == trusted);
         let asked = boards.map(|board| async move {
-            let found = timeout(ANSWER_TIMEOUT, board.find(wanted)).await;
+            let found = timeout(self.answer_timeout, board.find(wanted)).await;
             (board, found)
         });
         let mut all = Vec::new();
         for (board, found) in join_all(asked).await {
+            self.has_timed_out.fetch_or(found.is_err(), Relaxed);
             match found {
                 Ok(Ok(found)) => all.extend(found),
                 _ => self.leave_out(&board),
@@ -144,7 +166,7 @@ impl Sources {
             .into_iter()
             .filter(|board| board.is_trusted() && board.keeps_images());
         let asked =
-            boards.map(|board| async move { timeout(ANSWER_TIMEOUT, board.find(&record.name)).await });
+            boards.map(|board| async move { timeout(self.answer_timeout, board.find(&record.name)).await });
         let found = join_all(asked).await.into_iter();
         let mut found = found.filter_map(|answer| answer.ok()?.ok()?);
         found.any(|image| records::has_digest(record, &image.digest))
@@ -162,7 +184,7 @@ impl Sources {
     /// of boards that want the same content.
     pub async fn look(&self, wanted: &[ContentRef]) -> Offers {
         let asked = self.boards().into_iter().map(|board| async move {
-            let has = timeout(ANSWER_TIMEOUT, board.has(wanted)).await;
+            let has = timeout(self.answer_timeout, board.has(wanted)).await;
             Some((board, has.ok()?.ok()?))
         });
         let mut answered: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
@@ -245,10 +267,12 @@ mod tests {
     use std::future::pending;
     use tokio::time::Instant;
 
+    const SLOW_SEARCH: Duration = Duration::from_secs(8);
+
     /// A board whose turn it is, and which does not come on.
     #[derive(Clone, Copy)]
     struct Stuck {
-        /// True if it still tells what it has.
+        /// True if it still tells what it has, though it takes [`SLOW_SEARCH`] for a search.
         tells: bool,
     }
 
@@ -274,7 +298,11 @@ mod tests {
             false
         }
         async fn find(&self, _: &str) -> Result<Option<SharedImage>, Error> {
-            pending().await
+            if !self.tells {
+                return pending().await;
+            }
+            tokio::time::sleep(SLOW_SEARCH).await;
+            Ok(Some(SharedImage::default()))
         }
         async fn has(&self, wanted: &[ContentRef]) -> Result<Vec<Held>, Error> {
             if !self.tells {
@@ -316,6 +344,14 @@ mod tests {
         assert_eq!(sources.boards().len(), 1);
         assert!(sources.offers(&wanted).await.boards.is_empty());
         assert!(sources.boards().is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_busy_board_is_waited_for_if_it_is_the_only_source() {
+        let sources = |tells| Sources::new(Some(Arc::new(Stuck { tells })));
+        assert!(sources(true).await.find("a name").await.is_empty());
+        assert!(sources(true).await.find_by_id("an id").await.is_some());
+        assert!(sources(false).await.find_by_id("an id").await.is_none());
     }
 
     #[test]
