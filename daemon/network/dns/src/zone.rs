@@ -303,6 +303,8 @@ impl<'a> Named<'a> {
         let meant = all.filter(|(_, tasks)| !accepts_connections || !tasks.is_empty());
         let addresses = meant.flat_map(|(service, tasks)| match (service.address, tasks.as_slice()) {
             (Some(_), [task]) if is_container(task, service) => vec![task.address],
+            // A health check may call its service by name, and the virtual address leads to the task only after the check has passed.
+            (Some(_), []) if !self.one_by_one && self.is_own(service) => vec![self.place.1],
             (Some(address), _) if !self.one_by_one => vec![address],
             _ => tasks.iter().map(|task| task.address).collect(),
         });
@@ -315,6 +317,13 @@ impl<'a> Named<'a> {
     fn accepts_connections(&self) -> bool {
         let mut services = self.services.iter();
         services.any(|service| !self.tasks_of(service).is_empty())
+    }
+
+    /// True if the task that asks belongs to the service.
+    fn is_own(&self, service: &NetworkService) -> bool {
+        let (network, own) = self.place;
+        let mut endpoints = network.endpoints.iter();
+        endpoints.any(|one| one.address == own && one.service == service.service)
     }
 
     /// True if one of them is a standalone container.

@@ -85,8 +85,8 @@ fn of_services_under_one_name_those_are_meant_that_take_connections() {
     network_map.networks[2].endpoints[of_shop].accepts_connections = false;
     assert_eq!(
         found(&network_map),
-        ["10.0.1.2", "10.0.1.3"],
-        "all refuse at once"
+        ["10.0.1.2", "10.0.1.21"],
+        "the other service refuses at once, and the task's own leads to the task, for its health check"
     );
 }
 
