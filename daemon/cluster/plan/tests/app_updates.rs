@@ -282,6 +282,80 @@ fn a_failure_is_rolled_back_offers_the_data_and_is_not_retried() {
 }
 
 #[test]
+fn an_update_saves_and_restores_the_database_of_its_app() {
+    let mut site = Site::new(&["stack=shop", "mount=photos"]).with_backups();
+    let off = "label:bramble.update=off";
+    site.create("db", &["stack=shop", "mount=rows", off]);
+    site.create(
+        "models",
+        &[
+            "stack=shop",
+            "mount=cache",
+            "label:bramble.volume_affinity=false",
+            off,
+        ],
+    );
+    site.create("other", &["stack=blog", "mount=posts", off]);
+    site.publish('2');
+    site.crash();
+    assert_eq!(
+        site.status().updates.failure.unwrap().volumes(),
+        ["photos", "rows"]
+    );
+    site.steps.clear();
+    site.restore().unwrap();
+    site.pass(90);
+    assert_eq!(
+        (site.states(), site.steps.len(), &*site.images()),
+        (vec![Failed, Done], 2, "1")
+    );
+    let is_running = |task: &Task| task.is_wanted() && task.status.state == TaskState::Running;
+    assert!(site.simulated.tasks(&"db".into()).iter().any(is_running));
+}
+
+#[test]
+fn a_service_that_keeps_failing_gets_its_fix_after_a_backup() {
+    let mut site =
+        Site::new(&["mount=db", "restart-delay=30s", "label:bramble.update=notify"]).with_backups();
+    for _ in 0..2 {
+        while site.running().is_empty() {
+            site.pass(1);
+        }
+        let task = site.running().remove(0);
+        site.simulated.fail(&task.id);
+        site.pass(5);
+    }
+    assert_eq!(site.images(), "");
+    site.tag = '2';
+    site.update().unwrap();
+    site.pass(150);
+    assert_eq!(
+        (site.states(), &*site.images(), site.steps.len()),
+        (vec![Done], "2", 1)
+    );
+}
+
+#[test]
+fn the_start_period_of_a_health_check_extends_the_start_limit() {
+    for (words, state) in [
+        (&[][..], UpdateState::Paused),
+        (&["start-period=20m"], UpdateState::Updating),
+    ] {
+        let mut simulated = SimulatedCluster::new(1, 1);
+        spec::create(
+            &mut simulated,
+            "app",
+            &[&["image=ok", "replicas=1"], words].concat(),
+        );
+        simulated.pass(SignedDuration::from_mins(1));
+        spec::change(&mut simulated, "app", &["image=stuck"]);
+        simulated.pass(SignedDuration::from_mins(13));
+        let status = simulated.service("app").unwrap().update_status.clone();
+        assert_eq!(status.unwrap().state, state, "{words:?}");
+    }
+}
+
+#[test]
 fn the_next_image_waits_until_the_offer_is_dismissed() {
     let mut site = Site::new(&["mount=db"]).with_backups();
     site.publish('2');

@@ -3,6 +3,7 @@
 use crate::Backend;
 use controlapi::ClusterView;
 use manager::Manager;
+use model::errdefs::Error;
 use model::{Service, UPDATE_LABEL, tag_and_digest};
 use spec::LabelOptions;
 use std::collections::BTreeMap;
@@ -93,9 +94,45 @@ impl Backend {
             return;
         };
         let answer = match runtime::credentials(service.registry_auth.as_ref()) {
-            Ok(login) => Box::pin(self.runtime.images().digest_in_registry(tag, login)).await,
+            Ok(login) => Box::pin(self.newest_digest(manager, service, tag, login)).await,
             Err(error) => Err(error),
         };
         manager.report_image_check(&service.id, image, answer.map_err(|error| error.to_string()));
     }
+
+    /// The digest of a tag, or a digest that the service knows if the boards' images are the same in both.
+    async fn newest_digest(
+        &self,
+        manager: &Manager,
+        service: &Service,
+        tag: &str,
+        login: Option<images::Credentials>,
+    ) -> Result<String, Error> {
+        let images = self.runtime.images();
+        let newest = images.digest_in_registry(tag, login.clone()).await?;
+        let known = known_digests(service);
+        if known.contains(&newest.as_str()) {
+            return Ok(newest);
+        }
+        let view = manager.store().view();
+        let platforms: Vec<_> = view
+            .nodes()
+            .map(|node| node.description.platform.clone())
+            .collect();
+        let same = images
+            .equivalent_digest((tag, login), &newest, &known, &platforms)
+            .await;
+        Ok(same.map_or(newest, str::to_owned))
+    }
+}
+
+/// The digests of the service's image, of the newer image that waits, and of the last one that was tried.
+fn known_digests(service: &Service) -> Vec<&str> {
+    let own = tag_and_digest(service.spec.image()).map(|(_, digest)| digest);
+    let updates = service.updates.iter();
+    let others = updates.flat_map(|updates| {
+        let newer = updates.newer.iter().map(|newer| &newer.digest);
+        newer.chain(updates.tried.first())
+    });
+    own.into_iter().chain(others.map(String::as_str)).collect()
 }

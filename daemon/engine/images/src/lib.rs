@@ -36,6 +36,7 @@ mod list;
 mod load;
 mod manifest;
 mod meaning;
+mod metadata;
 mod names;
 mod neighbours;
 mod pace;

@@ -41,6 +41,10 @@ pub fn write(spec: &mut ServiceSpec, words: &[&str]) {
             }
             "image" => template.container_spec.get_or_insert_default().image = Some(value.to_owned()),
             "grace" => template.container_spec.get_or_insert_default().stop_grace_period = nanos(value),
+            "start-period" => {
+                let container = template.container_spec.get_or_insert_default();
+                container.healthcheck.get_or_insert_default().start_period = nanos(value);
+            }
             "network" => {
                 let wish = NetworkAttachmentConfig {
                     target: Some(value.to_owned()),

@@ -2,7 +2,7 @@
 
 use crate::draft::Draft;
 use crate::operations::backups;
-use model::{Contents, LocalCopy, Mount, NodeId, Service, Task, first_names};
+use model::{Contents, LocalCopy, Mount, NodeId, Service, ServiceId, Task, first_names};
 use spec::UpdateBackup;
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ enum Data {
     Unsaved(String),
 }
 
-/// The copies that an update has to save.
+/// The copies that an update has to save: those of the service, and of the rest of its app.
 ///
 /// # Errors
 /// If some data can't be saved, and the service's labels don't accept that.
@@ -26,12 +26,21 @@ pub(super) fn to_save(draft: &Draft<'_>, service: &Service) -> Result<Copies, St
         return Ok(Copies::new());
     }
     let (mut copies, mut unsaved) = (Copies::new(), BTreeSet::new());
-    for task in draft.tasks_of(&service.id).filter(|task| task.is_wanted()) {
+    let mut writers = rest_of_app(draft, service);
+    writers.push(service.id.clone());
+    for task in writers
+        .iter()
+        .flat_map(|id| draft.tasks_of(id))
+        .filter(|task| task.is_wanted())
+    {
         let containers = task.spec.container_spec.iter();
         let mounts = containers.flat_map(|container| container.mounts.iter().flatten());
         for data in mounts.filter_map(|mount| data(draft, task, mount)) {
             match data {
-                Data::Volume(name) => copies.extend(task.node_id.clone().map(|node| (name, node))),
+                Data::Volume(name) => {
+                    let node = task.node_id.clone().or_else(|| home(draft, &name));
+                    copies.extend(node.map(|node| (name, node)));
+                }
                 Data::Unsaved(phrase) => unsaved.extend([phrase]),
             }
         }
@@ -46,6 +55,34 @@ pub(super) fn to_save(draft: &Draft<'_>, service: &Service) -> Result<Copies, St
         copies.extend(without_tasks(draft, service, &copies));
     }
     check_saveable(draft, &copies).map(|()| copies)
+}
+
+/// The other services of a service's stack, as a web app migrates the data of its database. Services whose volumes need no backup, or are
+/// only caches, are left out.
+fn rest_of_app(draft: &Draft<'_>, service: &Service) -> Vec<ServiceId> {
+    let Some(stack) = service.spec.stack() else {
+        return Vec::new();
+    };
+    let mut others = draft.services();
+    others.retain(|other| {
+        let options = draft.label_options(&other.id);
+        other.id != service.id
+            && other.spec.stack() == Some(stack)
+            && options.update.backup != UpdateBackup::Nothing
+            && options.volume_affinity != Some(false)
+    });
+    others.iter().map(|other| other.id.clone()).collect()
+}
+
+/// The board that has a volume's files, for a task that waits out a backoff and so has no board yet.
+fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
+    match draft.volume_named(name) {
+        Some(volume) => volume
+            .writer
+            .clone()
+            .or_else(|| Some(volume.copies.first()?.node.clone())),
+        None => Some(draft.local_volume(name)?.primary()?.node.clone()),
+    }
 }
 
 pub(super) fn names(copies: &Copies) -> Vec<String> {

@@ -18,6 +18,8 @@ use std::time::Duration;
 const FIRST_RETRY: Duration = Duration::from_secs(15 * 60);
 /// Less than a day, so that no daily window is missed.
 const LAST_RETRY: Duration = Duration::from_secs(12 * 3600);
+/// The number of consecutive failures from which a task counts as crash-looping.
+const CRASH_LOOP: u32 = 2;
 
 /// The states of [`model::AppState`], with their reasons.
 pub(super) enum Readiness {
@@ -155,16 +157,16 @@ pub(super) fn check_managers(draft: &Draft<'_>) -> Result<(), String> {
     })
 }
 
-/// An update can only be judged on a service that runs, and that nothing else is changing.
+/// An update can only be judged on a service that runs, and that nothing else is changing. A service that keeps failing has nothing to lose,
+/// and the new image may be its fix.
 pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), String> {
-    let state = service.update_status.as_ref().map(|status| status.state);
-    if !matches!(
-        state,
-        None | Some(UpdateState::Completed | UpdateState::RollbackCompleted)
-    ) {
-        return Err("another update of the service is under way or paused".to_owned());
+    let is_failing = is_failing(draft, service);
+    match service.update_status.as_ref().map(|status| status.state) {
+        None | Some(UpdateState::Completed | UpdateState::RollbackCompleted) => {}
+        Some(UpdateState::Paused | UpdateState::RollbackPaused) if is_failing => {}
+        Some(_) => return Err("another update of the service is under way or paused".to_owned()),
     }
-    if running_since(draft, service).is_none() {
+    if !is_failing && running_since(draft, service).is_none() {
         return Err("not all of the service's tasks are running".to_owned());
     }
     let volumes = data::names(&data::to_save(draft, service)?);
@@ -172,6 +174,15 @@ pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), S
         Some((volume, other)) => Err(format!("volume {volume} is in use by \"{}\"", other.title)),
         None => Ok(()),
     }
+}
+
+/// True if each of a service's tasks follows several failed ones.
+fn is_failing(draft: &Draft<'_>, service: &Service) -> bool {
+    let mut tasks = draft
+        .tasks_of(&service.id)
+        .filter(|task| task.is_wanted())
+        .peekable();
+    tasks.peek().is_some() && tasks.all(|task| task.origin.failures >= CRASH_LOOP)
 }
 
 /// The time since which all of a service's tasks run; none if a task does not, or there is no task.

@@ -27,10 +27,14 @@ pub(crate) struct Settings {
     pub(super) began: Timestamp,
 }
 
-/// The time that a service's new task may take until it runs.
+/// The time that a service's new task may take until it runs. By default, its health check's start period comes on top of the pull: a
+/// migration that is cut off leaves data that neither image can read.
 pub(crate) fn start_limit(draft: &Draft<'_>, service: &Service) -> SignedDuration {
     let options = draft.label_options(&service.id);
-    options.start_limit.unwrap_or(START_LIMIT)
+    let container = service.spec.task_template.container_spec.as_ref();
+    let start_period = container.and_then(|container| container.healthcheck.as_ref()?.start_period);
+    let usual = START_LIMIT.saturating_add(nanos(start_period, SignedDuration::ZERO));
+    options.start_limit.unwrap_or(usual)
 }
 
 fn began(draft: &Draft<'_>, service: &Service) -> Timestamp {
