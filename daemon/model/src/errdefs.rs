@@ -96,6 +96,8 @@ pub enum Reason {
     WaitsForService,
     /// The task waits for its volumes or folders.
     WaitsForData,
+    /// The task's image is being downloaded. The task's error is the progress.
+    Pulling,
     /// A task of the update failed.
     TaskFailed,
     /// A reason of a later release.

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeMap;
 
+/// With this label in a mount's options, the volume is given to the container's user for as long as it is empty.
+pub const USER_OWNED_LABEL: &str = "com.bramble.volume.user-owned";
+
 /// A mount.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use model::{Labels, Node, PortConfig, Service, ServiceSpec, Task};
 /// or the need for the ingress network.
 /// Replicas, other labels and the way of updating concern no running task.
 pub fn touches_tasks(old: &ServiceSpec, new: &ServiceSpec) -> bool {
-    old.task_template != new.task_template
+    !is_same_template(&old.task_template, &new.task_template)
         || !same_container(&old.labels, &new.labels)
         || ports(old) != ports(new)
         || needs_ingress(&old.labels, old.ports()) != needs_ingress(&new.labels, new.ports())
@@ -37,11 +37,31 @@ pub fn is_dirty(service: &Service, task: &Task, node: Option<&Node>) -> bool {
         // Where old clients write them makes no difference.
         had.networks.clone_from(&wanted.networks);
     }
-    if had == *wanted {
+    if is_same_template(&had, wanted) {
         return false;
     }
     had.placement.clone_from(&wanted.placement);
-    had != *wanted || !node.is_some_and(|node| fits(wanted, labels, node))
+    !is_same_template(&had, wanted) || !node.is_some_and(|node| fits(wanted, labels, node))
+}
+
+/// The docker command leaves out flags that are false when it sends a spec back.
+fn is_same_template(one: &model::TaskSpec, other: &model::TaskSpec) -> bool {
+    let without_false_flags = |template: &model::TaskSpec| {
+        let mut template = template.clone();
+        let container = template.container_spec.iter_mut();
+        for mount in container.flat_map(|container| container.mounts.iter_mut().flatten()) {
+            let of_volume = mount.volume_options.as_mut().map(|options| &mut options.no_copy);
+            let of_bind = mount
+                .bind_options
+                .as_mut()
+                .map(|options| &mut options.create_mountpoint);
+            for flag in of_volume.into_iter().chain(of_bind).chain([&mut mount.read_only]) {
+                flag.take_if(|is_set| !*is_set);
+            }
+        }
+        template
+    };
+    one == other || without_false_flags(one) == without_false_flags(other)
 }
 
 fn same_container(old: &Labels, new: &Labels) -> bool {

@@ -26,6 +26,7 @@
 mod confinement;
 mod constraint;
 mod data_mounts;
+mod data_safety;
 mod dirty;
 mod features;
 mod filters;
@@ -45,6 +46,10 @@ mod volume_option;
 pub use confinement::{CONFINED, ReservedVolume, capability_name, is_confined, is_privileged};
 pub use constraint::{Constraint, ConstraintError};
 pub use data_mounts::{DataMount, data_mount, data_mounts, folder};
+pub use data_safety::{
+    DataPlaces, OtherData, SHARED_VOLUMES_LABEL, WRITERS_ADVICE, data_places, data_sources, data_title,
+    new_writers, other_data, several_writers, shared_volumes,
+};
 pub use dirty::{is_dirty, touches_tasks};
 pub use features::Feature;
 pub use filters::{Filters, Names};

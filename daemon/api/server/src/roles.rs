@@ -201,6 +201,7 @@ const VIEW: &[&str] = &[
     "/plugins",
     "/plugins/**/json",
     "/distribution/**/json",
+    "/distribution/**/volumes",
     "/images/json",
     "/images/**/json",
     "/images/**/history",
@@ -227,6 +228,8 @@ const DEPLOY: &[(Method, &str)] = &[
     (Method::DELETE, "/configs/*"),
     (Method::POST, "/images/create"),
     (Method::POST, "/auth"),
+    (Method::PUT, model::CHECK_DEPLOYMENT_ROUTE),
+    (Method::POST, model::CREATE_DEPLOYMENT_ROUTE),
 ];
 
 /// The least role that a request needs. Paths come without the version.

@@ -8,6 +8,7 @@
 //! request, public_view                                       what the Engine API submits, and what it reads
 //! services, networks, nodes, cluster, secrets and configs   what the docker command asks of a swarm
 //! routes                                                     the owners of host names
+//! deployments                                                a version of an app, as one transaction
 //! apps                                                       failed updates of services that follow their tags
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
@@ -33,6 +34,7 @@ pub mod certificates;
 pub mod cluster;
 mod cluster_view;
 pub mod conditions;
+pub mod deployments;
 pub mod events;
 pub mod founding;
 pub mod history;

@@ -3,6 +3,7 @@
 //! The Engine API reads the store only through [`PublicView`], which never hands out the tables. Methods whose names begin with `reveal_`
 //! return secrets, and are for administrators' routes. No other method does.
 
+use crate::deployments::{self, Deployment, Refusal};
 use crate::{ClusterView, access, certificates, conditions, image_names, key_rotation, registry_logins};
 use model::errdefs::Error;
 use model::https::HttpsStatus;
@@ -122,6 +123,24 @@ impl PublicView {
     /// The services that follow their tags, by name.
     pub fn apps(&self) -> Vec<AppStatus> {
         self.0.apps()
+    }
+
+    /// The service that the plan of a deployment has seen.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if a user has changed or removed it since.
+    pub fn planned_service(&self, seen: &model::ServiceRevision) -> Result<Service, Error> {
+        deployments::unchanged(&self.0.view, seen).map(redacted)
+    }
+
+    /// Decides on a deployment without committing it.
+    ///
+    /// # Errors
+    /// The reason why the leader would refuse it.
+    pub fn check_deployment(&self, deployment: Deployment, rng: &mut impl rand::Rng) -> Result<(), Refusal> {
+        let cluster = &self.0;
+        let transaction = deployments::decide(&cluster.view, &cluster.reports, deployment, cluster.now, rng)?;
+        Ok(crate::releases::check(&cluster.view, &transaction)?)
     }
 
     /// The image names that users gave.

@@ -6,6 +6,7 @@
 use crate::alerts::AlertChange;
 use crate::certificates::HttpsChange;
 use crate::cluster::Rotate;
+use crate::deployments::{self, Deployment};
 use crate::key_rotation::Keys;
 use crate::secrets_configs::Edit;
 use crate::services::{ServiceRequest, SpecSource};
@@ -47,6 +48,8 @@ pub enum Request {
     UpdateService(ServiceId, Version, Box<ServiceRequest>, SpecSource),
     /// Removes a service.
     RemoveService(ServiceId),
+    /// Deploys a version of an app.
+    Deploy(Box<Deployment>),
     /// Forgets a service's failed update.
     DismissAppFailure(ServiceId),
     /// Creates a network.
@@ -156,6 +159,9 @@ impl Request {
                 Ok(transaction)
             }
             Self::RemoveService(id) => services::remove(view, &id),
+            Self::Deploy(deployment) => {
+                deployments::decide(view, reports, *deployment, now, rng).map_err(|refusal| refusal.error)
+            }
             Self::DismissAppFailure(id) => apps::dismiss(view, &id, now),
             Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
             Self::RemoveNetwork(id) => networks::remove(view, &id),
@@ -198,6 +204,7 @@ impl Request {
             | Self::UpdateNode(..)
             | Self::CreateService(_)
             | Self::UpdateService(..)
+            | Self::Deploy(_)
             | Self::CreateNetwork(..)
             | Self::Secret(_, Edit::Create(_))
             | Self::Config(_, Edit::Create(_))

@@ -104,6 +104,11 @@ impl server::Backend for Backend {
         self.image_in_registry(name, auth).await
     }
 
+    async fn image_volumes(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Vec<String>, Error> {
+        let login = runtime::credentials(auth.as_ref())?;
+        Box::pin(self.runtime.images().declared_volumes(name, login)).await
+    }
+
     async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error> {
         let manager = self.manager()?;
         let found = manager.merged().await?.view.service(service).cloned();

@@ -128,6 +128,10 @@ kinds! {
     TasksFailing = "tasks-failing", Warning;
     /// An update or rollback of the service has stopped.
     UpdatePaused = "update-paused", Warning;
+    /// Several replicas of the service write to one volume.
+    SeveralWriters = "several-writers", Warning;
+    /// The service's last update took a volume with files away from its program.
+    DataLeftBehind = "data-left-behind", Hint;
     /// The service's update to a newer image was rolled back.
     AppUpdateFailed = "app-update-failed", Warning;
     /// The service can't be updated as its label asks, or the pull or backup for its update failed.

@@ -222,14 +222,24 @@ impl Volumes {
 
     fn fill(&self, used: &Use, image: &RootFs) -> std::io::Result<()> {
         let (mut metadata, data) = (self.known_metadata(&used.name), self.data(&used.name));
-        if used.no_copy || (!metadata.filling && !is_empty(&data)) {
+        let give_to_owner = || {
+            let owner = used.owner;
+            owner.map_or(Ok(()), |(user, group)| {
+                std::os::unix::fs::chown(&data, Some(user), Some(group))
+            })
+        };
+        if (used.no_copy && used.owner.is_none()) || (!metadata.filling && !is_empty(&data)) {
             return Ok(());
+        }
+        if used.no_copy {
+            return give_to_owner();
         }
         let view = image.open()?;
         let path = self.folder(&used.name).join(metadata::FILE);
         metadata.filling = true;
         atomicfile::write_json(&path, &metadata)?;
         fill::copy(&view, &used.target, &data)?;
+        give_to_owner()?;
         // The volume counts as populated from the next line on, so the files must be durable.
         nix::unistd::syncfs(std::fs::File::open(&data)?)?;
         metadata.filling = false;

@@ -62,6 +62,8 @@ pub trait Backend:
     fn accepts_certificate(&self, certificate: &str) -> Option<bool>;
     /// An image as a registry has it; `auth` is shown to the registry.
     async fn resolve_image(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Distribution, Error>;
+    /// The paths that an image declares as volumes. Its name has a digest.
+    async fn image_volumes(&self, name: &str, auth: Option<RegistryAuth>) -> Result<Vec<String>, Error>;
     /// Asks a service's registry for the digest of its tag now, and notes the answer or the registry's error. Only the leader does.
     async fn check_image(&self, service: &model::ServiceId) -> Result<(), Error>;
     /// Sends a test to the alerts' target with this name, or to all targets and the ping's server. Only the leader does.

@@ -11,10 +11,10 @@ use axum::body::Body;
 use axum::extract::{Path, RawQuery, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use base64::prelude::{BASE64_URL_SAFE, Engine as _};
 use httpd::{HttpError, body, parse_uri};
-use model::distribution::{Distribution, Fallback};
+use model::distribution::Fallback;
 use model::{AccessRole, Platform};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -66,21 +66,26 @@ pub(crate) async fn with_stored_login(
     next.run(Request::from_parts(head, body)).await
 }
 
-/// `GET /distribution/NAME/json`
+/// `GET /distribution/NAME/json`, and `…/volumes`: the paths that an image with a digest declares as volumes.
 pub(crate) async fn distribution(
     State(state): State<ApiState>,
     client: Client,
     Path(rest): Path<String>,
     RawQuery(query): RawQuery,
     headers: HeaderMap,
-) -> Result<Json<Distribution>, HttpError> {
-    let name = rest.strip_suffix("/json").ok_or_else(Error::unknown_route)?;
+) -> Result<Response, HttpError> {
+    let Some((name, subject @ ("json" | "volumes"))) = rest.rsplit_once('/') else {
+        return Err(Error::unknown_route().into());
+    };
     let mut login = registry_auth(&headers);
     if query.as_deref() == Some(STORED_LOGIN) && client.role >= AccessRole::Deploy {
         let registry = model::split_registry(name).0;
         let stored = state.backend.view().await?.reveal_registry_login(registry);
         let missing = || Error::Conflict(format!("the cluster has no login to {registry}"));
         login = Some(stored.ok_or_else(missing)?);
+    }
+    if subject == "volumes" {
+        return Ok(Json(state.backend.image_volumes(name, login).await?).into_response());
     }
     let found = state.backend.resolve_image(name, login).await;
     let notes = &state.unconfirmed_images;
@@ -96,7 +101,7 @@ pub(crate) async fn distribution(
     if client.is_some_and(|client| client.as_bytes().starts_with(b"Docker-Client/")) {
         found.platforms.iter_mut().for_each(name_arm_variant);
     }
-    Ok(Json(found))
+    Ok(Json(found).into_response())
 }
 
 /// Renames the architecture `arm` to `armv7` or its like. The docker command copies platforms into a service's placement, and erases `arm`

@@ -138,6 +138,9 @@ impl Backend for MockBackend {
             ..Distribution::default()
         })
     }
+    async fn image_volumes(&self, _: &str, _: Option<RegistryAuth>) -> Result<Vec<String>, Error> {
+        Ok(Vec::new())
+    }
     async fn check_image(&self, _: &model::ServiceId) -> Result<(), Error> {
         Ok(())
     }

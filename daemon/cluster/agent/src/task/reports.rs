@@ -44,6 +44,7 @@ pub(super) async fn progress(worker: &WorkerState, task: &Task, controller: &dyn
         let mut shown = task.clone();
         // `docker service ps` and the docker command's progress display show this field.
         shown.status.err.clone_from(&now);
+        shown.status.reason = Some(model::errdefs::Reason::Pulling);
         shown.status.timestamp = (worker.now)();
         worker.report(&shown).await;
         reported = now;

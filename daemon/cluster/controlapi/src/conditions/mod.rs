@@ -5,6 +5,7 @@ mod apps;
 mod backups;
 mod boards;
 mod certificates;
+mod data;
 mod local_volumes;
 mod replicated_volumes;
 mod services;

@@ -1,6 +1,8 @@
 //! Conditions of services. A task that is merely starting is no condition: there has to be an error.
 
+use super::data;
 use crate::ClusterView;
+use model::errdefs::Reason;
 use model::{
     Condition, ConditionKind, NodeId, Service, Severity, Subject, SubjectKind, Task, TaskState, TaskStatus,
     Timestamp, UpdateState,
@@ -11,6 +13,8 @@ use std::collections::BTreeMap;
 const CRASH_LOOP: u32 = 2;
 /// The time after which a running task has left a crash loop, in seconds.
 const STABLE_AFTER: i64 = 60;
+/// The time without progress after which a download counts as stalled, in seconds.
+const STALLED_AFTER: i64 = 300;
 
 /// A task and its newest status.
 type Seen<'a> = (&'a Task, &'a TaskStatus);
@@ -32,7 +36,12 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         .filter(|service| service.standalone.is_none());
     let of_service = |service: &Service| {
         let subject = Subject::new(SubjectKind::Service, &service.spec.name, service.id.as_str());
-        let found = [failing_tasks(cluster, service), paused_update(service)];
+        let found = [
+            failing_tasks(cluster, service),
+            paused_update(service),
+            data::several_writers(service),
+            data::left_behind(cluster, service),
+        ];
         found
             .into_iter()
             .flatten()
@@ -122,7 +131,9 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
     // During a backoff the newest task's error only says when the next try is.
     let backs_off = newest.origin.not_before.is_some_and(|until| until > cluster.now);
     let is_current = has_failed(status) || (newest.is_wanted() && !status.state.is_final() && !backs_off);
-    let own = Some(status).filter(|_| is_current).into_iter();
+    let is_pulling =
+        status.reason == Some(Reason::Pulling) && cluster.seconds_since(status.timestamp) < STALLED_AFTER;
+    let own = Some(status).filter(|_| is_current && !is_pulling).into_iter();
     let mut errors = own
         .chain(failed.iter().copied())
         .filter_map(|status| status.err.as_deref());

@@ -229,6 +229,18 @@ fn a_crash_loop_names_the_failure_and_lasts_until_a_task_is_stable() {
 }
 
 #[test]
+fn a_download_is_no_failure_until_it_stalls() {
+    let mut cluster = Cluster::new();
+    cluster.service(replicas(1), json!({}));
+    cluster.task(1, 10, TaskState::Preparing, |task| {
+        failing("pulling db: 17 of 209 MB", 0)(task);
+        task.status.reason = Some(model::errdefs::Reason::Pulling);
+    });
+    assert_eq!(cluster.kinds(60), []);
+    assert_eq!(cluster.kinds(600), [TasksFailing]);
+}
+
+#[test]
 fn a_task_without_a_board_is_a_warning_while_others_run() {
     let mut cluster = Cluster::new();
     cluster.service(replicas(2), json!({}));

@@ -57,7 +57,8 @@ impl Container {
         let marked = run_blocking(move || docker_layout::mark(&upper)).await?;
         marked.map_err(not_written)?;
         let user = user(container, &image.config, layers.clone()).await?;
-        let uses = oci::uses(&self.id, &image.config, container)?;
+        let mut uses = oci::uses(&self.id, &image.config, container)?;
+        uses.iter_mut().for_each(|used| set_owner(used, &user));
         Box::pin(self.acquire_volumes(uses.clone(), layers)).await?;
         let files = self.run_folder();
         let parts = Parts {
@@ -274,7 +275,14 @@ async fn user(container: &ContainerSpec, image: &ImageConfig, layers: LocalLayer
     run_blocking(move || oci::resolve_user(&name, &groups, &layers)).await?
 }
 
-/// The name of that user: the image's if the service's is missing or empty.
+/// Gives a volume to the container's user, if its mount asks for that.
+fn set_owner(used: &mut Use, user: &User) {
+    let labels = used.labels.as_ref();
+    let is_wanted = labels.is_some_and(|labels| labels.contains_key(model::USER_OWNED_LABEL));
+    used.owner = (is_wanted && user.uid != 0).then_some((user.uid, user.gid));
+}
+
+/// The name of the container's user: the image's if the service's is missing or empty.
 fn user_name(container: &ContainerSpec, image: &ImageConfig) -> String {
     let names = [&container.user, &image.config.user];
     let named = names.into_iter().flatten().find(|name| !name.is_empty());

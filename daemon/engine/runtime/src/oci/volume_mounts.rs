@@ -108,6 +108,7 @@ pub fn uses(id: &str, image: &ImageConfig, container: &ContainerSpec) -> Result<
             anonymous,
             // A folder of a volume is not the volume: the image's files would come to lie in the wrong place.
             no_copy: options.no_copy.unwrap_or(false) || options.subpath.is_some_and(|path| !path.is_empty()),
+            owner: None,
             labels: options.labels.filter(|labels| !labels.is_empty()),
             // Those of a replicated volume are the cluster's business.
             options: driver

@@ -5,6 +5,7 @@ mod apps;
 mod cluster;
 mod confinement;
 mod contexts;
+mod deployments;
 mod https;
 mod logs;
 pub mod networks;
@@ -45,6 +46,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .merge(alerts::routes())
         .merge(apps::routes())
         .merge(contexts::routes())
+        .merge(deployments::routes())
         .merge(https::routes())
         .merge(secrets_configs::routes())
 }

@@ -126,9 +126,14 @@ fn status<'a>(service: &Service, tasks: impl Iterator<Item = &'a Task>) -> Servi
     status
 }
 
-/// The spec in a body. One that says nothing of its mode is for one replica, as with Docker.
 fn spec_in(body: &Bytes) -> Result<ServiceSpec, Error> {
-    let mut spec: ServiceSpec = body::json(body)?;
+    let mut spec = body::json(body)?;
+    normalize(&mut spec);
+    Ok(spec)
+}
+
+/// A spec that says nothing of its mode is for one replica, as with Docker.
+pub(super) fn normalize(spec: &mut ServiceSpec) {
     if spec.mode == ServiceMode::default() {
         spec.mode.replicated = Some(Replicated { replicas: Some(1) });
     }
@@ -141,7 +146,6 @@ fn spec_in(body: &Bytes) -> Result<ServiceSpec, Error> {
             word.make_ascii_lowercase();
         }
     }
-    Ok(spec)
 }
 
 /// Warns of those volumes that are local ones. Asked after the commit, which may have created replicated ones.
@@ -163,6 +167,7 @@ pub(crate) async fn create(
     let mut spec = spec_in(&body::of(request).await?)?;
     confinement::admit(&state, &client, &mut spec, None).await?;
     let mut warnings = warnings::of(&spec, Timestamp::now());
+    warnings.extend(spec::new_writers(None, &spec));
     let spread = warnings::spread_volumes(&spec);
     warnings.extend(unconfirmed_images::settle(&headers, &mut spec, None));
     let id: ServiceId = IdempotencyKey::of(&headers).id.into();
@@ -276,6 +281,10 @@ pub(crate) async fn update(
         .flat_map(|spec| warnings::of(spec, Timestamp::now()))
         .collect();
     warnings.extend(unconfirmed);
+    warnings.extend(
+        spec.iter()
+            .flat_map(|spec| warnings::of_data(&service.spec, spec)),
+    );
     let mut spread: Vec<String> = spec.iter().flat_map(warnings::spread_volumes).collect();
     let before = warnings::spread_volumes(&service.spec);
     spread.retain(|name| !before.contains(name));

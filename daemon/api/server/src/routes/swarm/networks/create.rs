@@ -102,6 +102,20 @@ pub(super) async fn create(
     ))
 }
 
+/// The spec of a network of an app.
+pub(in crate::routes::swarm) fn spec_in(body: &Value) -> Result<NetworkSpec, Error> {
+    let wanted = CreateNetworkRequest::deserialize(body);
+    let wanted = wanted.map_err(|error| Error::Invalid(format!("invalid network: {error}")))?;
+    if wanted.driver.as_deref() != Some("overlay") || wanted.config_only || wanted.source().is_some() {
+        return Err(Error::Invalid(format!(
+            "network {} is not a plain overlay network: create it with docker network create",
+            wanted.name
+        )));
+    }
+    configuration::check(&wanted)?;
+    Ok(spec(wanted)?.0)
+}
+
 impl CreateNetworkRequest {
     /// The name of the configuration-only network that its settings are to be taken from.
     fn source(&self) -> Option<&str> {

@@ -19,7 +19,9 @@ use axum::middleware::Next;
 use axum::response::Response;
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
+pub(super) use create::spec_in;
 use httpd::{HttpError, Query};
+
 use model::{Network, PREDEFINED, Service};
 use serde_json::Value;
 use show::Members;

@@ -1,0 +1,254 @@
+//! A version of an app as one transaction.
+
+use crate::services::{self, ServiceRequest, SpecSource};
+use crate::{networks, secrets_configs, volumes};
+use model::errdefs::Error;
+use model::{
+    Config, ConfigSpec, NetworkId, NetworkSpec, Secret, SecretSpec, Service, ServiceRevision, ServiceSpec,
+    Timestamp,
+};
+use plan::Reports;
+use rand::Rng;
+use state::{Transaction, View};
+
+/// A [`model::Deployment`] whose new objects have IDs, and whose services the client's role may run.
+#[derive(Clone, Debug, Default)]
+pub struct Deployment {
+    /// The config of the version, with its ID.
+    pub version: (String, ConfigSpec),
+    /// New secrets, with their IDs.
+    pub secrets: Vec<(String, SecretSpec)>,
+    /// New configs, with their IDs.
+    pub configs: Vec<(String, ConfigSpec)>,
+    /// New networks.
+    pub networks: Vec<(NetworkId, NetworkSpec)>,
+    /// The services to remove.
+    pub removed: Vec<ServiceRevision>,
+    /// The specs of services, each with the service that it replaces.
+    pub services: Vec<(Option<ServiceRevision>, ServiceSpec)>,
+}
+
+/// The reason why a deployment is refused.
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    /// The name of the service at fault.
+    pub service: Option<String>,
+    /// The error that a single request would have got.
+    pub error: Error,
+}
+
+impl Refusal {
+    /// Attributes errors to a service.
+    pub fn of(service: &str) -> impl FnOnce(Error) -> Self + use<> {
+        let service = Some(service.to_owned());
+        |error| Self { service, error }
+    }
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        Self { service: None, error }
+    }
+}
+
+/// The changes so far, and the view that has them.
+struct Staged {
+    view: View,
+    transaction: Transaction,
+}
+
+impl Staged {
+    fn add(&mut self, step: Transaction) -> Result<(), Error> {
+        // The index stays, as services derive their specs' versions from it.
+        self.view = self.view.apply(self.view.index(), &step)?;
+        self.transaction.changes.extend(step.changes);
+        Ok(())
+    }
+}
+
+/// The service that a plan has seen, unless a user has changed or removed it since.
+pub(crate) fn unchanged<'a>(view: &'a View, seen: &ServiceRevision) -> Result<&'a Service, Error> {
+    let found = view
+        .service(&seen.id)
+        .filter(|service| service.standalone.is_none());
+    // A version that the service gets only later would pass a later check, with decisions about an older spec.
+    let found =
+        found.filter(|service| service.has_spec_of(seen.version) && seen.version <= service.meta.version);
+    found.map(AsRef::as_ref).ok_or_else(outdated)
+}
+
+fn outdated() -> Error {
+    Error::Conflict(
+        "the app was changed after this plan was made: nothing was deployed. Check it again".to_owned(),
+    )
+}
+
+/// The transaction of a deployment; empty if an earlier leader has committed it and could not reply.
+pub(crate) fn decide(
+    view: &View,
+    reports: &Reports,
+    deployment: Deployment,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Result<Transaction, Refusal> {
+    let (id, version) = &deployment.version;
+    if view.config(&id.as_str().into()).is_some() {
+        return Ok(Transaction::new());
+    }
+    if view.configs().any(|config| config.spec.name == version.name) {
+        return Err(outdated().into());
+    }
+    let mut staged = Staged {
+        view: view.clone(),
+        transaction: Transaction::new(),
+    };
+    for (id, spec) in deployment.configs.into_iter().chain([deployment.version]) {
+        staged.add(secrets_configs::create::<Config>(&staged.view, &id, spec, now)?)?;
+    }
+    for (id, spec) in deployment.secrets {
+        staged.add(secrets_configs::create::<Secret>(&staged.view, &id, spec, now)?)?;
+    }
+    for (id, spec) in deployment.networks {
+        staged.add(networks::create(&staged.view, &id, spec, now)?)?;
+    }
+    for seen in &deployment.removed {
+        unchanged(&staged.view, seen)?;
+        staged.add(services::remove(&staged.view, &seen.id)?)?;
+    }
+    add_services(&mut staged, deployment.services, now, rng)?;
+    let mut transaction = staged.transaction;
+    volumes::add_mounted(view, reports, &mut transaction, now, rng)?;
+    Ok(transaction)
+}
+
+/// Each spec is checked without the old specs of the services after it, so that two services can exchange a port or a route.
+fn add_services(
+    staged: &mut Staged,
+    all: Vec<(Option<ServiceRevision>, ServiceSpec)>,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Result<(), Refusal> {
+    let mut outgoing = Transaction::new();
+    for seen in all.iter().filter_map(|(replaces, _)| replaces.as_ref()) {
+        outgoing.remove(unchanged(&staged.view, seen)?.clone());
+    }
+    for (replaces, spec) in all {
+        let (refusal, request) = (Refusal::of(&spec.name), ServiceRequest::from(spec));
+        outgoing.changes.drain(..usize::from(replaces.is_some()));
+        let view = staged
+            .view
+            .apply(staged.view.index(), &outgoing)
+            .map_err(Error::from)?;
+        let step = match replaces {
+            Some(seen) => services::update(&view, &seen.id, seen.version, request, SpecSource::Given, now),
+            None => services::create(&view, request, now, rng).map(|(step, _)| step),
+        };
+        staged.add(step.map_err(refusal)?)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::SeedableRng as _;
+    use serde_json::json;
+
+    fn config(name: &str) -> (String, ConfigSpec) {
+        let spec = json!({ "Name": name, "Data": "eA==" });
+        (format!("id-of-{name}"), serde_json::from_value(spec).unwrap())
+    }
+
+    fn service(name: &str, port: u16) -> ServiceSpec {
+        let file = json!({ "Name": "/f", "UID": "0", "GID": "0" });
+        let used = json!({ "ConfigID": "id-of-file", "ConfigName": "file", "File": file });
+        let spec = json!({
+            "Name": name,
+            "Mode": { "Replicated": {} },
+            "TaskTemplate": { "ContainerSpec": { "Image": "nginx", "Configs": [used] } },
+            "EndpointSpec": { "Ports": [{ "TargetPort": 80, "PublishedPort": port }] },
+        });
+        serde_json::from_value(spec).unwrap()
+    }
+
+    fn deploy(view: &View, deployment: Deployment) -> Result<View, Refusal> {
+        let mut rng = rand::rngs::StdRng::seed_from_u64(view.index());
+        let transaction = decide(
+            view,
+            &Reports::default(),
+            deployment,
+            Timestamp::UNIX_EPOCH,
+            &mut rng,
+        )?;
+        Ok(view.apply(view.index() + 1, &transaction).unwrap())
+    }
+
+    fn first() -> Deployment {
+        Deployment {
+            version: config("version-1"),
+            configs: vec![config("file")],
+            services: vec![(None, service("a", 81)), (None, service("b", 82))],
+            ..Deployment::default()
+        }
+    }
+
+    /// The second version, planned against `view`.
+    fn second(view: &View, ports: [u16; 2]) -> Deployment {
+        let changed = ["a", "b"].into_iter().zip(ports).map(|(name, port)| {
+            let old = view.service_named(name).unwrap();
+            let seen = ServiceRevision {
+                id: old.id.clone(),
+                version: old.meta.version,
+            };
+            (Some(seen), service(name, port))
+        });
+        Deployment {
+            version: config("version-2"),
+            services: changed.collect(),
+            ..Deployment::default()
+        }
+    }
+
+    #[test]
+    fn services_exchange_their_ports_but_share_none() {
+        let view = deploy(&View::default(), first()).unwrap();
+        let exchanged = deploy(&view, second(&view, [82, 81])).unwrap();
+        assert_eq!(
+            exchanged.service_named("a").unwrap().spec.ports()[0].published(),
+            Some(82)
+        );
+        let refusal = deploy(&view, second(&view, [83, 83])).unwrap_err();
+        assert_eq!(refusal.service.as_deref(), Some("b"));
+    }
+
+    #[test]
+    fn the_progress_of_an_update_outdates_no_plan() {
+        let view = deploy(&View::default(), first()).unwrap();
+        let planned = second(&view, [83, 84]);
+        let mut service = Service::clone(view.service_named("a").unwrap());
+        service.update_status = Some(model::UpdateStatus::default());
+        let view = view.apply(2, Transaction::new().update(service)).unwrap();
+        let cluster = crate::ClusterView {
+            view: view.clone(),
+            ..crate::ClusterView::default()
+        };
+        let seen = planned.services[0].0.as_ref().unwrap();
+        crate::PublicView::new(cluster).planned_service(seen).unwrap();
+        deploy(&view, planned).unwrap();
+    }
+
+    #[test]
+    fn a_retry_changes_nothing_and_a_stale_plan_is_refused() {
+        let view = deploy(&View::default(), first()).unwrap();
+        assert_eq!(deploy(&view, first()).unwrap(), view.advanced(2));
+        let mut rival = first();
+        rival.version.0 = "another".to_owned();
+        let mut stale = second(&view, [85, 86]);
+        stale.version = config("version-3");
+        let changed = deploy(&view, second(&view, [83, 84])).unwrap();
+        for deployment in [rival, stale] {
+            let error = deploy(&changed, deployment).unwrap_err().error;
+            assert!(error.to_string().contains("changed after this plan"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! A version of an app, as a client submits it to the leader.
+
+use crate::{ConfigSpec, SecretSpec, ServiceId, ServiceSpec, Version};
+use serde::{Deserialize, Serialize};
+
+/// `PUT`: answers a [`Deployment`] with a [`DeploymentReview`], and changes nothing.
+pub const CHECK_DEPLOYMENT_ROUTE: &str = "/bramble/deployments/check";
+/// `POST`: commits a [`Deployment`].
+pub const CREATE_DEPLOYMENT_ROUTE: &str = "/bramble/deployments/create";
+
+/// The changes that make a version of an app. The leader commits all of them, or none.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Deployment {
+    /// The config that stores the version. Its name has the version's number, so only one deployment can follow a version.
+    pub version: ConfigSpec,
+    /// New secrets.
+    pub secrets: Vec<SecretSpec>,
+    /// New configs.
+    pub configs: Vec<ConfigSpec>,
+    /// New networks, as bodies of `POST /networks/create`.
+    pub networks: Vec<serde_json::Value>,
+    /// The services to remove.
+    pub removed: Vec<ServiceRevision>,
+    /// New and changed services. They refer to secrets and configs by name.
+    pub services: Vec<DeployedService>,
+}
+
+/// A service as a plan has seen it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ServiceRevision {
+    /// Its ID.
+    #[serde(rename = "ID")]
+    pub id: ServiceId,
+    /// Its version.
+    pub version: Version,
+}
+
+/// A new or changed service.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct DeployedService {
+    /// The service that gets the spec; none for a new one.
+    pub replaces: Option<ServiceRevision>,
+    /// Its spec.
+    pub spec: ServiceSpec,
+}
+
+/// The leader's verdict on a deployment.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct DeploymentReview {
+    /// The reason why the deployment would be refused.
+    pub refusal: Option<DeploymentRemark>,
+    /// The services that newly get access to their board, each with the setting that gives it.
+    pub board_access: Vec<DeploymentRemark>,
+}
+
+/// A part of a [`DeploymentReview`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct DeploymentRemark {
+    /// The name of the service that it concerns.
+    pub service: Option<String>,
+    /// A phrase for the user.
+    pub text: String,
+}
+
+impl ServiceSpec {
+    /// Sets the IDs of its secrets and configs by their names. An unknown name gets an empty ID, which the leader refuses.
+    pub fn resolve_references(
+        &mut self,
+        secret_id: &dyn Fn(&str) -> Option<String>,
+        config_id: &dyn Fn(&str) -> Option<String>,
+    ) {
+        let Some(container) = &mut self.task_template.container_spec else {
+            return;
+        };
+        for used in container.secrets.iter_mut().flatten() {
+            used.secret_id = secret_id(&used.secret_name).unwrap_or_default().into();
+        }
+        for used in container.configs.iter_mut().flatten() {
+            used.config_id = config_id(&used.config_name).unwrap_or_default().into();
+        }
+    }
+}
