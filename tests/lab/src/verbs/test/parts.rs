@@ -121,13 +121,53 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 21] = [
+pub const SECOND_TIER: [&Part; 24] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
         needs: &[&BUILD],
         paths: &[&["daemon/api", "daemon/engine", "tests/clients"]],
         work: Work::Clusters("package(bramble-clients) and not test(/^(manual|docker_releases)::/)"),
+    },
+    &Part {
+        name: "e2e-lan",
+        covers: "Clusters whose boards change their addresses, or are behind routers",
+        needs: &[&BUILD],
+        paths: &[&[
+            "daemon/network",
+            "daemon/cluster/node",
+            "daemon/cluster/rpc",
+            "tests/e2e/tests/addresses",
+            "tests/e2e/tests/discovery",
+            "tests/e2e/tests/routed",
+        ]],
+        work: Work::Clusters("package(bramble-e2e) and test(/^(addresses|discovery|routed)::/)"),
+    },
+    &Part {
+        name: "e2e-boards",
+        covers: "Cards that are moved or copied, rolling updates of the system, the history, the doctor, registries of other makers",
+        needs: &[&BUILD],
+        paths: &[
+            UPDATES,
+            &[
+                "daemon/cluster/node",
+                "daemon/clients/cli/src/doctor",
+                "daemon/controllers",
+                "daemon/engine/images",
+                "daemon/engine/registry",
+                "daemon/hardware",
+                "daemon/storage/history",
+                "tests/e2e/tests/cards",
+                "tests/e2e/tests/doctor",
+                "tests/e2e/tests/history",
+                "tests/e2e/tests/outside_registries",
+                "tests/e2e/tests/outside_world",
+                "tests/e2e/tests/update",
+            ],
+        ],
+        work: Work::Clusters(
+            "package(bramble-e2e) and test(/^(cards|doctor|history|outside_registries|outside_world|update)::/)",
+        ),
     },
     &Part {
         name: "stores",
@@ -265,13 +305,20 @@ pub const SECOND_TIER: [&Part; 21] = [
     &IMAGE_BUILD,
     &Part {
         name: "image",
-        covers: "The image in QEMU: a Pi 3, a board's shell, cards of Raspberry Pi Imager; the base raspios",
+        covers: "The image in QEMU: a Pi 3, a board's shell; the base raspios",
         needs: &[&IMAGE_BUILD],
         paths: &[SYSTEM],
         work: Work::Commands(&[
-            "cargo lab image --image target/image/bramble-lab.img --only raspi3b --only shell --only imager",
+            "cargo lab image --image target/image/bramble-lab.img --only raspi3b --only shell",
             "image/test-raspios",
         ]),
+    },
+    &Part {
+        name: "image-imager",
+        covers: "Four machines with cards of Raspberry Pi Imager",
+        needs: &[&IMAGE_BUILD],
+        paths: &[SYSTEM],
+        work: Work::Commands(&["cargo lab image --image target/image/bramble-lab.img --only imager"]),
     },
     &Part {
         name: "image-update",
