@@ -1,8 +1,8 @@
 //! An app's life by `bramble app`: a folder with a compose file is deployed, changed, rolled back, removed and deployed again.
 
 use anyhow::{Context as _, Result, ensure};
-use bramble_e2e::{TIMEOUT, contains, docker, script, until};
-use lab::{Board, CommandOutput, Lab, patience};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, script, until};
+use lab::{Board, CommandOutput, Lab, Repository, patience};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -56,8 +56,13 @@ const MIGRATE: &str =
 
 /// Runs `bramble app` in a folder.
 pub fn app(board: &Board, folder: &Path, words: &str) -> CommandOutput {
+    app_with(board, folder, "", words)
+}
+
+/// The same with `variables` in its environment, as a shell assigns them.
+fn app_with(board: &Board, folder: &Path, variables: &str, words: &str) -> CommandOutput {
     let limit = patience(Duration::from_secs(60)).as_secs();
-    let line = format!("cd \"$1\" && exec timeout {limit} \"$0\" app {words}");
+    let line = format!("cd \"$1\" && exec env {variables} timeout {limit} \"$0\" app {words}");
     board.sh(&[
         "sh",
         "-c",
@@ -67,27 +72,38 @@ pub fn app(board: &Board, folder: &Path, words: &str) -> CommandOutput {
     ])
 }
 
-struct Shop<'a> {
-    lab: &'a Lab,
-    board: &'a Board,
+/// A folder with an app's files, and the board on which `bramble app` runs.
+pub struct Project<'a> {
+    pub lab: &'a Lab,
+    pub board: &'a Board,
     folder: PathBuf,
 }
 
-impl Shop<'_> {
-    fn app(&self, words: &str) -> CommandOutput {
+impl<'a> Project<'a> {
+    pub fn new(lab: &'a Lab, board: &'a Board) -> Result<Self> {
+        let folder = lab.name().dir().join("project");
+        fs::create_dir_all(&folder)?;
+        Ok(Self { lab, board, folder })
+    }
+
+    pub fn app_with(&self, variables: &str, words: &str) -> CommandOutput {
+        app_with(self.board, &self.folder, variables, words)
+    }
+
+    pub fn app(&self, words: &str) -> CommandOutput {
         app(self.board, &self.folder, words)
     }
 
-    fn write(&self, name: &str, text: &str) -> Result<()> {
+    pub fn write(&self, name: &str, text: &str) -> Result<()> {
         Ok(fs::write(self.folder.join(name), text)?)
     }
 
-    /// The container of `web`, and its board.
-    fn container(&self) -> Result<(&Board, String)> {
+    /// The container of a service, and its board.
+    fn container(&self, service: &str) -> Result<(&Board, String)> {
         let mut found = Vec::new();
         for board in self.lab.boards() {
             found.extend(
-                docker(board, "ps -qf name=shop_web")?
+                docker(board, &format!("ps -qf name={service}"))?
                     .lines()
                     .map(|id| (board, id.to_owned())),
             );
@@ -95,14 +111,14 @@ impl Shop<'_> {
         found
             .pop()
             .filter(|_| found.is_empty())
-            .context("shop_web has not exactly one container")
+            .with_context(|| format!("{service} has not exactly one container"))
     }
 
     /// Runs a script in that container.
-    fn inside(&self, lines: &str) -> Result<String> {
+    pub fn inside(&self, service: &str, lines: &str) -> Result<String> {
         let (board, id) = self
             .lab
-            .wait_for("the container", TIMEOUT, || self.container().map(Some))?;
+            .wait_for("the container", TIMEOUT, || self.container(service).map(Some))?;
         board.docker(&["exec", &id, "sh", "-c", lines]).ok()
     }
 
@@ -118,11 +134,7 @@ fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
     lab.add_to_cards("[labels]\n\"bramble.system\" = \"1\"")?;
     lab.start_all()?;
     lab.ready()?;
-    let shop = &Shop {
-        lab,
-        board: lab.board(2),
-        folder: lab.name().dir().join("project"),
-    };
+    let shop = &Project::new(lab, lab.board(2))?;
     fs::create_dir_all(shop.folder.join("conf"))?;
     lab.part("what is missing", || missing_inputs_are_named(shop))?;
     lab.part("the first version", || it_runs_with_its_files_and_secrets(shop))?;
@@ -133,7 +145,7 @@ fn a_compose_file_is_deployed_changed_and_rolled_back() -> Result<()> {
     lab.part("ready apps", || a_ready_app_keeps_its_password(shop))
 }
 
-fn missing_inputs_are_named(shop: &Shop<'_>) -> Result<()> {
+fn missing_inputs_are_named(shop: &Project<'_>) -> Result<()> {
     shop.write("compose.yaml", FILE)?;
     let refused = shop.app("deploy").fails()?;
     for part in [
@@ -156,10 +168,11 @@ fn missing_inputs_are_named(shop: &Shop<'_>) -> Result<()> {
     contains(&shop.app("show").ok()?, "no apps")
 }
 
-fn it_runs_with_its_files_and_secrets(shop: &Shop<'_>) -> Result<()> {
+fn it_runs_with_its_files_and_secrets(shop: &Project<'_>) -> Result<()> {
     let said = shop.app("deploy").ok()?;
     contains(&said, "shop is running")?;
     let seen = shop.inside(
+        "shop_web",
         "echo $URL $MODE $API_TOKEN $(cat /tmp/argument /tmp/seen /etc/shop/site.conf /run/secrets/key)",
     )?;
     let expected = format!("db://shop:{PASSWORD}@db live token-of-file {PASSWORD} run firstkey-of-file");
@@ -168,7 +181,7 @@ fn it_runs_with_its_files_and_secrets(shop: &Shop<'_>) -> Result<()> {
                       docker ps --no-trunc; docker config inspect --pretty $(docker config ls -q)";
     let shown = [
         said,
-        script(shop.container()?.0, &format!("set -e; {everything}"))?,
+        script(shop.container("shop_web")?.0, &format!("set -e; {everything}"))?,
         shop.app("show shop").ok()?,
     ]
     .concat();
@@ -180,9 +193,12 @@ fn it_runs_with_its_files_and_secrets(shop: &Shop<'_>) -> Result<()> {
     Ok(())
 }
 
-fn only_changed_services_restart(shop: &Shop<'_>) -> Result<()> {
+fn only_changed_services_restart(shop: &Project<'_>) -> Result<()> {
     let (web, db) = (shop.tasks("web")?, shop.tasks("db")?);
+    let secrets = || script(shop.board, "docker secret inspect $(docker secret ls -q)");
+    let before = secrets()?;
     contains(&shop.app("deploy").ok()?, "Version 1 of shop is deployed already")?;
+    ensure!(secrets()? == before, "the check has written to a secret");
     ensure!(shop.tasks("web")? == web);
     shop.write("conf/site.conf", "second")?;
     shop.write("web.env", "MODE=live\nAPI_TOKEN=next-token\n")?;
@@ -195,15 +211,15 @@ fn only_changed_services_restart(shop: &Shop<'_>) -> Result<()> {
         contains(&said, part)?;
     }
     let state = "echo $GREETING $API_TOKEN $(cat /etc/shop/site.conf)";
-    contains(&shop.inside(state)?, "moin next-token second")?;
+    contains(&shop.inside("shop_web", state)?, "moin next-token second")?;
     contains(&shop.app("versions shop").ok()?, "GREETING")?;
     contains(&shop.app("rollback shop").ok()?, "Deployed version 3")?;
-    contains(&shop.inside(state)?, "hello token-of-file first")?;
+    contains(&shop.inside("shop_web", state)?, "hello token-of-file first")?;
     ensure!(shop.tasks("db")? == db);
     Ok(())
 }
 
-fn conflicts_and_failures_are_explained(shop: &Shop<'_>) -> Result<()> {
+fn conflicts_and_failures_are_explained(shop: &Project<'_>) -> Result<()> {
     let port = docker(
         shop.board,
         "service inspect --format {{range.Endpoint.Ports}}{{.PublishedPort}}{{end}} shop_db",
@@ -220,6 +236,11 @@ fn conflicts_and_failures_are_explained(shop: &Shop<'_>) -> Result<()> {
         &shop.app("deploy shop --file other.yaml").fails()?,
         "This removes shop_",
     )?;
+    shop.write("other.yaml", "services:\n  a:\n    image: alpine\n    ports: ['80:80']\n  b:\n    image: alpine\n    labels: {bramble.route: 'photos:80'}\n")?;
+    contains(
+        &shop.app("deploy other --file other.yaml").fails()?,
+        "requests for the routes photos.local",
+    )?;
     shop.write(
         "other.yaml",
         "services:\n  a:\n    image: alpine\n    command: sh -c 'exit 3'\n    restart: 'no'\n",
@@ -232,7 +253,7 @@ fn conflicts_and_failures_are_explained(shop: &Shop<'_>) -> Result<()> {
     contains(&shop.app("versions other").fails()?, "no compose file of other")
 }
 
-fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
+fn data_and_secrets_outlast_the_app(shop: &Project<'_>) -> Result<()> {
     contains(&shop.app("rm shop --yes").ok()?, "docker volume rm shop_data")?;
     contains(&shop.app("show").ok()?, "removed")?;
     ensure!(!docker(shop.board, "network ls")?.contains("shop_"));
@@ -245,7 +266,7 @@ fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
     shop.write("compose.yaml", FILE)?;
     shop.app("deploy").ok()?;
     contains(
-        &shop.inside("echo $URL $(cat /tmp/seen /etc/shop/site.conf)")?,
+        &shop.inside("shop_web", "echo $URL $(cat /tmp/seen /etc/shop/site.conf)")?,
         &format!("{PASSWORD}@db run run first"),
     )?;
     shop.app("rm shop --forget --yes").ok()?;
@@ -257,7 +278,7 @@ fn data_and_secrets_outlast_the_app(shop: &Shop<'_>) -> Result<()> {
     Ok(())
 }
 
-fn apps_share_the_volume_of_a_path(shop: &Shop<'_>) -> Result<()> {
+fn apps_share_the_volume_of_a_path(shop: &Project<'_>) -> Result<()> {
     for (app, line) in [("writer", "echo a film >/m/f"), ("reader", "cat /m/f")] {
         let command = format!("sh -c '{line}; exec sleep 100000'");
         let service =
@@ -274,7 +295,7 @@ fn apps_share_the_volume_of_a_path(shop: &Shop<'_>) -> Result<()> {
     .map(drop)
 }
 
-fn a_ready_app_keeps_its_password(shop: &Shop<'_>) -> Result<()> {
+fn a_ready_app_keeps_its_password(shop: &Project<'_>) -> Result<()> {
     // `ready_apps` has the real program.
     script(
         shop.board,
@@ -292,5 +313,23 @@ fn a_ready_app_keeps_its_password(shop: &Shop<'_>) -> Result<()> {
         again.contains("unchanged secret mosquitto.PASSWORD-1") && !again.contains("Password: "),
         "{again}"
     );
-    contains(&shop.app("show").ok()?, "the catalog")
+    contains(&shop.app("show").ok()?, "the catalog")?;
+    edits_stay_until_an_upgrade(shop)
+}
+
+fn edits_stay_until_an_upgrade(shop: &Project<'_>) -> Result<()> {
+    let file = || shop.app("show mosquitto --file").ok();
+    // The stand-in can't run the broker, nor its hook for backups.
+    let edited = "services: {mosquitto: {image: alpine, init: true, command: sleep 100000, ports: ['${PORT}:1883'], volumes: ['data:/mosquitto/data']}}\n\
+                  volumes: {data: }";
+    shop.write("other.yaml", edited)?;
+    shop.app("deploy mosquitto --file other.yaml").ok()?;
+    shop.app("install mosquitto --env PORT=1885").ok()?;
+    let upgrade = "install mosquitto --upgrade --yes --detach";
+    contains(&shop.app(upgrade).fails()?, "nothing was upgraded")?;
+    ensure!(file()? == edited);
+    Repository::init(shop.lab, shop.board)?;
+    shop.app(upgrade).ok()?;
+    contains(&bramble(shop.board, &["backup", "ls"]).ok()?, "mosquitto_data")?;
+    contains(&file()?, "eclipse-mosquitto")
 }

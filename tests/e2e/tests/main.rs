@@ -5,6 +5,7 @@
 mod addresses;
 mod alerts;
 mod any_board;
+mod app_data;
 mod app_updates;
 mod backup;
 mod backup_operations;

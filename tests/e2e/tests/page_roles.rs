@@ -2,8 +2,10 @@
 
 use anyhow::{Result, ensure};
 use bramble_e2e::browser::Browser;
-use bramble_e2e::{TIMEOUT, docker, manager_and_worker, notice_soon, page, settled};
-use lab::{Lab, Style};
+use bramble_e2e::{
+    TIMEOUT, bramble, contains, docker, manager_and_worker, notice_soon, page, script, settled,
+};
+use lab::{Board, Lab, Style};
 use serde_json::json;
 
 /// A process runs a moment before it listens: only with a check is a task not called too early.
@@ -71,6 +73,7 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
         "a shell takes an administrator"
     );
     ensure!(send(&mut friend, &node, "act=drain")? == 403);
+    a_stored_file_gives_no_access_to_a_board(&mut friend, board)?;
 
     // One updates it, the other sees that, and clients notice nothing.
     let targets = [board, other].map(|board| (board.address(), 8080).into());
@@ -101,4 +104,26 @@ pub fn each_password_opens_its_role_and_all_windows_see_the_same(lab: &Lab) -> R
     guest.sees("2 boards, all healthy")?;
     ensure!(guest.complaints().is_empty(), "{:?}", guest.complaints());
     Ok(())
+}
+
+/// `friend` has the role deploy. An administrator's rollback must not run what that role may not.
+fn a_stored_file_gives_no_access_to_a_board(friend: &mut Browser, board: &Board) -> Result<()> {
+    let mut start = |keys: &str| {
+        let file = format!("services: {{web: {{image: 'nginx:1.10', deploy: {{replicas: 0}}, {keys}}}}}");
+        send(friend, "/stack", &format!("act=start&name=mine&file={file}"))
+    };
+    start("privileged: true")?;
+    contains(
+        &bramble(board, &["app", "versions", "mine"]).fails()?,
+        "no compose file of mine",
+    )?;
+    script(board, "echo NOTE=only-for-root >/run/note.env")?;
+    start("env_file: [{path: /run/note.env, required: false}]")?;
+    start("user: nobody")?;
+    let plan = bramble(board, &["app", "rollback", "mine", "--dry-run"]).ok()?;
+    ensure!(
+        plan.contains("user: nobody") && !plan.contains("only-for-root"),
+        "{plan}"
+    );
+    bramble(board, &["app", "rm", "mine", "--yes"]).ok().map(drop)
 }

@@ -55,6 +55,7 @@ pub fn a_compose_file_is_checked_before_it_starts(lab: &Lab) -> Result<()> {
     browser.sees("Kept as a secret")?;
     ensure!(browser.value("document.documentElement.outerHTML.includes('sesame')")? == false);
 
+    only_a_plan_that_was_seen_is_applied(browser, board)?;
     empty_values_and_hidden_passwords_survive_the_form(lab, browser, board)?;
 
     page::go(browser, "/apps/shop/settings")?;
@@ -93,6 +94,25 @@ fn variables_and_files_become_fields(browser: &mut Browser) -> Result<()> {
         browser.sees(text)?;
     }
     page::audit(browser, "editor-plan")
+}
+
+/// The editor shows version 1 of [`SHOP`].
+fn only_a_plan_that_was_seen_is_applied(browser: &mut Browser, board: &Board) -> Result<()> {
+    check(browser, &SHOP.replace("./data:", "./data/web:"))?;
+    browser.sees("no longer finds its files at /data")?;
+    page::audit(browser, "editor-question")?;
+    browser.click("[data-plan] [value=keep]")?;
+    browser.sees("Keeps the folder data/web in the volume shop_data\n")?;
+    docker(board, "service update -d --label-add owner=anna shop_web")?;
+    browser.click("[data-plan] button")?;
+    browser.sees("you had not seen this plan")?;
+    contains(&docker(board, "service inspect shop_web")?, "anna")?;
+    let service = format!("/act/services/{}", docker(board, "service ls -qf name=shop_web")?);
+    ensure!(
+        crate::page_roles::send(browser, &service, "act=scale&value=2")? == 400,
+        "a second writer"
+    );
+    Ok(())
 }
 
 /// The values of a `.env` become fields, and come back from there when the app is started.

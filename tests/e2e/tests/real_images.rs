@@ -1,5 +1,6 @@
 //! An image as real ones are (`lab::images::gallery`), through its pull, an update, a restore, a move and a power cut.
 
+use crate::compose_apps::Project;
 use anyhow::{Result, ensure};
 use bramble_e2e::{
     TIMEOUT, bramble, contains, docker, manager_and_worker, running, script, settled, until, words,
@@ -23,7 +24,6 @@ struct Site<'a> {
 fn an_app_with_a_user_a_volume_and_a_migration_keeps_its_photos() -> Result<()> {
     let lab = &Lab::up("real-images", 2)?;
     gallery::install(lab)?;
-    slow_registry::begin(lab, MEGABYTES_PER_SECOND)?;
     let (manager, worker) = manager_and_worker(lab);
     let site = Site {
         lab,
@@ -31,6 +31,7 @@ fn an_app_with_a_user_a_volume_and_a_migration_keeps_its_photos() -> Result<()> 
         worker: lab.board(worker),
     };
     lab.part("the first start", || site.user_writes_to_a_new_volume())?;
+    lab.part("a plan", || site.plan_names_the_volume_of_the_image())?;
     Repository::init(lab, site.manager)?;
     bramble(site.manager, &["backup"]).ok()?;
     lab.part("an update", || {
@@ -53,15 +54,44 @@ impl Site<'_> {
     fn user_writes_to_a_new_volume(&self) -> Result<()> {
         let place = format!("node.hostname=={}", self.worker.name());
         let create = format!(
-            "service create --name gallery --publish 8080:8080 --mount source=photos,target=/data --constraint {place} gallery:1"
+            "service create -d --name gallery --publish 8080:8080 --mount source=photos,target=/data --constraint {place} gallery:1"
         );
+        slow_registry::begin(self.lab, 1)?;
         docker(self.manager, &create)?;
+        let download = self.download_is_no_failure();
+        slow_registry::begin(self.lab, MEGABYTES_PER_SECOND)?;
+        download?;
+        settled(self.lab, self.manager, "gallery", 1)?;
         docker(
             self.manager,
             &format!("service update -d --constraint-rm {place} gallery"),
         )?;
         self.in_task(&format!("printf '{PHOTO}' >/data/photos/sea"))?;
         self.serves("1")
+    }
+
+    fn download_is_no_failure(&self) -> Result<()> {
+        let errors = "service ps --no-trunc --format {{.Error}} gallery";
+        until(self.lab, self.manager, errors, |errors| {
+            errors.contains("pulling")
+        })?;
+        let conditions = self
+            .manager
+            .api("GET", "/bramble/conditions", None)?
+            .ok()?
+            .json()?;
+        ensure!(!conditions.to_string().contains("tasks-failing"), "{conditions}");
+        Ok(())
+    }
+
+    /// No board has that release yet.
+    fn plan_names_the_volume_of_the_image(&self) -> Result<()> {
+        let project = Project::new(self.lab, self.manager)?;
+        project.write("compose.yaml", "services: {web: {image: 'gallery:2'}}")?;
+        contains(
+            &project.app("deploy next --dry-run").ok()?,
+            "mount /data: volume next_web-data",
+        )
     }
 
     fn update_pulls_first_and_waits_for_the_migration(&self) -> Result<()> {

@@ -20,6 +20,7 @@ services:
       start_period: 5m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
       resources: { reservations: { memory: 128M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

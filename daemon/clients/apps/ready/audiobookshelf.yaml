@@ -15,6 +15,7 @@ services:
       start_period: 5m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
       resources: { reservations: { memory: 192M } }
 volumes:

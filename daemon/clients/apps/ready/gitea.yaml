@@ -36,6 +36,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:3000
       resources: { reservations: { memory: 256M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

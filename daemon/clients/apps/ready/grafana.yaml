@@ -16,6 +16,7 @@ services:
       start_period: 20m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:3000
       resources: { reservations: { memory: 512M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -17,6 +17,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
       resources: { reservations: { memory: 96M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -16,6 +16,7 @@ services:
     stop_grace_period: 60s
     deploy:
       labels:
+        bramble.update: notify
         bramble.page: "http://:8123/"
       resources: { reservations: { memory: 512M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -19,6 +19,7 @@ services:
       start_period: 20m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:2283
       resources: { reservations: { memory: 1280M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
@@ -34,6 +35,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.volume_affinity: "false"
       resources: { reservations: { memory: 1536M } }
   queue:
@@ -46,6 +48,8 @@ services:
       retries: 5
       start_period: 2m
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 32M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   database:
@@ -71,6 +75,8 @@ services:
     # The shutdown checkpoint is slow on an SD card.
     stop_grace_period: 90s
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 1024M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

@@ -14,6 +14,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:8096
       resources: { reservations: { memory: 512M } }
 volumes:

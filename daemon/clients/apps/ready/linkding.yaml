@@ -14,6 +14,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:9090
       resources: { reservations: { memory: 192M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

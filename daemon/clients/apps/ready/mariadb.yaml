@@ -22,6 +22,8 @@ services:
       start_period: 10m
     stop_grace_period: 90s
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 256M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

@@ -14,6 +14,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:9000
       resources: { reservations: { memory: 384M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -16,6 +16,7 @@ services:
       start_period: 5m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:8080
       resources: { reservations: { memory: 48M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
@@ -39,6 +40,8 @@ services:
     # The shutdown checkpoint is slow on an SD card.
     stop_grace_period: 90s
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 96M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

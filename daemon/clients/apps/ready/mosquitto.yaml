@@ -33,6 +33,8 @@ services:
       retries: 5
       start_period: 2m
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 16M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

@@ -11,6 +11,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:4533
       resources: { reservations: { memory: 128M } }
 volumes:

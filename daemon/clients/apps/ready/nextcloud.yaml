@@ -25,8 +25,8 @@ services:
       start_period: 30m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
-        bramble.start_limit: 30m
       resources: { reservations: { memory: 512M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   # Nextcloud's background jobs.
@@ -38,6 +38,8 @@ services:
       - files:/var/www/html
     depends_on: [nextcloud]
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 64M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
   database:
@@ -60,6 +62,8 @@ services:
     # The shutdown checkpoint is slow on an SD card.
     stop_grace_period: 90s
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 192M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

@@ -30,6 +30,7 @@ services:
       start_period: 2m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
       resources: { reservations: { memory: 48M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -27,6 +27,7 @@ services:
       start_period: 20m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:8000
       resources: { reservations: { memory: 1024M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
@@ -40,6 +41,8 @@ services:
       retries: 5
       start_period: 2m
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 32M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

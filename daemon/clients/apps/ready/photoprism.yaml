@@ -23,6 +23,7 @@ services:
     stop_grace_period: 15s
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:2342
       resources: { reservations: { memory: 2048M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -27,6 +27,7 @@ services:
     deploy:
       mode: global
       labels:
+        bramble.update: notify
         bramble.page: "http://:${PORT}/admin/"
       resources: { reservations: { memory: 128M } }
 volumes:

@@ -23,6 +23,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
         bramble.page: "http://:${PORT}/admin/"
       resources: { reservations: { memory: 128M } }

@@ -20,6 +20,8 @@ services:
     # The shutdown checkpoint is slow on an SD card.
     stop_grace_period: 90s
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 192M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

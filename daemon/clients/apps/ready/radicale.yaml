@@ -22,6 +22,7 @@ services:
       start_period: 2m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:5232
       resources: { reservations: { memory: 64M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

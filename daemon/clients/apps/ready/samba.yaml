@@ -19,6 +19,8 @@ services:
       retries: 5
       start_period: 2m
     deploy:
+      labels:
+        bramble.update: notify
       resources: { reservations: { memory: 64M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }
 volumes:

@@ -26,6 +26,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:8384
       resources: { reservations: { memory: 128M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -12,6 +12,7 @@ services:
       start_period: 10m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:3001
       resources: { reservations: { memory: 192M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

@@ -14,6 +14,7 @@ services:
       start_period: 5m
     deploy:
       labels:
+        bramble.update: notify
         bramble.route: ${ADDRESS}:80
       resources: { reservations: { memory: 64M } }
       placement: { constraints: ["${BOARD:+node.hostname == ${BOARD}}"] }

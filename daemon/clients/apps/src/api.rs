@@ -34,7 +34,7 @@ impl Api for EmptyCluster {
     }
 }
 
-fn parse<T: DeserializeOwned>(path: &str, body: &[u8]) -> Result<T, Error> {
+pub(crate) fn parse<T: DeserializeOwned>(path: &str, body: &[u8]) -> Result<T, Error> {
     serde_json::from_slice(body)
         .map_err(|error| Error::Internal(format!("parsing the response to {path}: {error}")))
 }

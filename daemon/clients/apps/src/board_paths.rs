@@ -3,7 +3,7 @@
 //! Guides write paths such as `/opt/app/data` for a PC, where Docker creates them. On Bramble's image, such a folder can't be created, or
 //! would be in memory. It becomes a volume instead, which all apps that name the path share.
 
-use crate::cluster::{self, Cluster};
+use crate::cluster::Cluster;
 use crate::names;
 use model::{Node, Service};
 use std::path::Path;
@@ -56,11 +56,7 @@ pub(crate) fn volume(folder: &str) -> String {
 /// True if a volume stands in for this path, which is in the form of [`spec::folder`]. Existing data decides first: the answer must not
 /// change when a NAS joins or leaves.
 pub(crate) fn is_volume(cluster: &Cluster, app: &str, folder: &str) -> bool {
-    let binds = |service: &Service| {
-        cluster::data(&service.spec)
-            .iter()
-            .any(|data| data.name == folder)
-    };
+    let binds = |service: &Service| spec::data_sources(&service.spec).any(|source| source == folder);
     if !is_absent(folder) || cluster.services_of(app).any(binds) {
         return false;
     }

@@ -1,16 +1,18 @@
 //! Checks a source against a cluster, and says what deploying it would do.
 
-use crate::api::{Api, EmptyCluster};
-use crate::cluster::{self, Cluster};
-use crate::kept::{self, Kept};
+mod planning;
+
+use crate::api::{Api, EmptyCluster, members};
+use crate::cluster::Cluster;
+use crate::kept::Kept;
 use crate::load::{self, DOT_ENV, Loaded};
 use crate::loader::Loader;
-use crate::plan::{self, Action, Step};
+use crate::plan::{Action, Kind, Step};
 use crate::problem::{Field, Problem, Severity, has_error};
 use crate::source::{Content, Source, Value};
 use crate::translate::{Wanted, translate};
 use crate::variables::{self, Variable};
-use crate::{conflicts, images, lines, names, paths, secrets, text};
+use crate::{data, lines, names, paths, secrets, text};
 use model::Hidden;
 use model::errdefs::Error;
 use std::collections::BTreeSet;
@@ -37,11 +39,26 @@ pub struct Check {
     pub problems: Vec<Problem>,
     /// The steps of a deployment; empty if the file could not be loaded.
     pub plan: Vec<Step>,
+    /// The variables that services take from the user's shell, and that have no value.
+    pub passed_on: BTreeSet<String>,
+    /// True if [`Choices::keeps_volumes`] would spare a program an empty volume.
+    pub can_keep_volumes: bool,
     /// The volumes and folders with the app's data that it would no longer mount.
     abandoned: Vec<String>,
+    /// True if the leader has checked the deployment, and so can commit it as a whole.
+    pub(crate) is_reviewed: bool,
     pub(crate) wanted: Wanted,
     pub(crate) kept: Kept,
     pub(crate) cluster: Cluster,
+}
+
+/// A user's choices that are not part of a source.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Choices {
+    /// The number of the version whose source is checked, if the app goes back to it.
+    pub goes_back_to: Option<u32>,
+    /// True if a volume with files stays in use where the file would put a new one.
+    pub keeps_volumes: bool,
 }
 
 /// A file that a compose file names.
@@ -75,11 +92,25 @@ pub struct Folder {
 /// # Errors
 /// If the API or the loader fails.
 pub async fn check(api: &dyn Api, loader: &Loader, name: &str, source: Source) -> Result<Check, Error> {
+    check_with(api, loader, name, source, Choices::default()).await
+}
+
+/// [`check`] with choices.
+///
+/// # Errors
+/// If the API or the loader fails.
+pub async fn check_with(
+    api: &dyn Api,
+    loader: &Loader,
+    name: &str,
+    source: Source,
+    choices: Choices,
+) -> Result<Check, Error> {
     let mut check = Box::new(Check {
         source,
         ..Check::default()
     });
-    Box::pin(check.run(api, loader, name.trim())).await?;
+    Box::pin(check.run(api, loader, name.trim(), choices)).await?;
     check
         .problems
         .sort_by_key(|problem| (problem.severity, problem.line));
@@ -114,6 +145,37 @@ impl Check {
         !has_error(&self.problems) && !self.plan.is_empty()
     }
 
+    /// The names of the objects of a kind to which the plan does this.
+    pub fn steps(&self, kind: Kind, action: Action) -> impl Iterator<Item = &String> {
+        let chosen = self
+            .plan
+            .iter()
+            .filter(move |step| (step.kind, step.action) == (kind, action));
+        chosen.map(|step| &step.name)
+    }
+
+    /// The problems that the user has to agree to.
+    pub fn questions(&self) -> impl Iterator<Item = &Problem> {
+        self.problems
+            .iter()
+            .filter(|problem| problem.severity == Severity::Question)
+    }
+
+    /// A text that two checks share only if they follow the same version, and have the same plan and questions.
+    pub fn fingerprint(&self) -> String {
+        let questions: Vec<&str> = self.questions().map(|question| question.text.as_str()).collect();
+        names::short_hash(format!("{:?}", (self.cluster.next_version(), &self.plan, questions)).as_bytes())
+    }
+
+    /// The volumes that the app's services write to now.
+    pub fn written_volumes(&self) -> BTreeSet<String> {
+        let places = data::places(&self.name, &self.cluster).into_values();
+        places
+            .flat_map(|places| places.into_values())
+            .filter(|source| data::is_plain_volume(source))
+            .collect()
+    }
+
     /// Refuses a ready app in place of an app with other data. Its user has seen neither the file nor a plan, and expects the old files.
     pub fn refuse_abandoning_data(&mut self) {
         if self.abandoned.is_empty() {
@@ -134,7 +196,13 @@ impl Check {
             || newest.is_none_or(|newest| newest.source != self.kept.source)
     }
 
-    async fn run(&mut self, api: &dyn Api, loader: &Loader, name: &str) -> Result<(), Error> {
+    async fn run(
+        &mut self,
+        api: &dyn Api,
+        loader: &Loader,
+        name: &str,
+        choices: Choices,
+    ) -> Result<(), Error> {
         self.name = if name.is_empty() {
             name_in(&self.source.file).unwrap_or_default()
         } else {
@@ -163,13 +231,14 @@ impl Check {
         if let Some(newest) = self.cluster.versions.first() {
             secrets::inherit(&mut self.source, &newest.source, is_complete);
         }
+        self.problems.extend(load::obey_settings(&mut self.source));
         let loaded = self.load(loader, &app).await?;
         self.describe(&loaded);
         if loaded.project.is_none() {
             return Ok(());
         }
         self.profiles = load::profiles(loader, &app, &self.source).await?;
-        self.make_plan(api, &app).await
+        Box::pin(self.make_plan(api, &app, choices)).await
     }
 
     /// Loads and translates the source, until each of its values is as secret as it can be.
@@ -229,6 +298,15 @@ impl Check {
         (self.variables, problems) =
             variables::list(&self.source, &loaded.unset, &self.wanted.secret_variables);
         self.problems.extend(problems);
+        let services = loaded
+            .project
+            .iter()
+            .flat_map(|project| members(&project["services"]));
+        let environment = services.flat_map(|(_, service)| members(&service["environment"]));
+        self.passed_on = environment
+            .filter(|(_, value)| value.is_null())
+            .map(|(name, _)| name.clone())
+            .collect();
         for name in &loaded.needed {
             let text = format!(
                 "{name} is a secret, but the file uses it in a setting that every role can read. Give its value again to accept that."
@@ -269,67 +347,5 @@ impl Check {
         }
         self.problems.extend(loaded.problem.clone());
         self.problems.append(&mut self.wanted.problems);
-    }
-
-    async fn make_plan(&mut self, api: &dyn Api, app: &str) -> Result<(), Error> {
-        self.cluster.add_external_configs(api, &self.wanted).await?;
-        self.kept = kept::keep(api, app, &self.source, &self.cluster).await?;
-        self.problems.append(&mut self.kept.problems);
-        for service in &mut self.wanted.services {
-            plan::complete(&mut service.spec, &self.kept, &self.cluster);
-        }
-        self.problems.extend(conflicts::conflicts(
-            app,
-            &self.source.file,
-            &self.wanted,
-            &self.cluster,
-        ));
-        let is_whole = !has_error(&self.problems);
-        let registries = if is_whole { api } else { &EmptyCluster };
-        self.problems.extend(
-            images::pin(
-                registries,
-                &self.cluster,
-                &self.source.file,
-                &mut self.wanted.services,
-            )
-            .await,
-        );
-        self.plan = plan::plan(app, &self.wanted, &self.kept, &self.cluster);
-        for (path, volume) in &self.wanted.folders {
-            let is_new = !volume.is_empty() && !self.cluster.volumes.contains(volume);
-            self.folders.push(Folder {
-                path: path.clone(),
-                volume: volume.clone(),
-                is_new,
-            });
-        }
-        if !is_whole {
-            // A service with an error is not among the wanted ones.
-            self.plan.retain(|step| step.action != Action::Remove);
-            return Ok(());
-        }
-        self.find_abandoned(app);
-        Ok(())
-    }
-
-    fn find_abandoned(&mut self, app: &str) {
-        let wanted = self.wanted.services.iter();
-        let wanted = wanted.flat_map(|service| cluster::data(&service.spec));
-        let wanted: BTreeSet<String> = wanted.map(|data| data.name).collect();
-        let current = self.cluster.services_of(app);
-        let current = current.flat_map(|service| cluster::data(&service.spec));
-        let current: BTreeSet<String> = current
-            .filter(|data| data.is_writable)
-            .map(|data| data.name)
-            .collect();
-        self.abandoned = current.difference(&wanted).cloned().collect();
-        for name in &self.abandoned {
-            let kind = if name.starts_with('/') { "folder" } else { "volume" };
-            let text = format!(
-                "The app no longer uses the {kind} {name}. Its files stay until you remove the {kind}."
-            );
-            self.problems.push(Problem::new(Severity::Warning, None, text));
-        }
     }
 }

@@ -5,7 +5,7 @@ use crate::api::{self, Api, items, text};
 use crate::translate::Wanted;
 use crate::versions::{self, Version};
 use model::errdefs::Error;
-use model::{Mount, Node, Service, ServiceSpec};
+use model::{Node, Service};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,13 +29,6 @@ pub(crate) struct Cluster {
     pub volumes: BTreeSet<String>,
     /// True if `docker compose` has containers by the app's name.
     pub is_project: bool,
-}
-
-/// A mount with data.
-pub(crate) struct Data {
-    /// A volume's name, or a folder's absolute path.
-    pub name: String,
-    pub is_writable: bool,
 }
 
 /// The name of a config, secret, network or volume.
@@ -69,25 +62,6 @@ pub(crate) fn named<'a>(objects: &'a [Json], wanted: &str) -> Option<&'a Json> {
 /// A volume's name without its board.
 pub(crate) fn volume_name(volume: &Json) -> &str {
     name(volume).rsplit('/').next().unwrap_or_default()
-}
-
-/// The volumes and folders that a service mounts.
-pub(crate) fn data(spec: &ServiceSpec) -> Vec<Data> {
-    let container = spec.task_template.container_spec.iter();
-    let mounts = container.flat_map(|container| container.mounts.iter().flatten());
-    let of_mount = |mount: &Mount| {
-        let source = mount.source.as_deref().filter(|source| !source.is_empty())?;
-        let name = match mount.kind.as_deref()? {
-            "volume" => source.to_owned(),
-            "bind" => spec::folder(source)?,
-            _ => return None,
-        };
-        Some(Data {
-            name,
-            is_writable: mount.read_only != Some(true),
-        })
-    };
-    mounts.filter_map(of_mount).collect()
 }
 
 /// The containers of `docker compose`, of one project or of all.

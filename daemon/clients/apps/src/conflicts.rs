@@ -4,11 +4,12 @@ use crate::cluster::{self, Cluster};
 use crate::lines;
 use crate::problem::{Field, Problem, Severity};
 use crate::translate::{Wanted, WantedService};
-use model::{NodeRole, PortConfig, STACK_LABEL, ServiceSpec};
+use model::{NodeRole, PortConfig, PortProtocol, PortSpan, STACK_LABEL, ServiceSpec};
 use spec::{Feature, LabelOptions};
 
 pub(crate) fn conflicts(app: &str, file: &str, wanted: &Wanted, cluster: &Cluster) -> Vec<Problem> {
     let mut problems = missing(file, wanted, cluster);
+    problems.extend(disabled_routes(app, file, wanted, cluster));
     if cluster.is_project {
         let text = format!(
             "docker compose runs containers by the name {app}. Choose another name, or remove them with docker compose down: the app then \
@@ -60,6 +61,73 @@ pub(crate) fn conflicts(app: &str, file: &str, wanted: &Wanted, cluster: &Cluste
         }
     }
     problems
+}
+
+/// The port of routes that a service publishes.
+fn web_port(spec: &ServiceSpec) -> Option<u16> {
+    let mut ports = spec
+        .ports()
+        .iter()
+        .filter_map(PortConfig::published_span)
+        .flat_map(PortSpan::ports);
+    let (_, number) = ports.find(|port| matches!(port, (PortProtocol::Tcp, 80 | 443)))?;
+    Some(number)
+}
+
+fn route_names<'a>(specs: impl Iterator<Item = &'a ServiceSpec>) -> Vec<String> {
+    let routes = specs.flat_map(|spec| LabelOptions::checked(&spec.labels).routes);
+    routes.map(|route| route.name).collect()
+}
+
+/// A published port 80 or 443 takes the requests for all routes.
+fn disabled_routes(app: &str, file: &str, wanted: &Wanted, cluster: &Cluster) -> Option<Problem> {
+    let foreign = || {
+        cluster
+            .services
+            .iter()
+            .map(|service| &service.spec)
+            .filter(|spec| spec.stack() != Some(app))
+    };
+    let own = || wanted.services.iter().map(|service| &service.spec);
+    if let Some((service, port)) = wanted
+        .services
+        .iter()
+        .find_map(|service| Some((service, web_port(&service.spec)?)))
+    {
+        let others = foreign().chain(own().filter(|spec| spec.name != service.spec.name));
+        let (key, routes) = (
+            &service.key,
+            Some(route_names(others)).filter(|routes| !routes.is_empty())?,
+        );
+        let had_port = cluster
+            .service(&service.spec.name)
+            .is_some_and(|old| web_port(&old.spec).is_some());
+        let text = format!(
+            "{key}: with port {port} published, it gets the requests for the routes {}. Publish another port, or give it a route instead.",
+            model::first_names(&routes)
+        );
+        let severity = if had_port {
+            Severity::Warning
+        } else {
+            Severity::Question
+        };
+        return Some(Problem::new(
+            severity,
+            lines::of_key(file, &["services", key, "ports"], &port.to_string()),
+            text,
+        ));
+    }
+    let (owner, port) = foreign().find_map(|spec| Some((&spec.name, web_port(spec)?)))?;
+    let routes = Some(route_names(own())).filter(|routes| !routes.is_empty())?;
+    let text = format!(
+        "The route {} will not answer at port {port}, which the service {owner} publishes. Give that service another port.",
+        model::first_names(&routes)
+    );
+    Some(Problem::new(
+        Severity::Warning,
+        lines::with(file, spec::ROUTE_LABEL),
+        text,
+    ))
 }
 
 /// A service's key, a text in the line, and the message.

@@ -8,13 +8,33 @@ use crate::translate::WantedService;
 use futures::future::join_all;
 use model::errdefs::Error;
 use model::{Platform, Reference, ServiceSpec};
+use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The Engine API's own timeouts for a mirror and a slow registry are shorter.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// The number of concurrent questions to registries.
 const AT_ONCE: usize = 6;
+
+/// A service's image with its digest, and the platforms that it runs on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(crate) struct Pinned {
+    pub image: String,
+    pub platforms: Option<Vec<Platform>>,
+}
+
+impl Pinned {
+    pub fn of(spec: &ServiceSpec) -> Self {
+        let placement = spec.task_template.placement.as_ref();
+        Self {
+            image: spec.image().to_owned(),
+            platforms: placement.and_then(|placement| placement.platforms.clone()),
+        }
+    }
+}
 
 fn set(spec: &mut ServiceSpec, image: String, platforms: Option<Vec<Platform>>) {
     spec.task_template.container_spec.get_or_insert_default().image = Some(image);
@@ -51,12 +71,8 @@ async fn pin_one(
         .map(|current| &current.spec)
         .filter(|current| is_same(&name, current.image()));
     if let Some(current) = same {
-        let platforms = current
-            .task_template
-            .placement
-            .as_ref()
-            .and_then(|placement| placement.platforms.clone());
-        set(&mut service.spec, current.image().to_owned(), platforms);
+        let Pinned { image, platforms } = Pinned::of(current);
+        set(&mut service.spec, image, platforms);
         if !service.always_pulls {
             return None;
         }
@@ -118,6 +134,19 @@ async fn pin_one(
         set(&mut service.spec, pinned, Some(platforms.map(platform).collect()));
     }
     warning.map(|warning| (Severity::Warning, format!("{warning}.")))
+}
+
+/// Gives services the images of an earlier version, and keeps all from asking for newer ones.
+pub(crate) fn go_back(services: &mut [WantedService], earlier: &BTreeMap<String, Pinned>) {
+    for service in services {
+        service.always_pulls = false;
+        let pinned = earlier.get(&service.spec.name);
+        let fits =
+            |pinned: &&Pinned| pinned.image.contains('@') && is_same(service.spec.image(), &pinned.image);
+        if let Some(Pinned { image, platforms }) = pinned.filter(fits).cloned() {
+            set(&mut service.spec, image, platforms);
+        }
+    }
 }
 
 pub(crate) async fn pin(

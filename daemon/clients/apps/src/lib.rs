@@ -7,15 +7,19 @@
 //! ```
 //!
 //! An app consists of ordinary objects: services and networks with the label of a stack, a config for each version and each mounted file,
-//! and a secret for each secret value. This crate must not know more than any other client of the Engine API.
+//! and a secret for each secret value. The leader commits the objects of a version in one transaction. This crate must not know more than any other client of the Engine API.
 
 mod api;
 mod apply;
 mod board_paths;
+mod capacity;
 mod check;
 mod cluster;
 mod conflicts;
+mod data;
+mod deployment;
 mod diff;
+mod image_volumes;
 mod images;
 mod kept;
 mod lines;
@@ -30,8 +34,10 @@ mod problem;
 mod progress;
 pub mod ready;
 mod remove;
+mod review;
 mod secrets;
 mod source;
+mod stepwise;
 mod text;
 mod translate;
 mod variables;
@@ -39,10 +45,10 @@ mod versions;
 
 pub use api::Api;
 pub use apply::apply;
-pub use check::{Check, Folder, NamedFile, check, name_in, preview};
+pub use check::{Check, Choices, Folder, NamedFile, check, check_with, name_in, preview};
 pub use diff::Change;
 pub use list::{App, AppKind, Member, group, list};
-pub use load::OVERRIDE_PREFIX;
+pub use load::{OVERRIDE_PREFIX, plain_variables};
 pub use loader::Loader;
 pub use names::suggest_name;
 pub use plan::{Action, Kind, Step};

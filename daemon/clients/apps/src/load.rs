@@ -2,13 +2,13 @@
 
 use crate::api::members;
 use crate::loader::{Files, Loader};
-use crate::problem::{Field, Problem};
+use crate::problem::{Field, Problem, Severity};
 use crate::source::{Content, Source, Value};
 use crate::{lines, loader_errors, paths, secrets, text, variables};
 use model::Hidden;
 use model::errdefs::Error;
 use serde_json::Value as Json;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The name under which the loader gets the compose file.
 pub(crate) const MAIN_FILE: &str = "app.compose.yaml";
@@ -113,6 +113,48 @@ pub(crate) async fn read_dot_env(loader: &Loader, source: &mut Source) -> Result
         source.files.insert(DOT_ENV.to_owned(), crate::File::new(""));
     }
     Ok(None)
+}
+
+/// The values in a `.env` that are not secret; none if it is invalid.
+///
+/// # Errors
+/// If the loader fails.
+pub async fn plain_variables(
+    loader: &Loader,
+    dot_env: crate::File,
+) -> Result<BTreeMap<String, String>, Error> {
+    let mut source = Source::default();
+    source.files.insert(DOT_ENV.to_owned(), dot_env);
+    read_dot_env(loader, &mut source).await?;
+    let plain = source
+        .variables
+        .into_iter()
+        .filter_map(|(name, value)| match value {
+            Value::Plain(text) => Some((name, text)),
+            _ => None,
+        });
+    Ok(plain.collect())
+}
+
+/// Applies the variables that are settings of Compose itself. Returns a warning for files that only the client could have added.
+pub(crate) fn obey_settings(source: &mut Source) -> Option<Problem> {
+    let setting = |name: &str| match source.variables.get(name) {
+        Some(Value::Plain(text)) => text.clone(),
+        _ => String::new(),
+    };
+    let (profiles, files) = (setting("COMPOSE_PROFILES"), setting("COMPOSE_FILE"));
+    if source.profiles.is_empty() {
+        let named = profiles.split(',').map(str::trim).filter(|name| !name.is_empty());
+        source.profiles = named.map(str::to_owned).collect();
+    }
+    let is_merged = source.files.keys().any(|path| path.starts_with(OVERRIDE_PREFIX));
+    (files.contains([':', ';']) && !is_merged).then(|| {
+        let text = format!(
+            "COMPOSE_FILE names several files ({files}), but the app has only one. Merge them, or run bramble app deploy without --file in \
+             their folder."
+        );
+        Problem::new(Severity::Warning, None, text).of(Field::Variable("COMPOSE_FILE".to_owned()))
+    })
 }
 
 /// The files that the loader gets.

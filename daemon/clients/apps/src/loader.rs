@@ -69,6 +69,21 @@ impl Loader {
         }
     }
 
+    /// A confined loader where this process may create namespaces, as root on a board may. Elsewhere, an unconfined one.
+    pub async fn confined_if_possible() -> Self {
+        let probe = Command::new("unshare")
+            .args(["--mount", "--net", "true"])
+            .stderr(Stdio::null())
+            .status();
+        let is_possible = probe.await.is_ok_and(|status| status.success());
+        // A confined loader would not look in the user's folder of plugins.
+        let program = tokio::task::spawn_blocking(|| Self::unconfined().find()).await;
+        match program.ok().flatten().filter(|_| is_possible) {
+            Some(program) => Self::confined(&std::env::temp_dir()).with_program(program),
+            None => Self::unconfined(),
+        }
+    }
+
     /// The same loader with this `docker-compose`, instead of the one that is installed.
     #[must_use]
     pub fn with_program(self, program: impl Into<PathBuf>) -> Self {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// An error, a warning or a note, with its place.
+/// An error, a question, a warning or a note, with its place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// Its weight.
@@ -20,6 +20,8 @@ pub struct Problem {
 pub enum Severity {
     /// The app can't be deployed.
     Error,
+    /// The deployment can cost data or other apps' service, so the user has to agree to it.
+    Question,
     /// The app will behave differently than under Compose.
     Warning,
     /// Good to know.

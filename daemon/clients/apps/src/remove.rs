@@ -85,7 +85,7 @@ pub async fn remove(api: &dyn Api, name: &str) -> Result<Vec<String>, Error> {
         }
     }
     // Without services, the app was removed before, and the board with its volumes may be down.
-    let has_data = |service: &Service| cluster::data(&service.spec).iter().any(|data| data.is_writable);
+    let has_data = |service: &Service| !spec::data_places(&service.spec).is_empty();
     if volumes.is_empty() && !services.is_empty() && !services.iter().any(has_data) {
         forget(api, name).await?;
     }

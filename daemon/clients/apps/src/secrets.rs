@@ -11,46 +11,79 @@ use std::collections::BTreeSet;
 /// The text around a variable's name in its token. Neither YAML nor a shell's syntax gives it a meaning.
 const TOKEN: (&str, &str) = ("__secret__", "__end__");
 /// Last words of names whose values are secret.
-const SECRET_WORDS: [&str; 14] = [
-    "APIKEY",
-    "CREDENTIALS",
+const SECRET_WORDS: [&str; 5] = ["CREDENTIALS", "PEPPER", "PW", "PWD", "SALT"];
+/// The same for words that are often joined to the word before, as in `AUTHKEY`.
+const SECRET_ENDINGS: [&str; 8] = [
     "KEY",
+    "KEY_BASE",
     "PASS",
     "PASSPHRASE",
     "PASSWD",
     "PASSWORD",
-    "PEPPER",
-    "PW",
-    "PWD",
-    "SALT",
     "SECRET",
-    "SECRETKEY",
     "TOKEN",
 ];
+/// Ordinary words with such endings.
+const OTHER_WORDS: [&str; 6] = ["BYPASS", "COMPASS", "HOTKEY", "MONKEY", "PUBKEY", "TURKEY"];
+
+/// A name in capitals, with `_` between its words: `ADMIN_TOKEN` for `adminToken`.
+fn in_capitals(name: &str) -> String {
+    let (mut words, mut follows_lowercase) = (String::new(), false);
+    for letter in name.chars() {
+        words.extend((follows_lowercase && letter.is_ascii_uppercase()).then_some('_'));
+        words.push(if ".-".contains(letter) {
+            '_'
+        } else {
+            letter.to_ascii_uppercase()
+        });
+        follows_lowercase = letter.is_ascii_lowercase();
+    }
+    words
+}
 
 /// True if a variable's name says that its value is secret.
 pub fn is_secret_name(variable: &str) -> bool {
-    let name = variable.to_ascii_uppercase();
-    let last = name.rsplit(['_', '.', '-']).next().unwrap_or_default();
-    let is_secret = SECRET_WORDS.contains(&last)
-        || last.ends_with("PASSWORD")
-        || last.ends_with("SECRET")
-        || name.ends_with("KEY_BASE");
-    is_secret && name != "PWD" && !name.contains("PUBLIC")
+    let name = in_capitals(variable);
+    let last = name.rsplit('_').next().unwrap_or_default();
+    let has_ending =
+        SECRET_ENDINGS.iter().any(|ending| name.ends_with(ending)) && !OTHER_WORDS.contains(&last);
+    (SECRET_WORDS.contains(&last) || has_ending) && variable != "PWD" && !name.contains("PUBLIC")
 }
 
-/// True for a password, and for a URL with one.
-pub(crate) fn looks_secret(name: &str, value: &str) -> bool {
-    let authority = value
-        .split_once("://")
-        .and_then(|(_, rest)| rest.split('/').next());
-    let login = authority.and_then(|authority| authority.rsplit_once('@')?.0.split_once(':'));
+fn is_password(name: &str, value: &str) -> bool {
     let is_setting = ["", "true", "false", "yes", "no", "0", "1"]
         .contains(&value.to_ascii_lowercase().as_str())
         || ["./", "/run/", "/etc/"]
             .iter()
             .any(|folder| value.starts_with(folder));
-    is_secret_name(name) && !is_setting || login.is_some_and(|(_, password)| !password.is_empty())
+    is_secret_name(name) && !is_setting
+}
+
+/// True if a text has a URL with a password. Generated passwords have slashes that nobody has escaped.
+fn has_login(text: &str) -> bool {
+    text.split("://").skip(1).any(|rest| {
+        let login = rest
+            .split(char::is_whitespace)
+            .next()
+            .and_then(|url| url.rsplit_once('@')?.0.split_once(':'));
+        login.is_some_and(|(user, password)| {
+            let is_port = password
+                .split_once('/')
+                .is_some_and(|(port, _)| port.parse::<u16>().is_ok());
+            !user.contains('/') && !password.is_empty() && !is_port
+        })
+    })
+}
+
+/// True for a password, and for a value with one inside: a URL, a connection string or a command's options.
+pub(crate) fn looks_secret(name: &str, value: &str) -> bool {
+    let mut pairs = value
+        .split([';', '&', '?', ',', ' '])
+        .filter_map(|pair| pair.split_once('='));
+    // Connection strings write `Pwd`; only the shell's own variable is a folder.
+    is_password(name, value)
+        || has_login(value)
+        || pairs.any(|(name, value)| is_password(&name.to_ascii_lowercase(), value))
 }
 
 pub(crate) fn token(variable: &str) -> String {
@@ -187,6 +220,17 @@ mod tests {
             ("SSH_PUBLIC_KEY", "x", false),
             ("TLS_KEY", "./key.pem", false),
             ("MONKEY", "x", false),
+            ("TS_AUTHKEY", "x", true),
+            ("PAPERLESS_DBPASS", "x", true),
+            ("adminToken", "x", true),
+            ("dbPw", "x", true),
+            ("PROXY_BYPASS", "x", false),
+            ("DATABASE_URL", "postgres://me:a/b@db/app", true),
+            ("PROFILE", "https://social.lan:8080/@me", false),
+            ("CONNECTION", "Host=db;User Id=me;PWD=x", true),
+            ("HOOK", "https://push.lan/message?token=x", true),
+            ("OPTIONS", "--port=80 --db-password=x", true),
+            ("OPTIONS", "--port=80 --ask-password=false", false),
         ] {
             assert_eq!(looks_secret(name, value), is_secret, "{name}={value}");
         }

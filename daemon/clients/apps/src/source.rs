@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The largest source, in bytes: in base 64, it must fit into a config.
 pub const MAX_SOURCE: usize = 640 << 10;
 const MAX_FILES: usize = 200;
+const MAX_VARIABLES: usize = 1000;
 
 /// A compose file, and what Compose would find around it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +28,9 @@ pub struct Source {
     pub profiles: BTreeSet<String>,
     /// The ready app that this is.
     pub origin: Option<String>,
+    /// Existing volumes that the app mounts in place of those that the file would create, by the names of the latter.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub volumes: BTreeMap<String, String>,
 }
 
 /// The value of a variable.
@@ -112,6 +116,14 @@ impl File {
     }
 }
 
+fn too_large() -> Problem {
+    let text = format!(
+        "An app can have {MAX_FILES} files and {MAX_VARIABLES} variables with {} KiB in all. Put larger files into a volume or an image.",
+        MAX_SOURCE >> 10
+    );
+    Problem::error(None, text)
+}
+
 impl Source {
     /// Makes empty secrets plain: the cluster has no empty secrets.
     pub(crate) fn demote_empty_secrets(&mut self) {
@@ -129,6 +141,10 @@ impl Source {
 
     /// Problems of names and sizes, which must be ruled out before anything is written to the loader's folder.
     pub(crate) fn problems(&self) -> Vec<Problem> {
+        // Each path is compared with all others below.
+        if self.files.len().max(self.folders.len()) > MAX_FILES || self.variables.len() > MAX_VARIABLES {
+            return vec![too_large()];
+        }
         let mut problems = Vec::new();
         let mut size = self.file.len();
         for (name, value) in &self.variables {
@@ -157,13 +173,7 @@ impl Source {
                 problems.push(Problem::error(None, text).of(Field::NamedFile(path.clone())));
             }
         }
-        if size > MAX_SOURCE || self.files.len() > MAX_FILES {
-            let text = format!(
-                "An app can have {MAX_FILES} files with {} KiB in all. Put larger files into a volume or an image.",
-                MAX_SOURCE >> 10
-            );
-            problems.push(Problem::error(None, text));
-        }
+        problems.extend((size > MAX_SOURCE).then(too_large));
         problems
     }
 }
@@ -213,5 +223,8 @@ mod tests {
             assert_eq!(problems(&[wrong]), 1, "{wrong}");
         }
         assert_eq!(problems(&["a", "a/b"]), 1);
+        let too_many: Vec<String> = (0..=MAX_FILES).map(|number| format!("/{number}")).collect();
+        let too_many: Vec<&str> = too_many.iter().map(String::as_str).collect();
+        assert_eq!(problems(&too_many), 1, "they are counted before any is looked at");
     }
 }

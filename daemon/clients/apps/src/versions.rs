@@ -1,6 +1,7 @@
 //! The versions of an app. Each is a config with a source, whose secrets are names of the cluster's secrets.
 
 use crate::api::{self, Api, text};
+use crate::images::Pinned;
 use crate::source::Source;
 use crate::{APP_LABEL, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -8,6 +9,8 @@ use model::Timestamp;
 use model::errdefs::Error;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
+use spec::DataPlaces;
+use std::collections::BTreeMap;
 
 /// The label of a version's config, with its number.
 pub(crate) const VERSION_LABEL: &str = "com.bramble.app.version";
@@ -25,6 +28,37 @@ pub struct Version {
     pub created_at: Timestamp,
     /// Its source.
     pub source: Source,
+    #[serde(default)]
+    pub(crate) record: Record,
+}
+
+/// Facts of a deployment that its source does not tell, by the names of services. Versions of earlier releases have none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(crate) struct Record {
+    /// The images that the deployment has replaced or removed.
+    pub replaced_images: BTreeMap<String, Pinned>,
+    /// The places at which the version's services write.
+    pub data: BTreeMap<String, DataPlaces>,
+}
+
+/// The data of a version's config. Earlier releases read it as a source.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    #[serde(flatten)]
+    source: Source,
+    #[serde(rename = "Record", default)]
+    record: Record,
+}
+
+/// The images that going back to a version restores: for each service, the one that the first later deployment has replaced. An image that
+/// only an update has changed stays, as it may have migrated the data.
+pub(crate) fn images_before(all: &[Version], number: u32) -> BTreeMap<String, Pinned> {
+    let later = all.iter().filter(|version| version.number > number);
+    // The newest version comes first, so an older one overwrites its entries.
+    later
+        .flat_map(|version| version.record.replaced_images.clone())
+        .collect()
 }
 
 /// The number of the version that a config has.
@@ -35,10 +69,12 @@ pub(crate) fn number(config: &Json) -> Option<u32> {
 fn parse(config: &Json) -> Option<Version> {
     let number = number(config)?;
     let data = BASE64_STANDARD.decode(text(&config["Spec"]["Data"])).ok()?;
+    let Stored { source, record } = serde_json::from_slice(&data).ok()?;
     Some(Version {
         number,
         created_at: text(&config["CreatedAt"]).parse().unwrap_or_default(),
-        source: serde_json::from_slice(&data).ok()?,
+        source,
+        record,
     })
 }
 
@@ -58,11 +94,73 @@ pub async fn versions(api: &dyn Api, name: &str) -> Result<Vec<Version>, Error> 
 }
 
 /// The spec of a version's config. It lacks the stack's label, so that it outlasts `docker stack rm`, as the volumes do.
-pub(crate) fn spec(app: &str, number: u32, source: &Source) -> Result<Json, Error> {
-    let data = BASE64_STANDARD.encode(serde_json::to_vec(source).map_err(Error::internal)?);
+pub(crate) fn spec(app: &str, number: u32, source: &Source, record: Record) -> Result<Json, Error> {
+    let stored = Stored {
+        source: source.clone(),
+        record,
+    };
+    let data = BASE64_STANDARD.encode(serde_json::to_vec(&stored).map_err(Error::internal)?);
     let mut labels = json!({ APP_LABEL: app, VERSION_LABEL: number.to_string() });
     if let Some(origin) = &source.origin {
         labels[ORIGIN_LABEL] = origin.as_str().into();
     }
     Ok(json!({ "Name": names::object(app, "version", &number.to_string()), "Labels": labels, "Data": data }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config(number: u32, replaced: &[(&str, &str)]) -> Json {
+        let pinned = |(service, image): &(&str, &str)| {
+            let image = (*image).to_owned();
+            (
+                (*service).to_owned(),
+                Pinned {
+                    image,
+                    platforms: None,
+                },
+            )
+        };
+        let record = Record {
+            replaced_images: replaced.iter().map(pinned).collect(),
+            ..Record::default()
+        };
+        json!({ "Spec": spec("a", number, &Source::default(), record).unwrap() })
+    }
+
+    #[test]
+    fn going_back_restores_only_images_that_deployments_have_replaced() {
+        let all = among(&[
+            config(1, &[]),
+            config(2, &[("web", "1")]),
+            config(3, &[("web", "2")]),
+            config(4, &[]),
+        ]);
+        let image = |number| {
+            images_before(&all, number)
+                .remove("web")
+                .map(|pinned| pinned.image)
+        };
+        assert_eq!(
+            [1, 2, 3].map(image),
+            [Some("1".to_owned()), Some("2".to_owned()), None]
+        );
+    }
+
+    #[test]
+    fn a_version_is_read_by_and_from_earlier_releases() {
+        let data = BASE64_STANDARD
+            .decode(text(&config(1, &[("web", "1")])["Spec"]["Data"]))
+            .unwrap();
+        assert_eq!(
+            serde_json::from_slice::<Source>(&data).unwrap(),
+            Source::default()
+        );
+        let mut earlier = config(1, &[]);
+        earlier["Spec"]["Data"] = BASE64_STANDARD
+            .encode(r#"{"File":"x","Files":{"a":{"Content":{"Plain":"IyE="},"Executable":true}}}"#)
+            .into();
+        assert_eq!(parse(&earlier).unwrap().source.files["a"].text(), Some("#!"));
+    }
 }

@@ -289,7 +289,8 @@ async fn every_ready_app_gets_a_plan() {
         let filled = app
             .fill(&BTreeMap::from([("BOARD".to_owned(), board.to_owned())]), None)
             .unwrap();
-        assert!(!filled.steps.concat().contains("${"), "{:?}", filled.steps);
+        let steps = filled.steps("home.local");
+        assert!(!steps.concat().contains("${"), "{steps:?}");
         let check = preview(&app.name, filled.source).await;
         let problems: Vec<String> = check.problems.iter().map(ToString::to_string).collect();
         let expected = usize::from(app.needs.is_some());
@@ -300,6 +301,11 @@ async fn every_ready_app_gets_a_plan() {
         );
         let all = settings(&check).join("\n");
         assert!(all.contains("healthcheck.retries: 5"), "{all}");
+        assert_eq!(
+            all.matches("bramble.update: notify").count(),
+            all.matches(" image: ").count(),
+            "{all}"
+        );
         let is_pinned = !board.is_empty() && app.fields.iter().any(|field| field.name == "BOARD");
         assert_eq!(
             all.contains("placement: 'node.hostname == pi-1'"),

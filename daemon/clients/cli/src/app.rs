@@ -1,6 +1,8 @@
 //! `bramble app`: apps from compose files, and services that follow their image's tag.
 
+mod deploy;
 mod folder;
+mod install;
 mod manage;
 mod report;
 
@@ -12,7 +14,7 @@ use client::{ApiClient, explain_older_release};
 use futures::future::join_all;
 use http::Method;
 use model::{
-    APPS_ROUTE, AppState, AppStatus, AppUpdateMode, OperationSpec, RestoreApp, Timestamp, UpdateApp,
+    APPS_ROUTE, AppState, AppStatus, AppUpdateMode, OperationSpec, RestoreApp, Service, Timestamp, UpdateApp,
     first_names, short_digest, tag_and_digest,
 };
 
@@ -20,16 +22,16 @@ pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble app deploy            run this folder's compose.yaml, with its .env and its files
   bramble app deploy --dry-run  only show what would change
-  bramble app show              list all apps
+  bramble app                   list all apps, and their newer images
   bramble app show shop --file  print the compose file that the cluster keeps
   bramble app versions shop     list its earlier versions
   bramble app rollback shop     go back to the version before
   bramble app rm shop           remove it, and keep its volumes
   bramble app catalog photos    search the ready apps
   bramble app install immich --env ADDRESS=photos.local
+  bramble app install immich --upgrade    take the catalog's newer file, after a backup
 
-Newer images:
-  bramble app                   list the services that follow their image's tag
+Newer images, of an app or of one service:
   bramble app check             ask the registries for newer images now
   bramble app update photos     pull, back up, update and watch; roll back on failure
   bramble app restore photos    after a failed update, go back to the data from before it
@@ -44,28 +46,28 @@ A label makes a service follow its tag:
 pub enum Command {
     #[command(flatten)]
     Manage(manage::Command),
-    /// List the services that follow their image's tag.
+    /// List all apps, and the services that follow their image's tag.
     #[command(visible_alias = "list", after_help = EXAMPLES)]
     Ls,
     /// Ask the registries for newer images now.
     #[command(after_help = EXAMPLES)]
     Check {
-        /// The services [default: all with the label].
-        #[arg(value_parser = name, value_name = "SERVICE")]
+        /// The apps or services [default: all with the label].
+        #[arg(value_parser = name, value_name = "APP")]
         services: Vec<String>,
     },
-    /// Update a service now, regardless of its window, the minimum age and earlier failures.
+    /// Update an app's services now, regardless of its window, the minimum age and earlier failures.
     #[command(after_help = EXAMPLES)]
     Update {
-        /// The service.
-        #[arg(value_parser = name)]
+        /// The app, or one service.
+        #[arg(value_parser = name, value_name = "APP")]
         service: String,
     },
-    /// Replace a service's volumes with their backups from before its failed update.
+    /// Replace an app's volumes with their backups from before its failed update.
     #[command(after_help = EXAMPLES)]
     Restore {
-        /// The service.
-        #[arg(value_parser = name)]
+        /// The app, or one service.
+        #[arg(value_parser = name, value_name = "APP")]
         service: String,
         /// Do not ask for confirmation.
         #[arg(long)]
@@ -74,8 +76,8 @@ pub enum Command {
     /// Clear the warning about a failed update, and let its backups be pruned.
     #[command(after_help = EXAMPLES)]
     Dismiss {
-        /// The service.
-        #[arg(value_parser = name)]
+        /// The app, or one service.
+        #[arg(value_parser = name, value_name = "APP")]
         service: String,
     },
 }
@@ -96,17 +98,84 @@ fn explain(error: anyhow::Error) -> anyhow::Error {
 pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
     match command.unwrap_or(Command::Ls) {
         Command::Manage(command) => Box::pin(manage::run(command, api_client)).await?,
-        Command::Ls => print!("{}", table(&list(api_client).await?, Timestamp::now())),
-        Command::Check { services } => check_all(api_client, services).await?,
-        Command::Update { service } => Box::pin(update(api_client, &service)).await?,
-        Command::Restore { service, yes } => Box::pin(restore(api_client, &service, yes)).await?,
+        Command::Ls => {
+            report::print(report::all(&apps::list(api_client).await?));
+            let followers = list(api_client).await?;
+            if !followers.is_empty() {
+                print!("\n{}", table(&followers, Timestamp::now()));
+            }
+        }
+        Command::Check { services } => {
+            let mut all = Vec::new();
+            for name in &services {
+                all.extend(services_of(api_client, name, Wanted::Followers).await?);
+            }
+            check_all(api_client, all).await?;
+        }
+        Command::Update { service } => {
+            for service in services_of(api_client, &service, Wanted::Followers).await? {
+                Box::pin(update(api_client, &service)).await?;
+            }
+        }
+        Command::Restore { service, yes } => {
+            for service in services_of(api_client, &service, Wanted::LastFailure).await? {
+                Box::pin(restore(api_client, &service, yes)).await?;
+            }
+        }
         Command::Dismiss { service } => {
-            let path = format!("{APPS_ROUTE}/{service}/dismiss");
-            api_client.ask(Method::PUT, &path, None).await.map_err(explain)?;
-            println!("{service} keeps its data");
+            for service in services_of(api_client, &service, Wanted::Failures).await? {
+                let path = format!("{APPS_ROUTE}/{service}/dismiss");
+                api_client.ask(Method::PUT, &path, None).await.map_err(explain)?;
+                println!("{service} keeps its data");
+            }
         }
     }
     Ok(())
+}
+
+/// The services of an app that a command is for.
+#[derive(Clone, Copy, PartialEq)]
+enum Wanted {
+    /// Those that follow their tags.
+    Followers,
+    /// Those whose update has failed.
+    Failures,
+    /// The one that failed last: its backup has all of the app's volumes.
+    LastFailure,
+}
+
+/// The services that a name stands for. A service's own name wins over an app's.
+async fn services_of(api_client: &ApiClient, name: &str, wanted: Wanted) -> anyhow::Result<Vec<String>> {
+    let services: Vec<Service> = api_client.get("/services").await?;
+    let members: Vec<&Service> = services
+        .iter()
+        .filter(|service| service.spec.stack() == Some(name))
+        .collect();
+    if members.is_empty() || services.iter().any(|service| service.spec.name == name) {
+        return Ok(vec![name.to_owned()]);
+    }
+    let mut found = list(api_client).await?;
+    found.retain(|status| members.iter().any(|member| member.id == status.id));
+    if wanted == Wanted::Followers {
+        found.retain(|status| status.mode != AppUpdateMode::Off);
+        ensure!(
+            !found.is_empty(),
+            "no service of {name} follows its tag: add the label bramble.update: notify to its file"
+        );
+    } else {
+        found.retain(|status| status.updates.failure.is_some());
+        ensure!(
+            !found.is_empty(),
+            "{name} has no failed update: see bramble backup ls for its backups"
+        );
+    }
+    if wanted == Wanted::LastFailure {
+        found.sort_by_key(|status| {
+            std::cmp::Reverse(status.updates.failure.as_ref().map(|failure| failure.at))
+        });
+        found.truncate(1);
+    }
+    Ok(found.into_iter().map(|status| status.name).collect())
 }
 
 async fn list(api_client: &ApiClient) -> anyhow::Result<Vec<AppStatus>> {

@@ -24,7 +24,7 @@ pub(crate) enum Remedy {
     Storage,
 }
 
-/// The cause of a task's failure; none if it has no error, or only waits out a backoff or for another service.
+/// The cause of a task's failure; none if it has no error, or only waits: for its image, a backoff or another service.
 pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
     let error = task.status.err.as_deref().filter(|error| !error.is_empty())?;
     let container = task.spec.container_spec.as_ref();
@@ -41,7 +41,7 @@ pub(crate) fn cause(task: &Task) -> Option<(String, Remedy)> {
         .as_ref()
         .map_or(0, |status| status.exit_code);
     Some(match task.status.reason {
-        Some(Reason::Backoff | Reason::WaitsForService) => return None,
+        Some(Reason::Backoff | Reason::Pulling | Reason::WaitsForService) => return None,
         Some(Reason::ImageNotFound) => (format!("Image not found: {image}."), Remedy::Image),
         Some(Reason::PullDenied) => (
             format!("Image not found: {image}. If it is private, log in to its registry."),
@@ -79,6 +79,13 @@ pub(crate) fn wait(task: &Task) -> Option<String> {
         .as_ref()
         .filter(|_| waits)
         .map(|error| format!("It {error}."))
+}
+
+/// The progress of a task's download, such as `Downloading: 17 of 209 MB.`
+pub(crate) fn download(task: &Task) -> Option<String> {
+    let is_pulling = task.is_wanted() && task.status.reason == Some(Reason::Pulling);
+    let progress = task.status.err.as_deref().filter(|_| is_pulling)?;
+    Some(format!("Downloading: {}.", progress.rsplit(": ").next()?))
 }
 
 /// When the next of these tasks starts, if it waits out a backoff.

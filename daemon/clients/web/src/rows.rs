@@ -88,6 +88,7 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
             notes.push(wait);
         } else if let Some(doing) = tasks.iter().rev().find_map(|task| starting(task)) {
             level = Level::Quiet;
+            notes.extend(tasks.iter().find_map(|task| failure::download(task)));
             if running.is_empty() {
                 doing.clone_into(&mut text);
             }

@@ -44,7 +44,7 @@ impl Start {
             .map_err(at("environment"))?;
         // On another board its volumes would be empty.
         let labels = (!mounts.is_empty()).then(|| json!({ "bramble.volume_affinity": "true" }));
-        Ok(json!({
+        let spec = json!({
             "Name": self.name.trim(),
             "Labels": labels,
             "TaskTemplate": {
@@ -58,7 +58,14 @@ impl Start {
             },
             "Mode": { "Replicated": { "Replicas": copies } },
             "EndpointSpec": { "Ports": port.into_iter().collect::<Vec<_>>() },
-        }))
+        });
+        let typed = model::json::from_value(&spec).map_err(Error::internal)?;
+        match spec::new_writers(None, &typed) {
+            Some(risk) => Err(at("copies")(Error::Invalid(format!(
+                "Nothing was started: {risk}."
+            )))),
+            None => Ok(spec),
+        }
     }
 
     /// Attributes the Engine API's error for the specification to a field.

@@ -10,14 +10,15 @@ use crate::{
 
 const TABLE: &str = "lab-slow-registry";
 
-/// Lets the registry send so many megabytes in a second, to all boards together.
+/// Lets the registry send so many megabytes in a second, to all boards together. Another call replaces the rate.
 ///
 /// # Errors
 /// When the packet filter can't be set.
 pub fn begin(lab: &Lab, megabytes: u32) -> Result<()> {
     let from = format!("ip saddr {SWITCH} tcp sport 5000");
     let rules = format!(
-        "table inet {TABLE} {{\n\
+        "table inet {TABLE}\ndelete table inet {TABLE}\n\
+         table inet {TABLE} {{\n\
          chain output {{ type filter hook output priority 0;\n\
          {from} limit rate over {megabytes} mbytes/second burst 1 mbytes drop\n\
          {from} counter\n\

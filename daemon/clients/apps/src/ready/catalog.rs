@@ -114,7 +114,7 @@ const FILES: &[Entry] = &[
         summary: "A shared folder for Windows, Mac and Linux",
         words: "smb cifs nas share",
         docs: "https://www.samba.org/samba/docs/",
-        steps: "Open \\\\bramble.local\\Files on Windows, or smb://bramble.local/Files on a Mac. The name of any board works too.\n\
+        steps: "Open \\\\${CLUSTER}\\Files on Windows, or smb://${CLUSTER}/Files on a Mac. The name of any board works too.\n\
             Sign in as pi.",
         ..files!("samba")
     },
@@ -125,7 +125,7 @@ const FILES: &[Entry] = &[
         docs: "https://docs.syncthing.net/",
         host: "sync",
         steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
-            On other devices, add this one with the address tcp://bramble.local:22000.",
+            On other devices, add this one with the address tcp://${CLUSTER}:22000.",
         ..files!("syncthing")
     },
     Entry {
@@ -281,7 +281,7 @@ const TOOLS: &[Entry] = &[
         docs: "https://github.com/linuxserver/Heimdall",
         host: "start",
         port: 8081,
-        steps: "Open http://${ADDRESS}, and add your apps.",
+        steps: "Open http://${ADDRESS}, and add your apps. It has no password until you set one there.",
         ..files!("heimdall")
     },
     Entry {

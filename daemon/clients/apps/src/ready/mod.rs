@@ -4,13 +4,18 @@
 
 mod catalog;
 
+use crate::api::{self, Api, text};
 use crate::problem::{self, Problem};
 use crate::source::{Source, Value};
 use catalog::{CATALOG, Entry};
 use model::Hidden;
+use model::errdefs::Error;
 use rand::RngExt as _;
+use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
+/// The variable of first steps that stands for the cluster's host name.
+const CLUSTER: &str = "${CLUSTER}";
 const MIN_PASSWORD: usize = 8;
 /// The characters of generated passwords: none is mistaken for another, or special in a URL.
 const ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789";
@@ -82,8 +87,34 @@ pub struct Filled {
     pub source: Source,
     /// The labels and values of generated passwords, which can't be read later.
     pub passwords: Vec<(String, String)>,
-    /// The first steps.
-    pub steps: Vec<String>,
+    steps: Vec<String>,
+}
+
+impl Filled {
+    /// The first steps in a cluster with this [`host_name`].
+    pub fn steps(&self, cluster: &str) -> Vec<String> {
+        self.steps
+            .iter()
+            .map(|step| step.replace(CLUSTER, cluster))
+            .collect()
+    }
+}
+
+/// A name at which the LAN reaches the cluster: its own, or that of a board if it has none.
+///
+/// # Errors
+/// The API's error.
+pub async fn host_name(api: &dyn Api) -> Result<String, Error> {
+    let swarm: Json = api::get(api, "/swarm").await?;
+    let nodes: Json = api::get(api, "/nodes").await?;
+    let name = match text(&swarm["Spec"]["Name"]) {
+        "" | "default" => text(&nodes[0]["Description"]["Hostname"]),
+        name => name,
+    };
+    Ok(format!(
+        "{}.local",
+        name.split('.').next().unwrap_or(name).to_lowercase()
+    ))
 }
 
 /// All ready apps, by category.
@@ -195,12 +226,41 @@ impl Ready {
         self.file
     }
 
-    /// Makes a source from answers. For an empty answer, the value of the `previous` source is taken, else the default or a generated one:
-    /// old data needs the old passwords.
+    /// True if a source is an installation of this app, with its file as the owner has left it.
+    pub fn is_origin_of(&self, source: &Source) -> bool {
+        source.origin.as_ref() == Some(&self.name)
+    }
+
+    /// [`Self::upgrade`], but an installed app keeps its file: the catalog's may name an image that can't read the data.
     ///
     /// # Errors
     /// The problem of each invalid answer.
     pub fn fill(
+        &self,
+        answers: &BTreeMap<String, String>,
+        previous: Option<&Source>,
+    ) -> Result<Filled, Vec<Problem>> {
+        let Some(installed) = previous.filter(|previous| self.is_origin_of(previous)) else {
+            return self.upgrade(answers, previous);
+        };
+        let mut edited = self.clone();
+        edited.fields.retain(|field| installed.file.contains(&field.name));
+        let mut filled = edited.upgrade(answers, previous)?;
+        let answered = std::mem::replace(&mut filled.source, installed.clone()).variables;
+        filled.source.variables.extend(answered);
+        // The owner has replaced that setting, and the step would name its variable.
+        filled
+            .steps
+            .retain(|step| !step.replace(CLUSTER, "").contains("${"));
+        Ok(filled)
+    }
+
+    /// Makes a source from the catalog's file and answers. For an empty answer, the value of the `previous` source is taken, else the default or a generated one:
+    /// old data needs the old passwords.
+    ///
+    /// # Errors
+    /// The problem of each invalid answer.
+    pub fn upgrade(
         &self,
         answers: &BTreeMap<String, String>,
         previous: Option<&Source>,
@@ -330,6 +390,25 @@ mod tests {
             app.fill(&answers(&[("ADDRESS", "news")]), None).unwrap().source,
             first.source
         );
+    }
+
+    #[test]
+    fn a_changed_answer_keeps_the_owners_edits_and_an_upgrade_replaces_them() {
+        let app = find("nextcloud").unwrap();
+        let mut installed = app.fill(&answers(&[]), None).unwrap().source;
+        installed.file = installed.file.replace("nextcloud:34", "nextcloud:35");
+        installed
+            .variables
+            .insert("OWN".to_owned(), Value::Plain("1".to_owned()));
+        let changed = answers(&[("ADDRESS", "files")]);
+        let again = app.fill(&changed, Some(&installed)).unwrap().source;
+        let upgraded = app.upgrade(&changed, Some(&installed)).unwrap().source;
+        installed
+            .variables
+            .insert("ADDRESS".to_owned(), Value::Plain("files.local".to_owned()));
+        assert_eq!(again, installed);
+        assert_eq!(upgraded.file, app.file());
+        assert_eq!(upgraded.variables["PASSWORD"], installed.variables["PASSWORD"]);
     }
 
     #[test]

@@ -320,7 +320,11 @@ impl Translator<'_> {
             name += "-folder";
         }
         // An empty volume gets the image's files and owner, as programs without root need. Beside given files, the image's would be in the way.
-        let options = json!({ "Labels": self.stack_labels(&Json::Null), "NoCopy": has_files });
+        let mut options = json!({ "Labels": self.stack_labels(&Json::Null), "NoCopy": has_files });
+        // Under Compose, the owner creates the folder for that user.
+        if !read_only && !text(&self.project["services"][&draft.key]["user"]).is_empty() {
+            options["Labels"][model::USER_OWNED_LABEL] = "true".into();
+        }
         let mount = json!({ "Type": "volume", "Source": name, "Target": target, "ReadOnly": read_only, "VolumeOptions": options });
         draft.placed.insert(target, ("Mounts", mount));
         self.wanted.folders.insert(path.to_owned(), name);

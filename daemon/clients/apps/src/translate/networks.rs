@@ -148,6 +148,20 @@ impl Translator<'_> {
         labels.into()
     }
 
+    /// Says which services reach a service that publishes no port.
+    fn reach_of(&self, draft: &Draft) -> String {
+        let on_host =
+            members(&self.project["services"]).filter(|(_, service)| service["network_mode"] == "host");
+        let on_host: Vec<String> = on_host.map(|(key, _)| key.clone()).collect();
+        match on_host.is_empty() {
+            true => format!("The app's services reach it by the name {}.", draft.key),
+            false => format!(
+                "From the host's network, {} can't reach it at all.",
+                model::first_names(&on_host)
+            ),
+        }
+    }
+
     pub(super) fn ports(&mut self, draft: &mut Draft) {
         let mut ports = draft.take("ports");
         let is_on_host = items(&draft.spec["TaskTemplate"]["Networks"])
@@ -210,10 +224,10 @@ impl Translator<'_> {
         if let Some((address, _)) = private.first() {
             let targets: Vec<String> = private.iter().map(|(_, target)| target.to_string()).collect();
             let text = format!(
-                "port {} is not published, since the file limits it to {address}. The app's services reach it by the name {}. To open it to \
-                 the LAN, remove {address}:, or add the label bramble.route.",
+                "port {} is not published, since the file limits it to {address}. {} To open it to the LAN, remove {address}:, or add the \
+                 label bramble.route.",
                 model::first_names(&targets),
-                draft.key
+                self.reach_of(draft)
             );
             self.report(Severity::Warning, draft, ("ports", address), &text);
         }

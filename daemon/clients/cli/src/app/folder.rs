@@ -6,6 +6,7 @@ use apps::{Check, Content, File, Loader, MAX_SOURCE, OVERRIDE_PREFIX, Source, Va
 use clap::Args;
 use client::ApiClient;
 use model::Hidden;
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -18,10 +19,20 @@ const USUAL_NAMES: [&str; 4] = [
     "docker-compose.yaml",
 ];
 const DOT_ENV: &str = ".env";
+/// The variables that are settings of Compose itself.
+const SETTINGS: [&str; 4] = [
+    "COMPOSE_FILE",
+    "COMPOSE_PATH_SEPARATOR",
+    "COMPOSE_PROFILES",
+    "COMPOSE_PROJECT_NAME",
+];
 /// A file may name further files, but not without end.
 const MAX_ROUNDS: usize = 20;
 /// The most entries of a folder that is taken for configuration.
 const MAX_ENTRIES: usize = 100;
+
+/// The values of [`SETTINGS`].
+type Settings = BTreeMap<String, String>;
 
 /// The place of a compose file, and its settings.
 #[derive(Args)]
@@ -148,11 +159,54 @@ fn add_named(source: &mut Source, check: &Check, folder: &Path, previous: &Sourc
     Ok(())
 }
 
+/// True if a file has this name as an item of a list, or as a key without a value.
+fn stands_alone(file: &str, name: &str) -> bool {
+    let mut items = file.split(['\n', ',', '[', ']', '{', '}']);
+    items.any(|item| item.trim_matches([' ', '\r', '-', ':', '"', '\'']) == name)
+}
+
+/// The app's name by Compose's rules. An app that was deployed under the name of its file or folder keeps that name, and so its data.
+async fn name_of(api: &ApiClient, settings: &Settings, file: &str, folder: &Path) -> anyhow::Result<String> {
+    let of_folder = || apps::suggest_name(&folder.file_name().unwrap_or_default().to_string_lossy());
+    let usual = apps::name_in(file).unwrap_or_else(of_folder);
+    Ok(match settings.get("COMPOSE_PROJECT_NAME") {
+        Some(name) if apps::versions(api, &usual).await?.is_empty() => name.clone(),
+        _ => usual,
+    })
+}
+
 impl Project {
+    /// The settings of Compose itself, from the environment and `.env`.
+    async fn settings(&self) -> anyhow::Result<Settings> {
+        let folder = self
+            .files
+            .first()
+            .and_then(|main| main.parent())
+            .unwrap_or(Path::new(""));
+        let path = self.env_file.clone().unwrap_or_else(|| folder.join(DOT_ENV));
+        let dot_env = path.is_file().then(|| read_file(&path)).transpose()?;
+        let has_settings = |file: &File| file.text().is_none_or(|text| text.contains("COMPOSE_"));
+        let mut settings = match dot_env.filter(has_settings) {
+            Some(file) => apps::plain_variables(&Loader::unconfined(), file).await?,
+            None => Settings::new(),
+        };
+        settings.extend(
+            SETTINGS
+                .iter()
+                .filter_map(|name| Some(((*name).to_owned(), std::env::var(name).ok()?))),
+        );
+        settings.retain(|name, value| SETTINGS.contains(&name.as_str()) && !value.is_empty());
+        Ok(settings)
+    }
+
     /// The compose file, and those that are merged over it.
-    fn compose_files(&self) -> anyhow::Result<Vec<PathBuf>> {
+    fn compose_files(&self, settings: &Settings) -> anyhow::Result<Vec<PathBuf>> {
         if !self.files.is_empty() {
             return Ok(self.files.clone());
+        }
+        if let Some(list) = settings.get("COMPOSE_FILE") {
+            let separator = settings.get("COMPOSE_PATH_SEPARATOR").map_or(":", String::as_str);
+            return Ok(list.split(separator).map(PathBuf::from).collect());
         }
         let main = USUAL_NAMES
             .map(PathBuf::from)
@@ -172,15 +226,18 @@ impl Project {
         api: &ApiClient,
         name: Option<String>,
     ) -> anyhow::Result<(String, Source)> {
-        let paths = self.compose_files()?;
+        let settings = Box::pin(self.settings()).await?;
+        let paths = self.compose_files(&settings)?;
         let (main, others) = paths.split_first().context("no compose file")?;
         let folder = std::path::absolute(main)?
             .parent()
             .map(Path::to_owned)
             .unwrap_or_default();
         let file = apps::decode(&read(main)?).map_err(|problem| anyhow!("{}: {problem}", main.display()))?;
-        let of_folder = || apps::suggest_name(&folder.file_name().unwrap_or_default().to_string_lossy());
-        let name = name.or_else(|| apps::name_in(&file)).unwrap_or_else(of_folder);
+        let name = match name {
+            Some(name) => name,
+            None => name_of(api, &settings, &file, &folder).await?,
+        };
         let previous = apps::versions(api, &name)
             .await?
             .into_iter()
@@ -198,10 +255,15 @@ impl Project {
                 .files
                 .insert(format!("{OVERRIDE_PREFIX}{number:02}.yaml"), read_file(path)?);
         }
+        // The `.env` that has named the compose files is in the working directory, wherever they are.
+        let dot_env = match self.files.is_empty() {
+            true => PathBuf::from(DOT_ENV),
+            false => folder.join(DOT_ENV),
+        };
         match self
             .env_file
             .clone()
-            .or_else(|| Some(folder.join(DOT_ENV)).filter(|path| path.is_file()))
+            .or_else(|| Some(dot_env).filter(|path| path.is_file()))
         {
             Some(path) => drop(source.files.insert(DOT_ENV.to_owned(), read_file(&path)?)),
             None => source.variables.clone_from(&previous.variables),
@@ -221,9 +283,21 @@ impl Project {
 
     /// As with Compose, the environment wins over `.env`. A variable that was secret stays secret.
     fn set_variables(&self, source: &mut Source, check: &Check, previous: &Source) {
-        let used = check.variables.iter().filter(|variable| variable.line.is_some());
-        let exported =
-            used.filter_map(|variable| Some((variable.name.clone(), std::env::var(&variable.name).ok()?)));
+        // A name alone under `environment` has no line, and is no longer among those passed on once it has a value.
+        let is_used = |variable: &&apps::Variable| {
+            variable.line.is_some() || stands_alone(&source.file, &variable.name)
+        };
+        let used = check
+            .variables
+            .iter()
+            .filter(is_used)
+            .map(|variable| variable.name.as_str());
+        let used = used
+            .chain(check.passed_on.iter().map(String::as_str))
+            .chain(["COMPOSE_PROFILES"]);
+        let exported: Vec<_> = used
+            .filter_map(|name| Some((name.to_owned(), std::env::var(name).ok()?)))
+            .collect();
         let is_secret = |name: &String| {
             self.secrets.contains(name) || matches!(previous.variables.get(name), Some(Value::Kept(_)))
         };

@@ -1,20 +1,14 @@
 //! The subcommands for apps whose compose files the cluster keeps.
 
+use super::deploy::{self, Author, How};
 use super::folder::Project;
+use super::install::Install;
 use super::{EXAMPLES, report};
 use crate::question::confirm;
-use crate::terminal::show_progress;
-use anyhow::{Context as _, bail, ensure};
-use apps::{Action, Check, Kind, Loader, Severity, Source, Version, ready};
-use clap::{Args, Subcommand};
+use anyhow::{Context as _, ensure};
+use apps::{Version, ready};
+use clap::Subcommand;
 use client::ApiClient;
-use model::first_names;
-use std::collections::BTreeMap;
-use std::time::Duration;
-
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The number of polls in a row at which all services must run: a program that crashes at its start also runs for a moment.
-const STABLE_POLLS: usize = 3;
 
 /// The subcommands.
 #[derive(Subcommand)]
@@ -47,7 +41,7 @@ pub enum Command {
         /// The app.
         app: String,
     },
-    /// Deploy an earlier version of an app again. Its data stays as it is.
+    /// Deploy an earlier version of an app again, with its images. Its data stays as it is.
     #[command(after_help = EXAMPLES)]
     Rollback {
         /// The app.
@@ -77,29 +71,7 @@ pub enum Command {
     },
     /// Install a ready app, or change its settings.
     #[command(after_help = EXAMPLES)]
-    Install {
-        /// The app; see bramble app catalog.
-        app: String,
-        /// A setting. Without =VALUE, the value is that of the environment.
-        #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
-        variables: Vec<(String, String)>,
-        #[command(flatten)]
-        how: How,
-    },
-}
-
-/// The options of every deployment.
-#[derive(Args)]
-pub struct How {
-    /// Only show the plan.
-    #[arg(long)]
-    dry_run: bool,
-    /// Do not wait until the services run.
-    #[arg(long, short)]
-    detach: bool,
-    /// Do not ask before services are removed.
-    #[arg(long)]
-    yes: bool,
+    Install(Install),
 }
 
 /// Parses `NAME=VALUE`, or `NAME` for a variable of the environment.
@@ -116,10 +88,7 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
     match command {
         Command::Deploy { app, project, how } => {
             let (name, source) = Box::pin(project.read(api, app)).await?;
-            let check = check(api, &name, source).await?;
-            if deploy(api, &check, &how).await? {
-                wait(api, &name, &how).await?;
-            }
+            Box::pin(deploy::run(api, &name, (source, Author::User), &how)).await?;
         }
         Command::Show { app: None, .. } => report::print(report::all(&apps::list(api).await?)),
         Command::Show {
@@ -134,19 +103,15 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
             let number = number
                 .or(earlier)
                 .with_context(|| format!("{app} has only one version"))?;
-            let check = check(api, &app, numbered(all, &app, number)?.source).await?;
-            if deploy(api, &check, &how).await? {
-                wait(api, &app, &how).await?;
-            }
+            let source = numbered(all, &app, number)?.source;
+            Box::pin(deploy::run(api, &app, (source, Author::Version(number)), &how)).await?;
         }
         Command::Rm { app, forget, yes } => Box::pin(remove(api, &app, forget, yes)).await?,
         Command::Catalog { words } => match ready::find(&words.join(" ")) {
             Some(app) => report::print(report::ready(&app)),
             None => report::print(report::catalog(&ready::search(&words.join(" ")))),
         },
-        Command::Install { app, variables, how } => {
-            Box::pin(install(api, &app, variables.into_iter().collect(), &how)).await?
-        }
+        Command::Install(install) => Box::pin(install.run(api)).await?,
     }
     Ok(())
 }
@@ -185,74 +150,6 @@ async fn show(api: &ApiClient, name: &str, number: Option<u32>, only_file: bool)
     Ok(())
 }
 
-async fn check(api: &ApiClient, name: &str, source: Source) -> anyhow::Result<Box<Check>> {
-    show_progress("Checking the file and its images");
-    let check = Box::new(apps::check(api, &Loader::unconfined(), name, source).await?);
-    show_progress("");
-    Ok(check)
-}
-
-/// Shows the plan and applies it. Returns false after a dry run.
-async fn deploy(api: &ApiClient, check: &Check, how: &How) -> anyhow::Result<bool> {
-    let name = &check.name;
-    let has_errors = check
-        .problems
-        .iter()
-        .any(|problem| problem.severity == Severity::Error);
-    if !has_errors {
-        report::print(report::plan(check));
-    }
-    for line in report::problems(&check.problems) {
-        eprintln!("{}", line.replace(char::is_control, " "));
-    }
-    ensure!(check.is_ready(), "{name} was not deployed");
-    if how.dry_run {
-        return Ok(false);
-    }
-    let removed = check
-        .plan
-        .iter()
-        .filter(|step| (step.kind, step.action) == (Kind::Service, Action::Remove));
-    let removed: Vec<String> = removed.map(|step| step.name.clone()).collect();
-    if !removed.is_empty() && !how.yes {
-        confirm(&format!("This removes {}. Continue?", first_names(&removed)))?;
-    }
-    let number = Box::pin(apps::apply(api, check)).await?;
-    match check.changes_anything() {
-        true => println!("Deployed version {number} of {name}."),
-        false => println!("Version {number} of {name} is deployed already."),
-    }
-    Ok(true)
-}
-
-/// Waits until all services run, or one has failed for good.
-async fn wait(api: &ApiClient, name: &str, how: &How) -> anyhow::Result<()> {
-    if how.detach {
-        return Ok(());
-    }
-    let (mut told, mut stable) = (BTreeMap::new(), 0);
-    loop {
-        let waiting = apps::waiting(api, name).await?;
-        if let Some(failed) = waiting.iter().find(|one| one.has_failed) {
-            let (service, reason) = (&failed.service, &failed.reason);
-            bail!(
-                "{service} does not start: {reason}. See docker service logs {service}; bramble app rollback {name} goes back"
-            );
-        }
-        stable = if waiting.is_empty() { stable + 1 } else { 0 };
-        if stable == STABLE_POLLS {
-            println!("{name} is running.");
-            return Ok(());
-        }
-        for one in waiting {
-            if told.insert(one.service.clone(), one.reason.clone()).as_ref() != Some(&one.reason) {
-                eprintln!("{}: {}", one.service, one.reason.replace(char::is_control, " "));
-            }
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-}
-
 async fn remove(api: &ApiClient, name: &str, forget: bool, is_confirmed: bool) -> anyhow::Result<()> {
     if !is_confirmed {
         let also = if forget {
@@ -275,63 +172,6 @@ async fn remove(api: &ApiClient, name: &str, forget: bool, is_confirmed: bool) -
     }
     if !apps::versions(api, name).await?.is_empty() {
         println!("Its versions and secrets stay too. To delete them: bramble app rm --forget {name}");
-    }
-    Ok(())
-}
-
-async fn install(
-    api: &ApiClient,
-    name: &str,
-    answers: BTreeMap<String, String>,
-    how: &How,
-) -> anyhow::Result<()> {
-    let app =
-        ready::find(name).with_context(|| format!("{name} is not a ready app: see bramble app catalog"))?;
-    if let Some(unknown) = answers
-        .keys()
-        .find(|key| app.fields.iter().all(|field| field.name != **key))
-    {
-        bail!("{name} has no setting {unknown}: see bramble app catalog {name}");
-    }
-    let previous = apps::versions(api, name)
-        .await?
-        .into_iter()
-        .next()
-        .map(|version| version.source);
-    let is_edited = previous
-        .as_ref()
-        .is_some_and(|previous| previous.file != app.file());
-    if is_edited && !how.yes && !how.dry_run {
-        confirm(&format!(
-            "{name} has another compose file, which the ready app's would replace. Continue?"
-        ))?;
-    }
-    let filled = app.fill(&answers, previous.as_ref());
-    let filled = filled.map_err(|problems| {
-        anyhow::anyhow!(
-            problems
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>()
-                .join(" ")
-        )
-    })?;
-    let mut check = check(api, name, filled.source).await?;
-    check.refuse_abandoning_data();
-    let deployed = deploy(api, &check, how).await;
-    // A deployment that fails half way has stored the passwords.
-    let newest = apps::versions(api, name)
-        .await
-        .ok()
-        .and_then(|all| all.into_iter().next());
-    if matches!(deployed, Ok(true)) || newest.map(|version| version.source) != previous {
-        for (label, password) in &filled.passwords {
-            println!("{label}: {password}    (write it down: it is not shown again)");
-        }
-    }
-    if deployed? {
-        report::print(filled.steps);
-        wait(api, name, how).await?;
     }
     Ok(())
 }

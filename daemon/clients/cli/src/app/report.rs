@@ -53,6 +53,7 @@ pub(super) fn problems(problems: &[Problem]) -> Vec<String> {
             format!("error: {problem} Use --env {name}=VALUE, or the file .env.")
         }
         (Severity::Error, _) => format!("error: {problem}"),
+        (Severity::Question, _) => format!("danger: {problem}"),
         (Severity::Warning, _) => format!("warning: {problem}"),
         (Severity::Note, _) => format!("note: {problem}"),
     };
@@ -111,6 +112,7 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         number,
         created_at,
         source,
+        ..
     }) = version
     else {
         return lines;
@@ -154,6 +156,7 @@ fn changed(old: &Source, new: &Source) -> String {
     let whole = [
         ("the compose file", old.file != new.file),
         ("profiles", old.profiles != new.profiles),
+        ("volumes", old.volumes != new.volumes),
     ];
     let mut names: Vec<String> = whole
         .iter()
@@ -192,7 +195,7 @@ pub(super) fn catalog(found: &[Ready]) -> Vec<String> {
     let rows = found.iter().map(|app| {
         [
             app.name.clone(),
-            format!("{} MB", app.memory_mb),
+            format!("{} MiB", app.memory_mb),
             app.summary.clone(),
         ]
     });
@@ -203,7 +206,7 @@ pub(super) fn ready(app: &Ready) -> Vec<String> {
     let mut lines = vec![
         format!("{}: {}", app.title, app.summary),
         format!(
-            "Needs {} MB of memory. Documentation: {}",
+            "Needs {} MiB of memory. Documentation: {}",
             app.memory_mb, app.docs
         ),
     ];

@@ -5,13 +5,15 @@ use crate::form::{Fields, Reply};
 use crate::html;
 use crate::place::link;
 use crate::refusal::Refusal;
-use apps::{Content, File, Source, Value, ready};
+use apps::{Action, Check, Choices, Content, File, Kind, Source, Value, ready};
 use axum::http::Method;
 use bytes::Bytes;
 use httpd::Engine;
 use model::errdefs::Error;
 use model::{AccessRole, Hidden};
 
+/// Enough for the largest source. Editing a source and showing its fields take quadratic time.
+const MAX_FIELDS: usize = 2500;
 /// The prefix of the fields with variables.
 pub(crate) const VARIABLE: &str = "variable:";
 /// The prefix of the fields that say that a variable's empty text is its value.
@@ -24,6 +26,10 @@ pub(crate) const FILE: &str = "file:";
 pub(crate) const FOLDER: &str = "folder:";
 /// The prefix of the check boxes that turn profiles on.
 pub(crate) const PROFILE: &str = "profile:";
+/// The field with the fingerprint of the plan that the user has seen.
+pub(crate) const PLAN: &str = "plan";
+/// The action, and then the field, that keeps existing volumes in place of new ones.
+pub(crate) const KEEP: &str = "keep";
 
 /// The Engine API, with the user's role.
 pub(crate) struct AppsApi(pub Engine);
@@ -43,6 +49,9 @@ impl apps::Api for AppsApi {
 /// Shows the plan of a file or a ready app, or applies it if the action is `start`.
 pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Deploy)?;
+    if form.below("").nth(MAX_FIELDS).is_some() {
+        return Err(Error::invalid("The form has more variables and files than an app can have.").into());
+    }
     let api = AppsApi(context.engine.clone());
     if let Some(ready) = ready::find(form.text("ready")) {
         return install(context, &api, &ready, form).await;
@@ -62,8 +71,12 @@ pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Re
     if form.has("file") {
         edit(&mut source, form);
     }
-    let check = apps::check(&api, &context.page.loader, form.text("name"), source).await?;
-    if form.act() != "start" || !check.is_ready() {
+    let choices = Choices {
+        goes_back_to: form.text("version").parse().ok().filter(|_| !form.has("file")),
+        keeps_volumes: keeps_volumes(form),
+    };
+    let check = apps::check_with(&api, &context.page.loader, form.text("name"), source, choices).await?;
+    if form.act() != "start" || !check.is_ready() || !is_agreed(&check, form) {
         let current = current(&api, &check.name).await?;
         return Ok(Reply::Shown(html::file::checked(&check, current.as_ref(), form)));
     }
@@ -73,6 +86,20 @@ pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Re
         check.name
     );
     Ok(Reply::Go(message, link(&["apps", &check.name])))
+}
+
+pub(crate) fn keeps_volumes(form: &Fields) -> bool {
+    form.act() == KEEP || form.is_set(KEEP)
+}
+
+/// True if the user has seen this very plan. A script may start a plan unseen, unless it has questions or removes a service.
+fn is_agreed(check: &Check, form: &Fields) -> bool {
+    match form.has(PLAN) {
+        true => form.text(PLAN) == check.fingerprint(),
+        false => {
+            check.questions().next().is_none() && check.steps(Kind::Service, Action::Remove).next().is_none()
+        }
+    }
 }
 
 /// The source of an app's newest version.
@@ -107,9 +134,6 @@ pub(super) async fn remove(context: &Context, form: &Fields) -> Result<Reply, Re
 /// Changes a source as the form says. An empty field keeps a secret, which the form never shows.
 fn edit(source: &mut Source, form: &Fields) {
     form.raw("file").clone_into(&mut source.file);
-    if form.is_set("env") {
-        source.files.insert(".env".to_owned(), File::new(form.raw("env")));
-    }
     for (name, text) in form.below(VARIABLE) {
         let is_kept = matches!(source.variables.get(name), Some(Value::Kept(_)));
         let is = |prefix: &str| form.is_set(&format!("{prefix}{name}"));
@@ -141,6 +165,10 @@ fn edit(source: &mut Source, form: &Fields) {
         }
         source.files.insert(path.to_owned(), file);
     }
+    // After the files: an empty field for `.env` would remove it again.
+    if form.is_set("env") {
+        source.files.insert(".env".to_owned(), File::new(form.raw("env")));
+    }
     let ticked = |prefix| form.below(prefix).map(|(name, _)| name.to_owned()).collect();
     (source.folders, source.profiles) = (ticked(FOLDER), ticked(PROFILE));
 }
@@ -159,13 +187,16 @@ async fn install(
     };
     let mut check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
     check.refuse_abandoning_data();
-    if !check.is_ready() {
-        return Ok(Reply::Shown(html::file::problems(&check.problems, "")));
+    if !check.is_ready() || check.questions().next().is_some() {
+        return Ok(Reply::Shown(html::add::refused(&check)));
     }
+    // Nothing may fail after the deployment, or the generated passwords would never be shown.
+    let host = ready::host_name(api).await?;
     apps::apply(api, &check).await?;
     Ok(Reply::Shown(html::add::installed(
         ready,
         &filled,
+        &host,
         &check.problems,
     )))
 }
@@ -193,6 +224,13 @@ mod tests {
             assert!(matches!(get(name), Some(Value::Secret(_))), "{name}");
         }
         assert!(source.profiles.contains("debug"));
+    }
+
+    #[test]
+    fn a_pasted_env_file_wins_over_its_empty_field() {
+        let mut source = Source::default();
+        edit(&mut source, &Fields::parse(b"file:.env=&env=COLOUR%3Dpurple"));
+        assert_eq!(source.files[".env"].text(), Some("COLOUR=purple"));
     }
 
     #[test]

@@ -96,6 +96,7 @@ pub(super) async fn on_service(context: &Context, id: &str, form: &Fields) -> Re
         }
         "rollback" => roll_back(engine, &path).await,
         "image" => Box::pin(set_image(engine, &path, form.raw("value"))).await,
+        "scale" => Box::pin(scale(engine, &path, &SpecChange::read(form)?)).await,
         _ => change_service(engine, &path, &SpecChange::read(form)?).await,
     };
     Ok(done.map_err(|error| mistake(error, field(form)))?.into())
@@ -114,6 +115,23 @@ async fn roll_back(engine: &Engine, path: &str) -> Result<String, Error> {
         "{} is rolling back to its previous configuration.",
         service.spec.name
     ))
+}
+
+/// Refuses a second writer of a volume. A stopped service may get back the replicas that it had.
+async fn scale(engine: &Engine, path: &str, wanted: &SpecChange) -> Result<String, Error> {
+    let Service {
+        mut spec,
+        previous_spec,
+        ..
+    } = engine.get(path).await?;
+    let before = previous_spec
+        .filter(|_| spec.replicas() == Some(0))
+        .unwrap_or_else(|| spec.clone());
+    wanted.apply(&mut spec)?;
+    match spec::new_writers(Some(&before), &spec) {
+        Some(risk) => Err(Error::Invalid(format!("Nothing was changed: {risk}."))),
+        None => change_service(engine, path, wanted).await,
+    }
 }
 
 async fn set_image(engine: &Engine, path: &str, name: &str) -> Result<String, Error> {

@@ -10,7 +10,7 @@ use crate::order;
 use crate::place::link;
 use crate::view::View;
 use apps::ready::{self, Field, Filled, Kind, Ready};
-use apps::{Problem, Source, Value, Version};
+use apps::{Check, Problem, Source, Value, Version};
 use maud::{Markup, Render as _, html};
 use model::{Availability, NodeState};
 
@@ -97,7 +97,7 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
             (icon(&ready.name))
             div {
                 p { (ready.summary) }
-                p.quiet { "Needs " (size(u64::from(ready.memory_mb) * 1_000_000)) " of memory · " a href=(ready.docs) target="_blank" rel="noreferrer" { "Documentation" } }
+                p.quiet { "Needs " (size(u64::from(ready.memory_mb) << 20)) " of memory · " a href=(ready.docs) target="_blank" rel="noreferrer" { "Documentation" } }
             }
         }
         @if let Some(other) = ready.needs.as_deref().filter(|other| installed(other).is_none()) {
@@ -107,7 +107,11 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
             Ok(versions) => {
                 @let last = versions.first().map(|version| &version.source);
                 @let fields = html! {
-                    @if installed(&ready.name).is_some() { p.note.calm { "This app is installed. Installing it again keeps its data, and replaces its file." } }
+                    @if last.is_some_and(|last| ready.is_origin_of(last)) {
+                        p.note.calm { "Installing this app again changes only these settings. It keeps its data and its file." }
+                    } @else if installed(&ready.name).is_some() {
+                        p.note { "The cluster has another app of this name. Installing keeps its data, and replaces its file." }
+                    }
                     @for field in &ready.fields { (question(view, field, last, home)) }
                 };
                 div #questions data-own { (Target("/stack", &[("ready", &ready.name)]).fields("ready", fields, ("start", "Install"))) }
@@ -168,15 +172,23 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
     }
 }
 
+/// The reasons why a ready app was not installed. Its form has no plan at which the user could agree to a question.
+pub(crate) fn refused(check: &Check) -> Markup {
+    html! {
+        (file::problems(&check.problems, ""))
+        @if check.is_ready() { p.note.bad { "Nothing was changed. To go on all the same, run bramble app install " (check.name) "." } }
+    }
+}
+
 /// The result of an installation. The passwords cannot be read again.
-pub(crate) fn installed(ready: &Ready, filled: &Filled, problems: &[Problem]) -> Markup {
+pub(crate) fn installed(ready: &Ready, filled: &Filled, host: &str, problems: &[Problem]) -> Markup {
     html! {
         div.card data-done {
             h2 { (ready.title) " is installed" }
             p { "It starts once the boards have pulled its images, which may take a few minutes." }
             @for (label, password) in &filled.passwords { p.note { (label) ": " code { (password) } br; "Write it down: it is shown only now." } }
             (file::problems(problems, ""))
-            ol.numbered { @for step in &filled.steps { li { (step) } } }
+            ol.numbered { @for step in filled.steps(host) { li { (step) } } }
             a.button.first href=(link(&["apps", &ready.name])) { "Go to the app" }
         }
     }

@@ -3,7 +3,7 @@
 use super::difference;
 use super::forms::{Target, check_box, input};
 use super::parts::{self, fold};
-use crate::actions::compose::{EMPTY, FILE, FOLDER, PROFILE, SECRET, VARIABLE};
+use crate::actions::compose::{EMPTY, FILE, FOLDER, KEEP, PLAN, PROFILE, SECRET, VARIABLE, keeps_volumes};
 use crate::form::Fields;
 use crate::lookups::Query;
 use crate::view::View;
@@ -169,7 +169,7 @@ pub(crate) fn problems(problems: &[Problem], prefix: &str) -> Markup {
                 Field::NamedFile(path) => format!("{FILE}{path}"),
             };
             @let class = match problem.severity {
-                Severity::Error => "note bad",
+                Severity::Error | Severity::Question => "note bad",
                 Severity::Warning => "note",
                 Severity::Note => "note calm",
             };
@@ -186,13 +186,34 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) ->
     html! {
         @if form.has("file") { (inputs(&check.source, Some(check), form)) }
         div data-plan {
+            @if form.act() == "start" && check.is_ready() { p.note { "Nothing was applied, as you had not seen this plan. Read it, and apply again." } }
             (problems(&check.problems, VARIABLE))
             @if check.is_ready() {
                 @if !form.has("file") { h2 { "If you go back" } }
                 @if let Some(current) = current { (difference::of_sources(current, &check.source)) }
                 h2 { "What happens" }
                 (plan(check))
-                button.first name="act" value="start" { @if current.is_some() { "Apply" } @else { "Start " (check.name) } }
+                input type="hidden" name=(PLAN) value=(check.fingerprint());
+                @if keeps_volumes(form) { input type="hidden" name=(KEEP) value="on"; }
+                (buttons(check, current.is_some()))
+            }
+        }
+    }
+}
+
+fn buttons(check: &Check, exists: bool) -> Markup {
+    let label = if exists {
+        "Apply".to_owned()
+    } else {
+        format!("Start {}", check.name)
+    };
+    html! {
+        @if check.questions().next().is_none() {
+            button.first name="act" value="start" { (label) }
+        } @else {
+            div.buttons {
+                @if check.can_keep_volumes { button.first name="act" value=(KEEP) { "Keep the present volumes" } }
+                button.danger name="act" value="start" { (label) " all the same" }
             }
         }
     }

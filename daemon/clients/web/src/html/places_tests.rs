@@ -49,11 +49,7 @@ fn answer(query: &Query) -> Option<Value> {
             file: file.to_owned(),
             ..apps::Source::default()
         };
-        apps::Version {
-            number,
-            created_at: model::Timestamp::UNIX_EPOCH,
-            source,
-        }
+        json!({ "number": number, "created_at": model::Timestamp::UNIX_EPOCH, "source": source })
     };
     Some(match query {
         Query::Versions(_) => json!([version(2, EVIL), version(1, "")]),

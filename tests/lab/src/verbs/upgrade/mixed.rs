@@ -6,6 +6,7 @@ use anyhow::Result;
 use lab::{
     Lab,
     ask::{TIMEOUT, docker, settled, until},
+    cargo::daemon_binary,
 };
 
 use super::found::SECRET;
@@ -58,6 +59,25 @@ pub fn work(lab: &Lab, name: &str, port: u16) -> Result<()> {
         docker(other, &format!("rm -v {container}"))?;
         until(lab, board, &format!("service logs --raw {name}"), |said| {
             said.matches("serving").count() == 6
+        })?;
+    }
+    change_app(lab, name)
+}
+
+/// Deploys a version of an app by way of every board, with today's command. An old board or leader takes it in single requests.
+fn change_app(lab: &Lab, name: &str) -> Result<()> {
+    const FILE: &str = "services: {web: {image: whoami, environment: ['BOARD=${BOARD}', 'TOKEN=${TOKEN}']}}";
+    let (app, command) = (format!("{name}-app"), daemon_binary());
+    for board in lab.boards() {
+        let line = format!(
+            "echo \"$1\" | \"$0\" app deploy {app} --file - --env BOARD={0} --env TOKEN=of-{0}",
+            board.name()
+        );
+        board
+            .sh(&["sh", "-c", &line, &command.to_string_lossy(), FILE])
+            .ok()?;
+        until(lab, board, &format!("service inspect {app}_web"), |spec| {
+            spec.contains(&format!("BOARD={}", board.name()))
         })?;
     }
     Ok(())

@@ -1,0 +1,121 @@
+//! Whether the boards have the memory that an app reserves.
+
+use crate::api::{self, Api};
+use crate::cluster::Cluster;
+use crate::problem::{Problem, Severity};
+use crate::translate::WantedService;
+use model::errdefs::Error;
+use model::{Availability, Node, NodeState, Task, TaskSpec};
+
+/// Replicas of one service that are placed in the estimate.
+const MAX_REPLICAS: u64 = 100;
+
+fn reserved(template: &TaskSpec) -> i64 {
+    let reservations = template
+        .resources
+        .as_ref()
+        .and_then(|resources| resources.reservations.as_ref());
+    reservations
+        .and_then(|reserved| reserved.memory_bytes)
+        .unwrap_or(0)
+}
+
+/// A warning if a service would wait for memory.
+pub(crate) async fn shortage(
+    api: &dyn Api,
+    app: &str,
+    services: &[WantedService],
+    cluster: &Cluster,
+) -> Result<Option<Problem>, Error> {
+    if services
+        .iter()
+        .all(|service| reserved(&service.spec.task_template) <= 0)
+    {
+        return Ok(None);
+    }
+    let mut tasks: Vec<Task> = api::get(
+        api,
+        &format!("/tasks?{}", api::filter("desired-state", "running")),
+    )
+    .await?;
+    tasks.retain(|task| cluster.services_of(app).all(|own| own.id != task.service_id));
+    let usable = cluster.nodes.iter().filter(|node| {
+        node.status.state == NodeState::Ready && node.spec.availability == Availability::Active
+    });
+    let free = usable.filter_map(|node| {
+        let own = tasks
+            .iter()
+            .filter(|task| task.node_id.as_ref() == Some(&node.id));
+        let total = node.description.resources.memory_bytes?;
+        Some((
+            node,
+            own.fold(total, |free, task| free.saturating_sub(reserved(&task.spec))),
+        ))
+    });
+    Ok(first_misfit(services, free.collect()))
+}
+
+/// Places the largest tasks first, each on the fullest board that has room.
+fn first_misfit(services: &[WantedService], mut free: Vec<(&Node, i64)>) -> Option<Problem> {
+    let room = free
+        .iter()
+        .fold(0, |sum: i64, (_, free)| sum.saturating_add((*free).max(0)));
+    let mut tasks = Vec::new();
+    for service in services.iter().filter(|service| !service.spec.is_job()) {
+        let replicas = service.spec.replicas().unwrap_or(1).min(MAX_REPLICAS);
+        tasks.extend((0..replicas).map(|_| (reserved(&service.spec.task_template), service)));
+    }
+    tasks.retain(|(bytes, _)| *bytes > 0);
+    tasks.sort_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
+    let total = tasks
+        .iter()
+        .fold(0, |sum: i64, (bytes, _)| sum.saturating_add(*bytes));
+    for (bytes, WantedService { spec, .. }) in tasks {
+        let mut allowed = free
+            .iter_mut()
+            .filter(|(node, _)| spec::fits(&spec.task_template, &spec.labels, node))
+            .peekable();
+        // Memory is not the reason why such a service waits.
+        if allowed.peek().is_none() {
+            continue;
+        }
+        let Some((_, free)) = allowed
+            .filter(|(_, free)| *free >= bytes)
+            .min_by_key(|(_, free)| *free)
+        else {
+            let text = format!(
+                "Not all services will start: the app reserves {} MiB of memory, and does not fit into the {} MiB that the boards have \
+                 free. Add a board, remove a service that you don't need, or lower a reservation.",
+                total >> 20,
+                room >> 20
+            );
+            return Some(Problem::new(Severity::Warning, None, text));
+        };
+        *free -= bytes;
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn each_task_needs_its_memory_on_one_board() {
+        let services = [1280, 1536, 32, 1024].map(|mebibytes: i64| {
+            let spec = json!({ "TaskTemplate": { "Resources": { "Reservations": { "MemoryBytes": mebibytes << 20 } } } });
+            WantedService {
+                key: String::new(),
+                spec: serde_json::from_value(spec).unwrap(),
+                always_pulls: false,
+            }
+        });
+        let node = Node::default();
+        let fits = |boards: &[i64]| {
+            first_misfit(&services, boards.iter().map(|free| (&node, free << 20)).collect()).is_none()
+        };
+        assert!(fits(&[3872]) && fits(&[2400, 1600]));
+        assert!(!fits(&[3790]) && !fits(&[1500, 1500, 1500]));
+    }
+}

@@ -1,0 +1,136 @@
+//! The second half of a check: from the translated file to the plan, and the problems that depend on the cluster.
+
+use super::{Check, Choices, Folder};
+use crate::api::{Api, EmptyCluster};
+use crate::data::{self, Places};
+use crate::image_volumes::ImageVolumes;
+use crate::plan::{self, Action};
+use crate::problem::{Problem, Severity, has_error};
+use crate::{capacity, conflicts, images, kept, review, versions};
+use model::errdefs::Error;
+
+impl Check {
+    pub(super) async fn make_plan(
+        &mut self,
+        api: &dyn Api,
+        app: &str,
+        choices: Choices,
+    ) -> Result<(), Error> {
+        self.cluster.add_external_configs(api, &self.wanted).await?;
+        let conflicts = conflicts::conflicts(app, &self.source.file, &self.wanted, &self.cluster);
+        self.problems.extend(conflicts);
+        let registries = if has_error(&self.problems) {
+            &EmptyCluster
+        } else {
+            api
+        };
+        self.choose_images(registries, choices).await;
+        let before = self.choose_volumes(registries, app, choices).await?;
+        self.kept = kept::keep(api, app, &self.source, &self.cluster).await?;
+        self.problems.append(&mut self.kept.problems);
+        for service in &mut self.wanted.services {
+            plan::complete(&mut service.spec, &self.kept, &self.cluster);
+        }
+        self.plan = plan::plan(app, &self.wanted, &self.kept, &self.cluster);
+        for (path, volume) in &self.wanted.folders {
+            self.folders.push(Folder {
+                path: path.clone(),
+                volume: volume.clone(),
+                is_new: !volume.is_empty() && !self.cluster.volumes.contains(volume),
+            });
+        }
+        if has_error(&self.problems) {
+            // A service with an error is not among the wanted ones.
+            self.plan.retain(|step| step.action != Action::Remove);
+            return Ok(());
+        }
+        self.abandoned = data::abandoned(&before, &self.wanted);
+        self.problems.extend(data::questions(
+            &self.source.file,
+            &before,
+            &self.wanted,
+            &self.cluster,
+        ));
+        if self.changes_anything() {
+            self.problems
+                .extend(capacity::shortage(api, app, &self.wanted.services, &self.cluster).await?);
+            let found = Box::pin(review::problems(api, self, choices.goes_back_to.is_some())).await?;
+            self.is_reviewed = found.is_some();
+            self.problems.extend(found.into_iter().flatten());
+        }
+        Ok(())
+    }
+
+    async fn choose_images(&mut self, registries: &dyn Api, choices: Choices) {
+        let services = &mut self.wanted.services;
+        let earlier = choices
+            .goes_back_to
+            .map(|number| versions::images_before(&self.cluster.versions, number));
+        if let Some(earlier) = &earlier {
+            images::go_back(services, earlier);
+        }
+        self.problems
+            .extend(images::pin(registries, &self.cluster, &self.source.file, services).await);
+        let is_changed = |new: &model::ServiceSpec| {
+            self.cluster
+                .service(&new.name)
+                .is_some_and(|old| old.spec.image() != new.image())
+        };
+        let has_data = services
+            .iter()
+            .any(|service| !spec::data_places(&service.spec).is_empty());
+        if earlier.is_some() && has_data && services.iter().any(|service| is_changed(&service.spec)) {
+            let text = "The images go back, but the data does not. If a newer image has migrated it, restore a backup too.";
+            self.problems.push(Problem::new(Severity::Warning, None, text));
+        }
+    }
+
+    /// Adds the volumes of images, and mounts existing volumes in place of new ones. Returns the places of the app's data so far.
+    async fn choose_volumes(
+        &mut self,
+        registries: &dyn Api,
+        app: &str,
+        choices: Choices,
+    ) -> Result<Places, Error> {
+        let mut before = data::places(app, &self.cluster);
+        for (new, existing) in self
+            .cluster
+            .versions
+            .iter()
+            .take(1)
+            .flat_map(|newest| &newest.source.volumes)
+        {
+            self.source
+                .volumes
+                .entry(new.clone())
+                .or_insert_with(|| existing.clone());
+        }
+        let mut of_images = ImageVolumes {
+            api: registries,
+            app,
+            source: &self.source,
+            cluster: &self.cluster,
+            before: &mut before,
+            adopted: data::Substitutes::new(),
+            problems: Vec::new(),
+        };
+        Box::pin(of_images.add(&mut self.wanted.services)).await?;
+        let ImageVolumes {
+            mut adopted,
+            problems,
+            ..
+        } = of_images;
+        self.problems.extend(problems);
+        adopted.append(&mut self.source.volumes);
+        self.source.volumes = data::substitute(&mut self.wanted, &adopted);
+        let possible = data::substitutes(&before, &self.wanted, &self.cluster);
+        match choices.keeps_volumes {
+            true => self
+                .source
+                .volumes
+                .extend(data::substitute(&mut self.wanted, &possible)),
+            false => self.can_keep_volumes = !possible.is_empty(),
+        }
+        Ok(before)
+    }
+}

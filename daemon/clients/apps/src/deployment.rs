@@ -1,0 +1,88 @@
+//! The plan of a check as one request to the leader. Pure.
+
+use crate::APP_LABEL;
+use crate::check::Check;
+use crate::images::Pinned;
+use crate::plan::{Action, Kind};
+use crate::versions::{self, Record};
+use model::errdefs::Error;
+use model::{DeployedService, Deployment, Service, ServiceRevision, ServiceSpec};
+use serde::de::DeserializeOwned;
+use serde_json::{Value as Json, json};
+
+fn typed<T: DeserializeOwned>(spec: Json) -> Result<T, Error> {
+    serde_json::from_value(spec).map_err(Error::internal)
+}
+
+fn revision(service: &Service) -> ServiceRevision {
+    ServiceRevision {
+        id: service.id.clone(),
+        version: service.meta.version,
+    }
+}
+
+pub(crate) fn of(check: &Check) -> Result<Deployment, Error> {
+    let (app, wanted, cluster) = (&check.name, &check.wanted, &check.cluster);
+    let secrets = check.kept.new.iter();
+    let secrets = secrets.map(|(name, data)| {
+        typed(json!({ "Name": name, "Data": data.reveal(), "Labels": { APP_LABEL: app } }))
+    });
+    let configs = check
+        .steps(Kind::Config, Action::Create)
+        .filter_map(|name| wanted.configs.get(name)?.clone());
+    let networks = check
+        .steps(Kind::Network, Action::Create)
+        .filter_map(|name| wanted.networks.get(name)?.clone());
+    let removed = check
+        .steps(Kind::Service, Action::Remove)
+        .filter_map(|name| cluster.service(name));
+    let mut deployment = Deployment {
+        version: typed(versions::spec(
+            app,
+            cluster.next_version(),
+            &check.kept.source,
+            record(check),
+        )?)?,
+        secrets: secrets.collect::<Result<_, _>>()?,
+        configs: configs.map(typed).collect::<Result<_, _>>()?,
+        networks: networks.collect(),
+        removed: removed.map(revision).collect(),
+        services: Vec::new(),
+    };
+    let mode = |spec: &ServiceSpec| (spec.is_job(), spec.is_global());
+    for spec in wanted.services.iter().map(|service| &service.spec) {
+        if check
+            .steps(Kind::Service, Action::Keep)
+            .any(|name| *name == spec.name)
+        {
+            continue;
+        }
+        let mut current = cluster.service(&spec.name);
+        // A service keeps its mode, so one of another mode is replaced.
+        deployment.removed.extend(
+            current
+                .take_if(|current| mode(&current.spec) != mode(spec))
+                .map(revision),
+        );
+        deployment.services.push(DeployedService {
+            replaces: current.map(revision),
+            spec: spec.clone(),
+        });
+    }
+    Ok(deployment)
+}
+
+fn record(check: &Check) -> Record {
+    let wanted = || check.wanted.services.iter().map(|service| &service.spec);
+    let current = check
+        .cluster
+        .services_of(&check.name)
+        .map(|service| &service.spec);
+    let replaced =
+        current.filter(|old| !wanted().any(|new| new.name == old.name && new.image() == old.image()));
+    let data = wanted().map(|spec| (spec.name.clone(), spec::data_places(spec)));
+    Record {
+        replaced_images: replaced.map(|old| (old.name.clone(), Pinned::of(old))).collect(),
+        data: data.filter(|(_, places)| !places.is_empty()).collect(),
+    }
+}

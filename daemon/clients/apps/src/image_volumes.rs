@@ -1,0 +1,147 @@
+//! Names the volumes that an image declares. Compose keeps such a volume when it recreates a container, but each new task would get an
+//! empty one.
+
+use crate::api::{self, Api, items, text};
+use crate::cluster::Cluster;
+use crate::data::{Places, Substitutes};
+use crate::problem::{Problem, Severity};
+use crate::source::Source;
+use crate::translate::WantedService;
+use crate::{lines, names, ready};
+use futures::future::join_all;
+use model::errdefs::Error;
+use model::{Mount, STACK_LABEL, Service, VolumeOptions};
+use serde_json::Value as Json;
+
+/// The number of concurrent lookups.
+const AT_ONCE: usize = 6;
+/// The most volumes of one image that get names.
+const MAX_VOLUMES: usize = 32;
+
+/// Adds the volumes of images to an app's services.
+pub(crate) struct ImageVolumes<'a> {
+    pub api: &'a dyn Api,
+    pub app: &'a str,
+    pub source: &'a Source,
+    pub cluster: &'a Cluster,
+    /// The places of the app's data. The anonymous volumes of running tasks are added.
+    pub before: &'a mut Places,
+    /// Those anonymous volumes that stay in use, by the names that they would have got.
+    pub adopted: Substitutes,
+    pub problems: Vec<Problem>,
+}
+
+impl ImageVolumes<'_> {
+    pub async fn add(&mut self, services: &mut [WantedService]) -> Result<(), Error> {
+        for some in services.chunks_mut(AT_ONCE) {
+            let lookups: Vec<_> = some.iter().map(|service| self.declared(service)).collect();
+            let answers = join_all(lookups).await;
+            for (service, declared) in some.iter_mut().zip(answers) {
+                let declared = declared.unwrap_or_else(|| self.named_before(service));
+                for target in declared.iter().take(MAX_VOLUMES) {
+                    self.add_one(service, target.trim_end_matches('/')).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The paths that a service's image declares; none if they can't be known now, or only by a later release.
+    async fn declared(&self, service: &WantedService) -> Option<Vec<String>> {
+        let (tagged, _) = service.spec.image().split_once('@')?;
+        // Files of the catalog name all paths with data, and a lookup can count against a registry's limit of pulls.
+        let entry = self.source.origin.as_deref().and_then(ready::find);
+        if entry.is_some_and(|entry| entry.file().contains(tagged)) {
+            return None;
+        }
+        api::get(
+            self.api,
+            &format!("/distribution/{}/volumes", service.spec.image()),
+        )
+        .await
+        .ok()
+    }
+
+    /// The paths to which an earlier deployment has given such volumes.
+    fn named_before(&self, service: &WantedService) -> Vec<String> {
+        let places = self.before.get(&service.spec.name).into_iter().flatten();
+        let is_named = |(target, source): &(&String, &String)| {
+            let name = self.name(service, target);
+            self.source.volumes.get(&name).unwrap_or(&name) == *source
+        };
+        places
+            .filter(is_named)
+            .map(|(target, _)| target.clone())
+            .collect()
+    }
+
+    /// The name that an anonymous volume in the file would get. As under Compose, each replica has a volume of its own.
+    fn name(&self, service: &WantedService, target: &str) -> String {
+        let has_replicas = service.spec.replicas().is_some_and(|replicas| replicas > 1);
+        let slot = if has_replicas { "-{{.Task.Slot}}" } else { "" };
+        format!("{}_{}-{}{slot}", self.app, service.key, names::slug(target))
+    }
+
+    async fn add_one(&mut self, service: &mut WantedService, target: &str) -> Result<(), Error> {
+        let name = self.name(service, target);
+        let container = service.spec.task_template.container_spec.get_or_insert_default();
+        let is_there = |mount: &Mount| mount.target.as_deref() == Some(target);
+        if !target.starts_with('/') || container.mounts.iter().flatten().any(is_there) {
+            return Ok(());
+        }
+        container.mounts.get_or_insert_default().push(Mount {
+            kind: Some("volume".to_owned()),
+            source: Some(name.clone()),
+            target: Some(target.to_owned()),
+            volume_options: Some(VolumeOptions {
+                labels: Some([(STACK_LABEL.to_owned(), self.app.to_owned())].into()),
+                ..VolumeOptions::default()
+            }),
+            ..Mount::default()
+        });
+        let places = self.before.entry(service.spec.name.clone()).or_default();
+        if places.contains_key(target) {
+            return Ok(());
+        }
+        let anonymous = match self.cluster.service(&service.spec.name) {
+            Some(current) => anonymous_volumes(self.api, current, target).await?,
+            None => Vec::new(),
+        };
+        places.extend(anonymous.first().map(|first| (target.to_owned(), first.clone())));
+        if let [only] = anonymous.as_slice()
+            && crate::data::is_plain_volume(&name)
+        {
+            self.adopted.insert(name, only.clone());
+        }
+        let key = &service.key;
+        let text = format!(
+            "{key}: its image keeps files at {target}, so a volume is mounted there, and the service stays with that volume. If the files \
+             are disposable, add tmpfs: {target}."
+        );
+        let line = lines::of_key(&self.source.file, &["services", key, "image"], "");
+        self.problems.push(Problem::new(Severity::Note, line, text));
+        Ok(())
+    }
+}
+
+/// The volumes that a service's running tasks have at a path.
+async fn anonymous_volumes(api: &dyn Api, service: &Service, target: &str) -> Result<Vec<String>, Error> {
+    let tasks: Vec<Json> = api::get(
+        api,
+        &format!("/tasks?{}", api::filter("service", service.id.as_str())),
+    )
+    .await?;
+    let runs = |task: &&Json| task["Status"]["State"] == "running" && task["DesiredState"] == "running";
+    let mut found = Vec::new();
+    // Of several volumes, none can be adopted.
+    for task in tasks.iter().filter(runs).take(2) {
+        let id = text(&task["Status"]["ContainerStatus"]["ContainerID"]);
+        let container: Json = api::get(api, &format!("/containers/{id}/json")).await?;
+        let is_there = |mount: &&Json| {
+            mount["Type"] == "volume" && text(&mount["Destination"]).trim_end_matches('/') == target
+        };
+        let mounts = items(&container["Mounts"]).iter().filter(is_there);
+        found.extend(mounts.map(|mount| crate::cluster::volume_name(mount).to_owned()));
+    }
+    Ok(found)
+}

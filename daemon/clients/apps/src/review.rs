@@ -1,0 +1,51 @@
+//! Asks the leader whether it would accept a deployment from this user.
+
+use crate::api::{self, Api};
+use crate::check::Check;
+use crate::problem::{Problem, Severity};
+use crate::{deployment, lines};
+use http::Method;
+use model::errdefs::Error;
+use model::{CHECK_DEPLOYMENT_ROUTE, DeploymentRemark, DeploymentReview};
+
+/// The problems that the leader finds; none if its release has no deployments. `is_stored`: the source comes from the cluster, where a
+/// user with a lower role may have put it.
+pub(crate) async fn problems(
+    api: &dyn Api,
+    check: &Check,
+    is_stored: bool,
+) -> Result<Option<Vec<Problem>>, Error> {
+    let body = serde_json::to_value(deployment::of(check)?).map_err(Error::internal)?;
+    let review: DeploymentReview = match api.call(Method::PUT, CHECK_DEPLOYMENT_ROUTE, Some(body)).await {
+        Ok(answer) => api::parse(CHECK_DEPLOYMENT_ROUTE, &answer)?,
+        // Unknown routes are for administrators, so other roles get 403.
+        Err(error) if matches!(error.status(), 403 | 404) => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    let problem = |severity, DeploymentRemark { service, text }: DeploymentRemark, end: &str| {
+        let mut wanted = check.wanted.services.iter();
+        let key = wanted
+            .find(|one| Some(&one.spec.name) == service.as_ref())
+            .map(|one| one.key.as_str());
+        let line = key.and_then(|key| lines::of_key(&check.source.file, &["services", key], ""));
+        let owner = key.map(|key| format!("{key}: ")).unwrap_or_default();
+        Problem::new(
+            severity,
+            line,
+            format!("{owner}{}{end}", text.trim_end_matches('.')),
+        )
+    };
+    let refusal = review.refusal.map(|remark| problem(Severity::Error, remark, "."));
+    let access = review
+        .board_access
+        .into_iter()
+        .filter(|_| is_stored && refusal.is_none());
+    let access = access.map(|remark| {
+        problem(
+            Severity::Question,
+            remark,
+            " gives the service access to its board.",
+        )
+    });
+    Ok(Some(access.chain(refusal.clone()).collect()))
+}

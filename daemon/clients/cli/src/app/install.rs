@@ -1,0 +1,131 @@
+//! `bramble app install`
+
+use super::deploy::{self, Author, How};
+use super::manage::variable;
+use super::report;
+use crate::operation::carry_out;
+use crate::question::confirm;
+use anyhow::{Context as _, anyhow, ensure};
+use apps::ready::{self, Filled, Ready};
+use apps::{Check, Source};
+use clap::Args;
+use client::ApiClient;
+use model::{Backup, OperationSpec};
+use std::collections::BTreeMap;
+
+/// The arguments.
+#[derive(Args)]
+pub struct Install {
+    /// The app; see bramble app catalog.
+    app: String,
+    /// A setting. Without =VALUE, the value is that of the environment.
+    #[arg(long = "env", short = 'e', value_name = "NAME=VALUE", value_parser = variable)]
+    variables: Vec<(String, String)>,
+    /// Replace the installed file with the catalog's, after a backup of the app's volumes.
+    #[arg(long)]
+    upgrade: bool,
+    /// Upgrade without that backup.
+    #[arg(long, requires = "upgrade")]
+    no_backup: bool,
+    #[command(flatten)]
+    how: How,
+}
+
+async fn newest(api: &ApiClient, name: &str) -> anyhow::Result<Option<Source>> {
+    Ok(apps::versions(api, name)
+        .await?
+        .into_iter()
+        .next()
+        .map(|version| version.source))
+}
+
+impl Install {
+    pub(super) async fn run(&self, api: &ApiClient) -> anyhow::Result<()> {
+        let (name, how) = (&self.app, &self.how);
+        let app = ready::find(name)
+            .with_context(|| format!("{name} is not a ready app: see bramble app catalog"))?;
+        let (previous, host) = (newest(api, name).await?, ready::host_name(api).await?);
+        let filled = self.fill(&app, previous.as_ref())?;
+        let is_own = filled.source.file == app.file() && filled.source.files.is_empty();
+        let author = if is_own { Author::User } else { Author::Cluster };
+        let mut check = deploy::check(api, name, (filled.source.clone(), author), how).await?;
+        check.refuse_abandoning_data();
+        if !deploy::agree(&check, how)? {
+            return Ok(());
+        }
+        if previous
+            .as_ref()
+            .is_some_and(|previous| previous.file != filled.source.file)
+            && !how.yes
+        {
+            confirm(&format!(
+                "The catalog's file replaces the file of {name}, with any edits. Continue?"
+            ))?;
+        }
+        if self.upgrade && !self.no_backup && check.changes_anything() {
+            back_up(api, &check).await?;
+        }
+        let applied = deploy::apply(api, &check).await;
+        // The deployment may have been stored although its reply was lost.
+        if applied.is_ok()
+            || newest(api, name)
+                .await
+                .ok()
+                .is_none_or(|newest| newest != previous)
+        {
+            for (label, password) in &filled.passwords {
+                println!("{label}: {password}    (write it down: it is not shown again)");
+            }
+        }
+        applied?;
+        report::print(filled.steps(&host));
+        if filled.source.file != app.file() {
+            println!(
+                "The catalog has another file. To see the differences: bramble app install {name} --upgrade --dry-run"
+            );
+        }
+        deploy::wait(api, name, how).await
+    }
+
+    fn fill(&self, app: &Ready, previous: Option<&Source>) -> anyhow::Result<Filled> {
+        let (name, answers) = (&self.app, BTreeMap::from_iter(self.variables.clone()));
+        let filled = match self.upgrade {
+            true => app.upgrade(&answers, previous),
+            false => app.fill(&answers, previous),
+        };
+        let filled = filled.map_err(|problems| {
+            anyhow!(
+                problems
+                    .iter()
+                    .map(ToString::to_string)
+                    .collect::<Vec<_>>()
+                    .join(" ")
+            )
+        })?;
+        for key in answers.keys() {
+            ensure!(
+                app.fields.iter().any(|field| field.name == *key),
+                "{name} has no setting {key}: see bramble app catalog {name}"
+            );
+            ensure!(
+                filled.source.file.contains(key),
+                "the installed file of {name} does not use {key}: edit the file, or add --upgrade"
+            );
+        }
+        Ok(filled)
+    }
+}
+
+async fn back_up(api: &ApiClient, check: &Check) -> anyhow::Result<()> {
+    let volumes = Vec::from_iter(check.written_volumes());
+    // A backup without names would save the whole cluster.
+    if !volumes.is_empty() {
+        let spec = OperationSpec::Backup(Backup {
+            volumes,
+            ..Backup::default()
+        });
+        let saved = Box::pin(carry_out(api, &spec)).await;
+        saved.context("nothing was upgraded, as the backup failed; --no-backup goes on without it")?;
+    }
+    Ok(())
+}
