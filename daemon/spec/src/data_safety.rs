@@ -2,7 +2,7 @@
 //!
 //! Plans of apps and the web page ask or refuse by these rules. The docker command gets a warning, and the cluster a condition.
 
-use crate::folder;
+use crate::{LabelOptions, folder};
 use model::{Mount, ServiceSpec};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -110,14 +110,15 @@ pub fn other_data(before: &DataPlaces, after: &ServiceSpec) -> Vec<OtherData> {
     replaced.chain(hidden).collect()
 }
 
-/// The volumes that several replicas of a service write to, unless its label says that this is intended. Replicas on one board would open
+/// The volumes that several replicas of a service write to, unless a label says that this is intended. Replicas on one board would open
 /// the same files, and those on other boards would start with empty local volumes.
 pub fn shared_volumes(spec: &ServiceSpec) -> Vec<String> {
     let is_intended = spec
         .labels
         .get(SHARED_VOLUMES_LABEL)
         .is_some_and(|value| value == "true");
-    if is_intended || spec.is_job() || spec.replicas().is_none_or(|replicas| replicas < 2) {
+    let is_cache = LabelOptions::checked(&spec.labels).volume_affinity == Some(false);
+    if is_intended || is_cache || spec.is_job() || spec.replicas().is_none_or(|replicas| replicas < 2) {
         return Vec::new();
     }
     let names = data_places(spec).into_values();
@@ -193,10 +194,13 @@ mod tests {
         assert!(new_writers(None, &two).is_some());
         assert_eq!(new_writers(Some(&two), &spec(3, "db:/db")), None);
         assert_eq!(new_writers(None, &spec(2, "db:/db:ro /anonymous")), None);
-        let mut intended = two;
-        intended
-            .labels
-            .insert(SHARED_VOLUMES_LABEL.to_owned(), "true".to_owned());
-        assert_eq!(new_writers(None, &intended), None);
+        for (label, value) in [
+            (SHARED_VOLUMES_LABEL, "true"),
+            ("bramble.volume_affinity", "false"),
+        ] {
+            let mut intended = two.clone();
+            intended.labels.insert(label.to_owned(), value.to_owned());
+            assert_eq!(new_writers(None, &intended), None, "{label}");
+        }
     }
 }
