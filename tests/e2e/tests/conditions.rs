@@ -183,10 +183,10 @@ fn the_page_follows_and_cancels_a_move(
         page::password(manager, &["--role", "view", "--new"])?,
     );
     sign_in_anew(lab, browser, &view)?;
-    // The copy takes a minute, which is time enough to cancel it.
+    // The copy takes four minutes, longer than any wait for the page.
     worker
         .sh(&words(
-            "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 50ms",
+            "tc qdisc add dev eth0 root tbf rate 1mbit burst 32k latency 50ms",
         ))
         .ok()?;
     let program = manager.daemon().display().to_string();
