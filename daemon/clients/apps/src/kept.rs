@@ -40,13 +40,13 @@ fn name_in<'a>(source: &'a Source, field: &Field) -> Option<&'a String> {
     }
 }
 
-/// True if a secret has this value. Nobody can read a secret, but an update that repeats the value succeeds, and changes nothing.
+/// True if a secret has this value. Nobody can read a secret, but only an update that repeats the value would succeed.
 async fn has_value(api: &dyn Api, cluster: &Cluster, name: &str, data: &str) -> Result<bool, Error> {
     let Some(secret) = cluster::named(&cluster.secrets, name) else {
         return Ok(false);
     };
     let path = format!(
-        "/secrets/{}/update?version={}",
+        "/secrets/{}/update?version={}&dry_run=1",
         cluster::id(secret),
         secret["Version"]["Index"]
     );

@@ -125,6 +125,16 @@ impl PublicView {
         self.0.apps()
     }
 
+    /// Decides on a request without committing it.
+    ///
+    /// # Errors
+    /// The reason why the leader would refuse it.
+    pub fn check(&self, request: crate::Request, rng: &mut impl rand::Rng) -> Result<(), Error> {
+        request
+            .decide(&self.0.view, &self.0.reports, self.0.now, rng)
+            .map(drop)
+    }
+
     /// The service that the plan of a deployment has seen.
     ///
     /// # Errors

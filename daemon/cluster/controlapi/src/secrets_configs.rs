@@ -241,10 +241,6 @@ pub fn update<D: SecretOrConfig>(
     if other_data || other_name {
         return Err(Error::invalid("only updates to Labels are allowed"));
     }
-    // The check of an app compares a secret's value in this way, and must not write.
-    if new.data.is_some_and(|data| !data.is_empty()) && new.labels == old.labels {
-        return Ok(Transaction::new());
-    }
     let labels = new.labels.clone();
     *changed.labels() = labels;
     changed.meta_mut().updated_at = now;

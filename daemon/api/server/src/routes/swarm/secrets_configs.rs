@@ -98,6 +98,7 @@ async fn inspect<D: Served>(
     Ok(Json(find(D::all(&state.backend.view().await?, &client), &id)?))
 }
 
+/// With `dry_run=1` it writes nothing: the check of an app learns in this way whether a secret has a value.
 async fn update<D: Served>(
     State(state): State<ApiState>,
     Path(id): Path<String>,
@@ -105,10 +106,13 @@ async fn update<D: Served>(
     client: Client,
     JsonBody(spec): JsonBody<D::Spec>,
 ) -> Result<(), HttpError> {
-    let version = query.version()?;
-    let object = find(D::all(&state.backend.view().await?, &client), &id)?;
+    let (version, view) = (query.version()?, state.backend.view().await?);
+    let object = find(D::all(&view, &client), &id)?;
     client.may_have_secret(&object.name())?;
     let request = D::request(object.id().to_owned(), Edit::Update(version, spec));
+    if query.flag("dry_run") {
+        return Ok(view.check(request, &mut rand::rng())?);
+    }
     Ok(state.submit_to_swarm(request).await?)
 }
 
