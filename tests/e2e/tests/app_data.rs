@@ -64,10 +64,11 @@ fn an_apps_programs_keep_their_data() -> Result<()> {
     lab.part("as under Compose", || a_file_behaves_as_under_compose(project))
 }
 
-/// The service starts as an earlier release would have made it: with an anonymous volume.
+/// The service starts as an earlier release would have made it: with an anonymous volume. Its board is not the one that is asked.
 fn the_volume_of_an_image_is_named_and_adopted(project: &Project<'_>) -> Result<()> {
     import(project, "VOLUME /own")?;
-    let create = "service create --stop-signal SIGKILL --label com.docker.stack.namespace=notes --name notes_db notes:1 sleep 100000";
+    let create = "service create --stop-signal SIGKILL --label com.docker.stack.namespace=notes --constraint node.hostname==board-1 \
+                  --name notes_db notes:1 sleep 100000";
     docker(project.board, create)?;
     project.inside(SERVICE, "echo precious >/own/rows")?;
     deploy(project, "image: 'notes:1'", "")?.ok()?;

@@ -173,6 +173,7 @@ const VIEW: &[&str] = &[
     "/bramble/history",
     "/bramble/https",
     "/bramble/nodes/*/board",
+    "/bramble/nodes/*/containers/*/json",
     "/bramble/nodes/*/containers/*/stats",
     "/bramble/operations",
     "/bramble/operations/*",

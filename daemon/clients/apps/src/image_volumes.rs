@@ -136,7 +136,9 @@ async fn anonymous_volumes(api: &dyn Api, service: &Service, target: &str) -> Re
     // Of several volumes, none can be adopted.
     for task in tasks.iter().filter(runs).take(2) {
         let id = text(&task["Status"]["ContainerStatus"]["ContainerID"]);
-        let container: Json = api::get(api, &format!("/containers/{id}/json")).await?;
+        // Only its own board knows a task's container.
+        let path = format!("/bramble/nodes/{}/containers/{id}/json", text(&task["NodeID"]));
+        let container: Json = api::get(api, &path).await?;
         let is_there = |mount: &&Json| {
             mount["Type"] == "volume" && text(&mount["Destination"]).trim_end_matches('/') == target
         };

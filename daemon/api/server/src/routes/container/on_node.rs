@@ -1,7 +1,7 @@
-//! `POST /bramble/nodes/{node}/containers/{id}/exec` and `/bramble/nodes/{node}/exec/{id}/start`, and `GET …/containers/{id}/stats`: commands in a
-//! container of a task, and its use of resources, which only its own board knows. Docker has no such routes.
+//! `POST /bramble/nodes/{node}/containers/{id}/exec` and `/bramble/nodes/{node}/exec/{id}/start`, and `GET …/containers/{id}/json` and `…/stats`: commands
+//! in a container of a task, its details and its use of resources, which only its own board knows. Docker has no such routes.
 
-use super::{exec, stats};
+use super::{exec, inspect, stats};
 use crate::peers::proxy;
 use crate::state::ApiState;
 use axum::Router;
@@ -17,6 +17,7 @@ pub(super) fn routes(state: &ApiState) -> Router<ApiState> {
     Router::new()
         .route("/bramble/nodes/{node}/containers/{id}/exec", post(create))
         .route("/bramble/nodes/{node}/exec/{id}/start", post(start))
+        .route("/bramble/nodes/{node}/containers/{id}/json", get(details))
         .route("/bramble/nodes/{node}/containers/{id}/stats", get(sample))
         .layer(layer(state.clone(), to_node))
 }
@@ -35,6 +36,14 @@ async fn start(
     request: Request,
 ) -> Result<Response, HttpError> {
     exec::start(state, Path(id), request).await
+}
+
+async fn details(
+    state: State<ApiState>,
+    Path((_, id)): Path<(String, String)>,
+    query: Query,
+) -> Result<axum::Json<serde_json::Value>, HttpError> {
+    inspect::inspect(state, Path(id), query).await
 }
 
 async fn sample(
