@@ -71,6 +71,11 @@ fn the_volume_of_an_image_is_named_and_adopted(project: &Project<'_>) -> Result<
                   --name notes_db notes:1 sleep 100000";
     docker(project.board, create)?;
     project.inside(SERVICE, "echo precious >/own/rows")?;
+    // The leader must know of those files. A board reports its volumes at intervals, and when a task ends.
+    let job =
+        "service create --name report --mode replicated-job --constraint node.hostname==board-1 busybox true";
+    docker(project.board, job)?;
+    docker(project.board, "service rm report")?;
     deploy(project, "image: 'notes:1'", "")?.ok()?;
     has_rows(project, "/own")?;
     remove(project, "")?;
