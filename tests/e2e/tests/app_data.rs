@@ -75,8 +75,11 @@ fn the_volume_of_an_image_is_named_and_adopted(project: &Project<'_>) -> Result<
     let job =
         "service create --name report --mode replicated-job --constraint node.hostname==board-1 busybox true";
     docker(project.board, job)?;
-    docker(project.board, "service rm report")?;
+    // By the boards' loads alone, the next task would go to the other board.
+    let load = "service create -d --name load --replicas 2 --stop-signal SIGKILL --constraint node.hostname==board-1 busybox sleep 100000";
+    docker(project.board, load)?;
     deploy(project, "image: 'notes:1'", "")?.ok()?;
+    docker(project.board, "service rm report load")?;
     has_rows(project, "/own")?;
     remove(project, "")?;
     deploy(project, "image: 'notes:1'", "")?.ok()?;

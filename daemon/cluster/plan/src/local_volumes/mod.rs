@@ -23,6 +23,7 @@ pub use waiting::{DataWait, data_waits};
 use crate::draft::{Draft, HostState};
 use model::{Contents, LocalVolume, NodeId, Task, TaskState};
 use spec::DataMount;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -102,11 +103,21 @@ fn evidence(draft: &Draft<'_>) -> BTreeMap<String, Evidence> {
             }
         }
     }
+    // A service that adopts an anonymous volume has no task with that mount yet, and its first one must be placed at the files.
+    let of_services = LazyCell::new(|| {
+        let services = draft.services();
+        let names = services
+            .iter()
+            .flat_map(|service| service.spec.task_template.volumes());
+        names.map(str::to_owned).collect::<BTreeSet<String>>()
+    });
     for node in draft.nodes() {
         let names: Vec<&String> = match copies::inventory(draft, node) {
             Some(inventory) => {
                 let volumes = inventory.volumes.iter();
-                let tracked = volumes.filter(|(name, entry)| !entry.is_anonymous || all.contains_key(*name));
+                let tracked = volumes.filter(|(name, entry)| {
+                    !entry.is_anonymous || all.contains_key(*name) || of_services.contains(*name)
+                });
                 tracked.map(|(name, _)| name).collect()
             }
             None => node.description.volumes.iter().flatten().collect(),
