@@ -57,6 +57,8 @@ pub struct Check {
 pub struct Choices {
     /// The number of the version whose source is checked, if the app goes back to it.
     pub goes_back_to: Option<u32>,
+    /// True if the file comes from the cluster, where any user with the role deploy can store one. Going back implies this.
+    pub is_stored: bool,
     /// True if a volume with files stays in use where the file would put a new one.
     pub keeps_volumes: bool,
 }

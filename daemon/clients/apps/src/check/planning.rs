@@ -54,7 +54,8 @@ impl Check {
         if self.changes_anything() {
             self.problems
                 .extend(capacity::shortage(api, app, &self.wanted.services, &self.cluster).await?);
-            let found = Box::pin(review::problems(api, self, choices.goes_back_to.is_some())).await?;
+            let is_stored = choices.is_stored || choices.goes_back_to.is_some();
+            let found = Box::pin(review::problems(api, self, is_stored)).await?;
             self.is_reviewed = found.is_some();
             self.problems.extend(found.into_iter().flatten());
         }

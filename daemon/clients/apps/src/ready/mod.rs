@@ -231,6 +231,11 @@ impl Ready {
         source.origin.as_ref() == Some(&self.name)
     }
 
+    /// True if a source has the catalog's file, and no other.
+    pub fn is_unedited(&self, source: &Source) -> bool {
+        source.file == self.file && source.files.is_empty()
+    }
+
     /// [`Self::upgrade`], but an installed app keeps its file: the catalog's may name an image that can't read the data.
     ///
     /// # Errors

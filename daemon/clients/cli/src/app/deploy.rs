@@ -59,6 +59,7 @@ pub(super) async fn check(
             Author::Version(number) => Some(number),
             _ => None,
         },
+        is_stored: !matches!(author, Author::User),
         keeps_volumes: how.keep_volumes,
     };
     show_progress("Checking the file and its images");

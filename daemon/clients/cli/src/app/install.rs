@@ -46,7 +46,7 @@ impl Install {
             .with_context(|| format!("{name} is not a ready app: see bramble app catalog"))?;
         let (previous, host) = (newest(api, name).await?, ready::host_name(api).await?);
         let filled = self.fill(&app, previous.as_ref())?;
-        let is_own = filled.source.file == app.file() && filled.source.files.is_empty();
+        let is_own = app.is_unedited(&filled.source);
         let author = if is_own { Author::User } else { Author::Cluster };
         let mut check = deploy::check(api, name, (filled.source.clone(), author), how).await?;
         check.refuse_abandoning_data();

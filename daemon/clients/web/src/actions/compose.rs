@@ -74,6 +74,7 @@ pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Re
     let choices = Choices {
         goes_back_to: form.text("version").parse().ok().filter(|_| !form.has("file")),
         keeps_volumes: keeps_volumes(form),
+        ..Choices::default()
     };
     let check = apps::check_with(&api, &context.page.loader, form.text("name"), source, choices).await?;
     if form.act() != "start" || !check.is_ready() || !is_agreed(&check, form) {
@@ -185,7 +186,12 @@ async fn install(
         Ok(filled) => filled,
         Err(problems) => return Ok(Reply::Shown(html::file::problems(&problems, ""))),
     };
-    let mut check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
+    let choices = Choices {
+        is_stored: !ready.is_unedited(&filled.source),
+        ..Choices::default()
+    };
+    let (loader, source) = (&context.page.loader, filled.source.clone());
+    let mut check = apps::check_with(api, loader, &ready.name, source, choices).await?;
     check.refuse_abandoning_data();
     if !check.is_ready() || check.questions().next().is_some() {
         return Ok(Reply::Shown(html::add::refused(&check)));
