@@ -370,12 +370,52 @@ impl Field {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
+
+    /// The images whose tag may lead to another major version, each with the tags that its makers publish.
+    const FLOATING: [(&str, &str); 14] = [
+        ("adguard/adguardhome:latest", "only whole versions"),
+        ("deluan/navidrome:latest", "only whole versions"),
+        ("ghcr.io/advplyr/audiobookshelf:latest", "only whole versions"),
+        ("ghcr.io/home-assistant/home-assistant:stable", "only dates"),
+        ("ghcr.io/mealie-recipes/mealie:latest", "only whole versions"),
+        (
+            "ghcr.io/paperless-ngx/paperless-ngx:latest",
+            "only minor versions, whose updates end without notice",
+        ),
+        ("ghcr.io/servercontainers/samba:latest", "only whole versions"),
+        (
+            "grafana/grafana:latest",
+            "only minor versions, whose updates end without notice",
+        ),
+        ("lscr.io/linuxserver/heimdall:latest", "only whole versions"),
+        ("miniflux/miniflux:latest", "only whole versions"),
+        ("photoprism/photoprism:latest", "only dates"),
+        ("pihole/pihole:latest", "only dates"),
+        ("sissbruecker/linkding:latest", "only whole versions"),
+        ("vaultwarden/server:latest", "only whole versions"),
+    ];
 
     fn answers(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
             .collect()
+    }
+
+    #[test]
+    fn images_stay_within_a_major_version_if_their_makers_have_such_a_tag() {
+        let has_version = |image: &str| {
+            let tag = image.rsplit_once(':').map_or("", |(_, tag)| tag);
+            tag.trim_start_matches('v')
+                .starts_with(|first: char| first.is_ascii_digit())
+        };
+        let floating: BTreeSet<&str> = entries()
+            .flat_map(|(_, entry)| entry.file.lines())
+            .filter_map(|line| line.trim().strip_prefix("image: ")?.split(' ').next_back())
+            .filter(|image| !image.starts_with('*') && !has_version(image))
+            .collect();
+        assert_eq!(floating, BTreeSet::from(FLOATING.map(|(image, _)| image)));
     }
 
     #[test]
