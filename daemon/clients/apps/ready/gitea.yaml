@@ -7,6 +7,8 @@ services:
       GITEA__database__DB_TYPE: sqlite3
       GITEA__security__INSTALL_LOCK: "true"
       GITEA__security__SECRET_KEY: ${SECRET_KEY}
+      # Gitea reads the client's address from the route's headers.
+      GITEA__security__REVERSE_PROXY_TRUSTED_PROXIES: 10.0.0.0/8
       GITEA__server__DOMAIN: ${ADDRESS}
       GITEA__server__ROOT_URL: http://${ADDRESS}/
       GITEA__server__SSH_DOMAIN: ${ADDRESS}

@@ -1,6 +1,20 @@
 services:
   jellyfin:
     image: jellyfin/jellyfin:12
+    # Unless Jellyfin trusts the route's proxy, it takes every client for the LAN. Its dashboard edits the same file, under Networking.
+    entrypoint:
+      - /bin/sh
+      - -ec
+      - |
+        mkdir -p "$$JELLYFIN_CONFIG_DIR"
+        [ -s "$$JELLYFIN_CONFIG_DIR/network.xml" ] || cat >"$$JELLYFIN_CONFIG_DIR/network.xml" <<XML
+        <NetworkConfiguration>
+          <KnownProxies>
+            <string>10.0.0.0/8</string>
+          </KnownProxies>
+        </NetworkConfiguration>
+        XML
+        exec /jellyfin/jellyfin
     ports:
       - "${PORT}:8096"
     volumes:

@@ -8,6 +8,8 @@ services:
       ADMIN_USERNAME: ${USERNAME}
       ADMIN_PASSWORD: ${PASSWORD}
       BASE_URL: http://${ADDRESS}
+      # Miniflux reads the client's address and protocol from the route's headers.
+      TRUSTED_REVERSE_PROXY_NETWORKS: 10.0.0.0/8
     depends_on: [database]
     healthcheck:
       test: [CMD, /usr/bin/miniflux, -healthcheck, auto]

@@ -8,6 +8,8 @@ services:
       PAPERLESS_ADMIN_USER: ${USERNAME}
       PAPERLESS_ADMIN_PASSWORD: ${PASSWORD}
       PAPERLESS_CSRF_TRUSTED_ORIGINS: https://${ADDRESS}
+      # Otherwise all clients of the route share one limit for failed sign-ins.
+      PAPERLESS_ALLAUTH_TRUSTED_CLIENT_IP_HEADER: X-Real-IP
       PAPERLESS_TIME_ZONE: ${TZ}
       # The image also reads deu, fra, ita and spa; join several with +.
       PAPERLESS_OCR_LANGUAGE: eng

@@ -7,6 +7,8 @@ services:
       PHOTOPRISM_SITE_URL: http://${ADDRESS}/
       # The route provides HTTPS.
       PHOTOPRISM_DISABLE_TLS: "true"
+      # Otherwise all clients of the route share one limit for failed sign-ins.
+      PHOTOPRISM_TRUSTED_PROXY: 10.0.0.0/8
       PHOTOPRISM_DATABASE_DRIVER: sqlite
       # Each worker indexes new photos, which takes a lot of memory.
       PHOTOPRISM_WORKERS: "1"
