@@ -35,6 +35,21 @@ const APPS: [(&str, &str); 9] = [
     ("gitea", r#"curl -u "admin:$P" http://git.local/api/v1/user"#),
     ("syncthing", r#"curl -u "admin:$P" http://sync.local/meta.js"#),
 ];
+const OWN_PASSWORD: &str = "changed-in-the-program";
+const NEW_ANSWER: &str = "a-new-answer";
+/// Commands that set the password in `$P` inside a program.
+const CHANGES: [(&str, &str); 3] = [
+    (
+        "mariadb",
+        r#"MYSQL_PWD="$MARIADB_ROOT_PASSWORD" mariadb -u root -e "
+            ALTER USER root@'%' IDENTIFIED BY '$P', root@localhost IDENTIFIED BY '$P'""#,
+    ),
+    ("ntfy", r#"NTFY_PASSWORD="$P" ntfy user change-pass admin"#),
+    (
+        "syncthing",
+        r#"env -u STGUIADDRESS syncthing cli config gui password set "$P""#,
+    ),
+];
 
 #[test]
 #[ignore = "takes minutes: cargo test --test clusters ready_apps -- --ignored"]
@@ -62,7 +77,7 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
     for (name, _) in APPS {
         start(name, "--detach")?;
     }
-    for (name, command) in APPS {
+    for (name, _) in APPS {
         let log = || {
             script(
                 board,
@@ -72,16 +87,11 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
         };
         lab.part(name, || {
             contains(&start(name, "").with_context(log)?, "is deployed already")?;
-            let answer = || ask(board, name, command, PASSWORD).map(Some);
-            lab.wait_for("its answer", bramble_e2e::TIMEOUT / 6, answer)
-                .with_context(log)?;
-            ensure!(
-                ask(board, name, command, "a wrong one").is_err(),
-                "it takes any password"
-            );
-            Ok(())
+            takes_only(lab, name, PASSWORD, "a wrong one").with_context(log)
         })?;
     }
+    changed_passwords(lab)?;
+    // MariaDB's hook runs with a password that is no longer the installation's.
     lab.part("backup hooks", || {
         let repository = Repository::init(lab, board)?;
         bramble(board, &["backup"]).ok()?;
@@ -94,6 +104,45 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
         }
         Ok(())
     })
+}
+
+fn changed_passwords(lab: &Lab) -> Result<()> {
+    let board = lab.board(1);
+    for (name, change) in CHANGES {
+        lab.part(&format!("{name} keeps a password that was changed in it"), || {
+            ask(board, name, change, OWN_PASSWORD)?;
+            // The command returns once the new task is healthy.
+            script(
+                board,
+                &format!("docker service update --force --quiet {name}_{name}"),
+            )?;
+            takes_only(lab, name, OWN_PASSWORD, PASSWORD)
+        })?;
+    }
+    for name in ["ntfy", "syncthing"] {
+        lab.part(&format!("{name} takes a new answer"), || {
+            let words = format!("install {name} --yes --env PASSWORD={NEW_ANSWER}");
+            app(board, &lab.name().dir(), &words).ok()?;
+            takes_only(lab, name, NEW_ANSWER, OWN_PASSWORD)
+        })?;
+    }
+    Ok(())
+}
+
+/// Waits until an app accepts `password`, and checks that it refuses `other`.
+fn takes_only(lab: &Lab, name: &str, password: &str, other: &str) -> Result<()> {
+    let board = lab.board(1);
+    let (_, command) = APPS
+        .into_iter()
+        .find(|(known, _)| *known == name)
+        .context("no such app")?;
+    let answer = || ask(board, name, command, password).map(Some);
+    lab.wait_for("its answer", bramble_e2e::TIMEOUT / 6, answer)?;
+    ensure!(
+        ask(board, name, command, other).is_err(),
+        "it also takes the password {other}"
+    );
+    Ok(())
 }
 
 fn ask(board: &Board, name: &str, command: &str, password: &str) -> Result<String> {

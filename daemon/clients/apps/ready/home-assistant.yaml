@@ -7,9 +7,13 @@ services:
       - config:/config
     # Device discovery uses multicast on the LAN. A service on the board's network can't have a route.
     network_mode: host
-    # Home Assistant can be set to HTTPS.
+    # Home Assistant can be set to HTTPS, and to another port. netstat names only the programs of this container.
     healthcheck:
-      test: curl -so /dev/null http://127.0.0.1:8123/ || curl -kso /dev/null https://127.0.0.1:8123/
+      test: |
+        for address in 127.0.0.1:8123 $$(netstat -ltnp 2>/dev/null | awk '/python/ { print $$4 }'); do
+          for scheme in http https; do curl -kso /dev/null --max-time 10 "$$scheme://$$address/" && exit 0; done
+        done
+        exit 1
       timeout: 20s
       retries: 5
       start_period: 20m

@@ -14,6 +14,15 @@ services:
       # Nextcloud reads the client's address and protocol from the route's headers.
       APACHE_DISABLE_REWRITE_IP: "1"
       TRUSTED_PROXIES: 10.0.0.0/8 172.30.0.0/16
+    # The image reads NEXTCLOUD_TRUSTED_DOMAINS only at the installation, and Nextcloud would refuse a new address.
+    entrypoint:
+      - /bin/sh
+      - -ec
+      - |
+        hook=/docker-entrypoint-hooks.d/before-starting/address.sh
+        printf '%s\n' '#!/bin/sh' 'php /var/www/html/occ config:system:set trusted_domains 1 --value=${ADDRESS}' >$$hook
+        chmod 755 $$hook
+        exec /entrypoint.sh apache2-foreground
     volumes:
       - files:/var/www/html
     depends_on: [database]

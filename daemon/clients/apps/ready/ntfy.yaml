@@ -13,13 +13,20 @@ services:
       NTFY_ENABLE_LOGIN: "true"
       # Otherwise ntfy logs its statistics every minute.
       NTFY_LOG_LEVEL: warn
+      # Without this setting, an iPhone may get messages hours late. With it, ntfy.sh learns each message's ID and a hash of its topic.
+      # NTFY_UPSTREAM_BASE_URL: https://ntfy.sh
+    # The checksum tells a new answer from a password that was changed in ntfy.
     entrypoint:
       - /bin/sh
       - -ec
       - |
-        touch "$$NTFY_AUTH_FILE"
-        ntfy user add --role=admin --ignore-exists "$$USERNAME"
-        ntfy user change-pass "$$USERNAME"
+        login=$$(printf '%s\n' "$$USERNAME" "$$NTFY_PASSWORD" | sha256sum)
+        if [ ! -s "$$NTFY_AUTH_FILE" ] || ! grep -qsxF "$$login" /var/lib/ntfy/login.sha256; then
+          touch "$$NTFY_AUTH_FILE"
+          ntfy user add --role=admin --ignore-exists "$$USERNAME"
+          ntfy user change-pass "$$USERNAME"
+          (umask 077 && echo "$$login" >/var/lib/ntfy/login.sha256)
+        fi
         exec ntfy serve
     volumes:
       - data:/var/lib/ntfy

@@ -6,13 +6,17 @@ services:
     environment:
       USERNAME: ${USERNAME}
       PASSWORD: ${PASSWORD}
-    # Without a password, anyone on the LAN could share the files.
+    # Without a password, anyone on the LAN could share the files. The checksum tells a new answer from a password that was changed in Syncthing.
     entrypoint:
       - /bin/entrypoint.sh
       - /bin/sh
       - -ec
       - |
-        printf '%s\n' "$$PASSWORD" | syncthing generate --gui-user="$$USERNAME" --gui-password=-
+        login=$$(printf '%s\n' "$$USERNAME" "$$PASSWORD" | sha256sum)
+        if ! grep -qs '<password>[^<]' "$$STHOMEDIR/config.xml" || ! grep -qsxF "$$login" "$$STHOMEDIR/login.sha256"; then
+          printf '%s\n' "$$PASSWORD" | syncthing generate --gui-user="$$USERNAME" --gui-password=-
+          (umask 077 && echo "$$login" >"$$STHOMEDIR/login.sha256")
+        fi
         exec syncthing serve --no-browser
     ports:
       - "22000:22000/tcp"

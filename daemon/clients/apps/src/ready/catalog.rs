@@ -228,7 +228,8 @@ const NETWORK: &[Entry] = &[
         docs: "https://docs.ntfy.sh/",
         host: "ntfy",
         steps: "Open http://${ADDRESS}, and sign in as ${USERNAME}.\n\
-            In the ntfy app, add http://${ADDRESS} as a server.",
+            In the ntfy app, add http://${ADDRESS} as a server.\n\
+            For iPhones, turn on NTFY_UPSTREAM_BASE_URL in the app's file: messages may otherwise be hours late.",
         ..files!("ntfy")
     },
 ];
