@@ -1,6 +1,11 @@
 services:
   navidrome:
     image: deluan/navidrome:latest
+    environment:
+      # Creates the administrator at the first start, so that no visitor can.
+      ND_DEVAUTOCREATEADMINPASSWORD: ${PASSWORD}
+      # Navidrome would log that password in a warning.
+      ND_LOGLEVEL: error
     volumes:
       - data:/data
       - media:/music:ro

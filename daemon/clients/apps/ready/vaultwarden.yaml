@@ -4,7 +4,7 @@ services:
     environment:
       # Security keys and attachments work only at this address.
       DOMAIN: https://${ADDRESS}
-      SIGNUPS_ALLOWED: "true"
+      SIGNUPS_ALLOWED: ${OPEN_SIGNUPS}
     volumes:
       - data:/data
     # The image has its own test.

@@ -83,7 +83,7 @@ const PHOTOS: &[Entry] = &[
         words: "spotify subsonic audio mp3",
         docs: "https://www.navidrome.org/docs/",
         host: "music",
-        steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
+        steps: "Open http://${ADDRESS}, and sign in as admin.\n\
             Copy music to the shared folder of Samba.",
         ..files!("navidrome")
     },
@@ -243,7 +243,7 @@ const TOOLS: &[Entry] = &[
         host: "vault",
         steps: "Vaultwarden needs HTTPS: install the cluster's certificate authority on each device, or give it a public name.\n\
             Open https://${ADDRESS}, and create your account.\n\
-            Then set SIGNUPS_ALLOWED to false in the app's file.",
+            Then close the sign-ups: bramble app install vaultwarden --env OPEN_SIGNUPS=false",
         ..files!("vaultwarden")
     },
     Entry {

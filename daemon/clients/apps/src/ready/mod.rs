@@ -74,6 +74,8 @@ pub enum Kind {
     Zone,
     /// A user name.
     Text,
+    /// `true` or `false`.
+    Switch,
     /// A password that the owner signs in with; generated if none is given.
     Password,
     /// A secret that only the app's services need.
@@ -180,6 +182,7 @@ impl Ready {
             ("PORT", Kind::Port, "Port", Some(port.as_str())),
             ("USERNAME", Kind::Text, "User name", Some("admin")),
             ("PASSWORD", Kind::Password, "Password", None),
+            ("OPEN_SIGNUPS", Kind::Switch, "Anyone may sign up", Some("true")),
             ("TZ", Kind::Zone, "Time zone", Some("UTC")),
             ("BOARD", Kind::Board, "Board that stores its data", None),
             (
@@ -358,6 +361,7 @@ impl Field {
                 "use a name such as Europe/Berlin",
             ),
             Kind::Text => (has_only(".-_"), "use only letters, digits, . - and _"),
+            Kind::Switch => (matches!(answer, "true" | "false"), "use true or false"),
             Kind::Password | Kind::Generated => (
                 answer.chars().count() >= MIN_PASSWORD && !answer.contains(char::is_control),
                 "use 8 characters or more, on one line",
@@ -454,6 +458,18 @@ mod tests {
         assert_eq!(again, installed);
         assert_eq!(upgraded.file, app.file());
         assert_eq!(upgraded.variables["PASSWORD"], installed.variables["PASSWORD"]);
+    }
+
+    #[test]
+    fn closed_sign_ups_stay_closed_after_an_upgrade() {
+        let app = find("vaultwarden").unwrap();
+        assert!(app.fill(&answers(&[("OPEN_SIGNUPS", "closed")]), None).is_err());
+        let closed = app.fill(&answers(&[("OPEN_SIGNUPS", "false")]), None).unwrap();
+        let upgraded = app.upgrade(&answers(&[]), Some(&closed.source)).unwrap().source;
+        assert_eq!(
+            upgraded.variables["OPEN_SIGNUPS"],
+            Value::Plain("false".to_owned())
+        );
     }
 
     #[test]
