@@ -28,6 +28,8 @@ services:
     image: ghcr.io/immich-app/immich-machine-learning:v3
     volumes:
       - models:/cache
+    # The server works without this service, and gets its memory first on a board that is too small for both.
+    depends_on: [server]
     # The image has its own test.
     healthcheck:
       timeout: 60s

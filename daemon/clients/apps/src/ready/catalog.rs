@@ -53,7 +53,8 @@ const PHOTOS: &[Entry] = &[
         docs: "https://docs.immich.app/",
         host: "photos",
         steps: "Open http://${ADDRESS} now: the first visitor creates the administrator.\n\
-            Install the Immich app on each phone, with http://${ADDRESS} as its server.",
+            Install the Immich app on each phone, with http://${ADDRESS} as its server.\n\
+            Faces and objects are found only once a board has room for the service learning. The rest works without it.",
         ..files!("immich")
     },
     Entry {
