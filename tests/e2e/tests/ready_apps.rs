@@ -1,10 +1,11 @@
-//! Ready apps with their real programs: each becomes healthy, asks for its password, and gets through a backup.
+//! Ready apps with their real programs: each becomes healthy, asks for its password, keeps a changed one, and gets through a backup.
 
 use crate::compose_apps::app;
 use anyhow::{Context as _, Result, ensure};
 use bramble_e2e::{bramble, contains, script};
-use lab::{Board, Lab, Repository};
+use lab::{Board, Lab, Repository, patience};
 use std::fs;
+use std::time::Duration;
 
 const PASSWORD: &str = "pa$s w\"ord{{x}}";
 /// Each app, and a command that works only with the password in `$P`. A command for `curl` goes to the app's route; any other runs in the
@@ -61,6 +62,7 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
     // The lab's registry stands only for Docker Hub.
     let samba = fs::read_to_string(lab::repository().join("daemon/clients/apps/ready/samba.yaml"))?;
     fs::write(folder.join("samba.yaml"), samba.replace("ghcr.io/", ""))?;
+    lab.part("the weekly script", || install_and_remove_each(board))?;
     let start = |name: &str, option: &str| {
         let verb = if name == "samba" {
             "deploy --file samba.yaml"
@@ -104,6 +106,29 @@ fn ready_apps_run_their_real_programs() -> Result<()> {
         }
         Ok(())
     })
+}
+
+/// Runs the script of the weekly workflow with the apps whose programs the lab has.
+fn install_and_remove_each(board: &Board) -> Result<()> {
+    // A board uses the image that it has while the image's registry can't be reached.
+    let samba = "servercontainers/samba:latest";
+    script(
+        board,
+        &format!("docker pull {samba} && docker tag {samba} ghcr.io/{samba}"),
+    )?;
+    let program = format!("BRAMBLE_BIN={}", board.daemon().display());
+    let limit = format!("LIMIT={}", patience(Duration::from_secs(120)).as_secs());
+    let run = lab::repository().join("tests/ready-apps/run");
+    let run = run.to_string_lossy();
+    let mut command = vec!["env", program.as_str(), limit.as_str(), &*run];
+    command.extend(APPS.map(|(name, _)| name));
+    let output = board.sh(&command).ok()?;
+    ensure!(
+        APPS.iter()
+            .all(|(name, _)| output.contains(&format!("--- {name}: healthy"))),
+        "{output}"
+    );
+    Ok(())
 }
 
 fn changed_passwords(lab: &Lab) -> Result<()> {

@@ -188,6 +188,8 @@ pub const SECOND_TIER: [&Part; 24] = [
             "daemon/clients/apps",
             "tests/e2e/tests/ready_apps",
             "tests/lab-library/programs/ready",
+            "tests/lab-library/src/ready_images",
+            "tests/ready-apps",
         ]],
         work: Work::Clusters("test(/^ready_apps::/)"),
     },
