@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
 use std::collections::BTreeSet;
 
-/// The route of the Engine API that lists the apps, as [`AppStatus`].
-pub const APPS_ROUTE: &str = "/bramble/apps";
+/// The route of the Engine API that lists the services which follow their tags, as [`ImageUpdateStatus`].
+pub const IMAGE_UPDATES_ROUTE: &str = "/bramble/apps";
 /// The label of a service that switches its updates on. The labels with their settings begin like it.
 pub const UPDATE_LABEL: &str = "bramble.update";
 
@@ -129,6 +129,9 @@ pub struct UpdateApp {
     pub service: ServiceId,
     /// The new digest.
     pub digest: String,
+    /// True if the app's other services get their newer images too. An automatic update takes those that are due.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_whole_app: bool,
 }
 
 /// The return to the data from before a failed update.
@@ -148,21 +151,78 @@ pub struct RestoreApp {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct AppProgress {
-    /// The service's image at the start.
+    /// As in [`ServiceUpdate`], of the service that the operation names.
     pub previous_image: String,
-    /// The version of the service's spec that the operation expects. Any other is a user's update.
+    /// The same.
+    pub spec_version: Option<Version>,
+    /// The same.
+    pub pulled: Vec<NodeId>,
+    /// The app's other services that are updated.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub others: Vec<ServiceUpdate>,
+    /// The snapshots that an update has made, or that a restore has yet to restore.
+    pub snapshots: Vec<AppSnapshot>,
+    /// Set while an update keeps the app stopped, so that all its volumes are saved at one moment.
+    pub stop: Option<AppStop>,
+}
+
+/// One service's share in an update.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ServiceUpdate {
+    /// The service.
+    pub service: ServiceId,
+    /// Its new digest.
+    pub digest: String,
+    /// Its image at the start.
+    pub previous_image: String,
+    /// The version of its spec that the operation expects. Any other is a user's update.
     pub spec_version: Option<Version>,
     /// The boards that were asked to pull the image.
     pub pulled: Vec<NodeId>,
-    /// The snapshots that an update has made, or that a restore has yet to restore.
-    pub snapshots: Vec<AppSnapshot>,
+}
+
+/// The stop of an app for the last pass of its backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct AppStop {
+    /// The volumes to which no task may write.
+    pub volumes: Vec<String>,
+    /// Its beginning.
+    pub since: Timestamp,
+}
+
+impl AppProgress {
+    /// All services of an update, beginning with the service that it names.
+    pub fn services(&self, spec: &UpdateApp) -> Vec<ServiceUpdate> {
+        let first = ServiceUpdate {
+            service: spec.service.clone(),
+            digest: spec.digest.clone(),
+            previous_image: self.previous_image.clone(),
+            spec_version: self.spec_version,
+            pulled: self.pulled.clone(),
+        };
+        std::iter::once(first)
+            .chain(self.others.iter().cloned())
+            .collect()
+    }
+
+    /// The inverse of [`Self::services`].
+    pub fn set_services(&mut self, all: Vec<ServiceUpdate>) {
+        let mut all = all.into_iter();
+        let first = all.next().unwrap_or_default();
+        (self.previous_image, self.spec_version, self.pulled) =
+            (first.previous_image, first.spec_version, first.pulled);
+        self.others = all.collect();
+    }
 }
 
 /// A service with the label, or with a failed update.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub struct AppStatus {
+pub struct ImageUpdateStatus {
     /// The service's id.
     #[serde(rename = "ID")]
     pub id: ServiceId,
@@ -173,7 +233,7 @@ pub struct AppStatus {
     /// The value of its label.
     pub mode: AppUpdateMode,
     /// Its state.
-    pub state: AppState,
+    pub state: ImageUpdateState,
     /// The reason for the states `waiting`, `blocked` and `skipped`.
     pub reason: Option<String>,
     /// The operation of the state `updating`.
@@ -187,7 +247,7 @@ pub struct AppStatus {
 /// The state of a service's updates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum AppState {
+pub enum ImageUpdateState {
     /// The registry has not answered yet, or is not polled.
     #[default]
     Unknown,

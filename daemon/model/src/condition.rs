@@ -90,6 +90,8 @@ pub enum SubjectKind {
     Board,
     /// A service.
     Service,
+    /// An app.
+    App,
     /// A local or replicated volume, or a folder of a board.
     Volume,
     /// The cluster's backups.
@@ -140,6 +142,7 @@ impl std::fmt::Display for Subject {
         match self.kind {
             SubjectKind::Board => f.write_str(&self.name),
             SubjectKind::Service => write!(f, "service {}", self.name),
+            SubjectKind::App => write!(f, "app {}", self.name),
             SubjectKind::Volume if self.name.starts_with('/') => write!(f, "folder {}", self.name),
             SubjectKind::Volume => write!(f, "volume {}", self.name),
             SubjectKind::Backups => f.write_str("backups"),

@@ -82,6 +82,7 @@ impl HistoryEntry {
         let object = match condition.subject.kind {
             SubjectKind::Board => "board",
             SubjectKind::Service => "service",
+            SubjectKind::App => "app",
             SubjectKind::Volume => "volume",
             SubjectKind::Backups => "backups",
             SubjectKind::Cluster => "cluster",

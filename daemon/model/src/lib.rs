@@ -31,6 +31,7 @@
 pub mod access;
 pub mod alert;
 pub mod any_case;
+mod app;
 mod app_update;
 mod backoff;
 pub mod board;
@@ -105,6 +106,7 @@ mod volume_driver;
 pub mod wireguard;
 
 pub use access::*;
+pub use app::*;
 pub use app_update::*;
 pub use backoff::Backoff;
 pub use board::{Ailment, BoardReport, BoardSeen, BoardState, BoardSystem, BoardTasks, Unfit};

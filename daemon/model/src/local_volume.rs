@@ -110,7 +110,7 @@ pub enum VolumeUser {
 impl VolumeUser {
     /// The user that a standalone container with this name and these labels counts as. Compose gives a container another name while it recreates it.
     pub fn of_container(name: &str, labels: Option<&Labels>) -> Self {
-        match labels.and_then(|labels| labels.get("com.docker.compose.project")) {
+        match labels.and_then(|labels| labels.get(crate::PROJECT_LABEL)) {
             Some(project) => Self::Project(project.clone()),
             None => Self::Container(name.to_owned()),
         }
@@ -217,7 +217,7 @@ impl LocalVolume {
         }
         let mut users = BTreeSet::new();
         if let Some(old) = self.copies.iter_mut().find(|copy| Some(&copy.node) == from) {
-            old.is_superseded = true;
+            (old.is_superseded, old.arrived_at) = (true, None);
             users = std::mem::take(&mut old.users);
         }
         let new = self.copy_entry(to, board);

@@ -8,6 +8,10 @@ use std::collections::BTreeMap;
 /// With this label in a mount's options, the volume is given to the container's user for as long as it is empty.
 pub const USER_OWNED_LABEL: &str = "com.bramble.volume.user-owned";
 
+/// A label of a container: the paths, one on each line, of those of its configs that are copied into a writable volume instead of being
+/// mounted. A board of an earlier release mounts them.
+pub const COPIED_CONFIGS_LABEL: &str = "com.bramble.copied-configs";
+
 /// A mount.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

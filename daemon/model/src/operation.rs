@@ -7,9 +7,11 @@
 //! The status names one [`Step`] at a time. The leader has a board perform it, and `plan` chooses the next step by the outcome. Clean-up steps for a
 //! board that is down stay in an operation that has ended, until the board returns.
 
+mod apps;
 mod backups;
 mod step;
 
+pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp};
 pub use backups::{
     BACKUP_WORK_ROUTE, Backup, BackupOutput, BackupStatus, BackupStep, Restore, backup_secret,
 };
@@ -42,6 +44,9 @@ pub struct Operation {
     /// True if the leader started it by itself.
     #[serde(default)]
     pub is_automatic: bool,
+    /// The operation that this one is a part of.
+    #[serde(default)]
+    pub parent: Option<OperationId>,
     /// True once a user has cancelled it. Without effect after the commit.
     #[serde(default)]
     pub cancel: bool,
@@ -62,10 +67,25 @@ impl Operation {
             spec,
             title,
             is_automatic: false,
+            parent: None,
             cancel: false,
             status: OperationStatus::default(),
             progress: None,
         }
+    }
+
+    /// The part that is under way.
+    pub fn current_part(&self) -> Option<&OperationId> {
+        self.status.parts.as_ref()?.current.as_ref()
+    }
+
+    /// The services that an update changes, or the service whose failed update is restored.
+    pub fn updated_services(&self) -> impl Iterator<Item = &ServiceId> {
+        let others = self.status.app.iter().flat_map(|progress| &progress.others);
+        self.spec
+            .updated_service()
+            .into_iter()
+            .chain(others.map(|other| &other.service))
     }
 
     /// True while no other operation may work on the volume.
@@ -94,6 +114,12 @@ pub enum OperationSpec {
     UpdateApp(UpdateApp),
     /// Restores a service's volumes as they were before its failed update.
     RestoreApp(RestoreApp),
+    /// Moves an app's volumes and services to a board or disk.
+    MoveApp(MoveApp),
+    /// Replicates an app's volumes, and frees its services from their board.
+    ProtectApp(ProtectApp),
+    /// Continues an app on another board, from its last backups.
+    RecoverApp(RecoverApp),
 }
 
 impl OperationSpec {
@@ -105,12 +131,27 @@ impl OperationSpec {
             Self::Replicate(spec) => std::slice::from_ref(&spec.volume),
             Self::Restore(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreApp(spec) => &spec.volumes,
-            Self::Backup(_) | Self::CheckBackups | Self::UpdateApp(_) => &[],
+            Self::Backup(_)
+            | Self::CheckBackups
+            | Self::UpdateApp(_)
+            | Self::MoveApp(_)
+            | Self::ProtectApp(_)
+            | Self::RecoverApp(_) => &[],
+        }
+    }
+
+    /// The app of an operation that has parts.
+    pub fn app(&self) -> Option<&str> {
+        match self {
+            Self::MoveApp(spec) => Some(&spec.app),
+            Self::ProtectApp(spec) => Some(&spec.app),
+            Self::RecoverApp(spec) => Some(&spec.app),
+            _ => None,
         }
     }
 
     /// The service of an app's update or restore.
-    pub fn app(&self) -> Option<&ServiceId> {
+    pub fn updated_service(&self) -> Option<&ServiceId> {
         match self {
             Self::UpdateApp(spec) => Some(&spec.service),
             Self::RestoreApp(spec) => Some(&spec.service),
@@ -196,6 +237,8 @@ pub struct OperationStatus {
     pub backup: Option<BackupStatus>,
     /// Of an app's update or restore.
     pub app: Option<Box<AppProgress>>,
+    /// Of an operation that has parts.
+    pub parts: Option<Box<OperationParts>>,
     /// The reason for a failure. A restore that is done has one if files are lost.
     pub error: Option<String>,
     /// Results and warnings for the user, in order.

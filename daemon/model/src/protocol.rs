@@ -10,7 +10,7 @@ use crate::{Condition, ConditionKind, Node, NodeDescription};
 use serde::{Deserialize, Serialize};
 
 /// The output of `bramble --version`. `image/lib/bundle.sh` searches the daemon's binary for the part in brackets.
-pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 2)");
+pub const VERSION_LINE: &str = concat!(env!("CARGO_PKG_VERSION"), " (node protocol 3)");
 /// The engine label with the version of Bramble's image. A board with another system lacks it.
 pub const SYSTEM_LABEL: &str = "bramble.system";
 /// The engine label of a board whose system is on trial, and may be rolled back.
@@ -26,11 +26,13 @@ impl Protocol {
     pub const V0: Self = Self(0);
     /// Release 1af505fb. Its nodes send no version, and are recognised by fields and calls that version 0 lacks.
     pub const V1: Self = Self(1);
-    /// Adds operations, volume inventories and reserved volumes; handovers; port ranges and full-size packets in the routing mesh; prunes that
-    /// keep what services refer to; the store formats above 3.
+    /// Release 97078229. Adds operations, volume inventories and reserved volumes; handovers; port ranges and full-size packets in the routing mesh; prunes that
+    /// keep what services refer to; the store formats 4 to 9.
     pub const V2: Self = Self(2);
+    /// Adds apps, and the operations on a whole app: store format 10.
+    pub const V3: Self = Self(3);
     /// The version of this release.
-    pub const CURRENT: Self = Self::V2;
+    pub const CURRENT: Self = Self::V3;
 
     /// True if nodes of the two versions can be in one cluster.
     pub fn works_with(self, other: Self) -> bool {

@@ -157,6 +157,8 @@ pub struct TaskOrigin {
     pub moves: bool,
     /// Set if it is prepared while the task that it replaces still runs.
     pub handover: Option<Box<Handover>>,
+    /// The task whose network namespace it runs in; chosen with its board.
+    pub network_of: Option<TaskId>,
     /// The time at which it began to run; noted when it ended, since its status then tells the end.
     pub ran_from: Option<Timestamp>,
     /// True if the service has credentials for its image's registry (they are never in a task).

@@ -29,11 +29,16 @@ pub enum Feature {
     NewerLabels,
     /// An earlier release would take the placeholder of a secret for its value.
     SecretPlaceholders,
+    /// An earlier release would give the task a network of its own, past the other service's VPN.
+    SharedNetwork,
 }
 
 impl Feature {
     /// The first feature that tasks of this spec need, apart from their ports. `labels`: those of the service.
     pub fn of(spec: &TaskSpec, labels: &Labels) -> Option<Self> {
+        if labels.contains_key("bramble.network_of") {
+            return Some(Self::SharedNetwork);
+        }
         let mut options = labels.keys().filter_map(|label| label.strip_prefix("bramble."));
         if options.any(|name| !V1_LABELS.contains(&name))
             && LabelOptions::checked(labels).host != HostOptions::default()
@@ -46,7 +51,12 @@ impl Feature {
 
     /// True if the node's release has it.
     pub fn is_known_to(self, node: &Node) -> bool {
-        node.protocol() >= Protocol::V2
+        node.protocol()
+            >= if self == Self::SharedNetwork {
+                Protocol::V3
+            } else {
+                Protocol::V2
+            }
     }
 }
 
@@ -56,6 +66,7 @@ impl fmt::Display for Feature {
             Self::PortRanges => "port ranges",
             Self::NewerLabels => "this combination of bramble labels",
             Self::SecretPlaceholders => "secrets in variables",
+            Self::SharedNetwork => "the network of another service",
         })
     }
 }

@@ -23,7 +23,7 @@ use model::{Labels, NetworkAttachmentConfig, NodeDescription, ServiceSpec};
 const PREFIX: &str = "bramble.";
 /// The valid labels, for error messages.
 const KNOWN: &str = "bramble.devices, bramble.privileged, bramble.shm_size, bramble.pid, bramble.ipc, \
-     bramble.depends_on, bramble.strategy, bramble.rebalance, bramble.volume_affinity, bramble.start_limit, \
+     bramble.depends_on, bramble.network_of, bramble.strategy, bramble.rebalance, bramble.volume_affinity, bramble.start_limit, \
      bramble.schedule, bramble.page, bramble.route, bramble.reach, bramble.update and \
      bramble.update.{window,interval,min_age,healthy_time,backup}";
 const NO_UPDATES: &str = "not supported for jobs, which have no rolling updates";
@@ -38,6 +38,8 @@ pub struct LabelOptions {
     /// `bramble.depends_on`: names of services that have to run before a task is placed. In a stack a name is first
     /// looked for among the stack's own ([`ServiceSpec::called`]).
     pub depends_on: Vec<String>,
+    /// `bramble.network_of`: the service in whose task's network namespace the tasks run. It is among [`Self::depends_on`].
+    pub network_of: Option<String>,
     /// `bramble.strategy`: the rule by which the best of the suitable boards is chosen.
     pub strategy: Strategy,
     /// `bramble.rebalance`: tasks move to boards that came back or are new.
@@ -97,6 +99,9 @@ impl LabelOptions {
                     })?;
             }
         }
+        let host = options.network_of.clone();
+        let missing = host.filter(|host| !options.depends_on.contains(host));
+        options.depends_on.extend(missing);
         Ok(options)
     }
 
@@ -156,8 +161,23 @@ impl LabelOptions {
         if options.depends_on.iter().any(|name| spec.called(name)) {
             return refuse("depends_on", "a service can't wait for itself");
         }
-        let misuse = options.update.misuse(spec);
+        let misuse = options
+            .update
+            .misuse(spec)
+            .or_else(|| options.misuse_of_sharing(spec));
         misuse.map_or(Ok(options), |(name, problem)| refuse(name, &problem))
+    }
+
+    fn misuse_of_sharing(&self, spec: &ServiceSpec) -> Option<(&'static str, String)> {
+        let host = self.network_of.as_ref()?;
+        let problem = if spec.is_global() || self.rebalance {
+            format!("the tasks run on the board of {host}, so the service can't be global or rebalanced")
+        } else if !spec.networks().is_empty() || !spec.ports().is_empty() || !self.routes.is_empty() {
+            format!("the service can't have networks, ports or routes of its own: give them to {host}")
+        } else {
+            return None;
+        };
+        Some(("network_of", problem))
     }
 
     fn read(&mut self, name: &str, value: &str) -> Result<(), String> {
@@ -182,6 +202,7 @@ impl LabelOptions {
             "pid" => self.host.pid = namespace()?,
             "ipc" => self.host.ipc = namespace()?,
             "depends_on" => self.depends_on = needs(value)?,
+            "network_of" => self.network_of = Some(value.to_owned()).filter(|name| !name.is_empty()),
             "strategy" => self.strategy = strategy(value)?,
             "rebalance" => self.rebalance = truth()?,
             "volume_affinity" => self.volume_affinity = Some(truth()?),

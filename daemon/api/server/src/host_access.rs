@@ -44,12 +44,18 @@ pub(crate) fn own_port(spec: &ServiceSpec, nodes: &[Node]) -> Option<String> {
 
 /// The first thing in a spec that reaches the board, in words; none if all stays within containers.
 pub(crate) fn needed_by(spec: &ServiceSpec) -> Option<String> {
-    let options = LabelOptions::checked(&spec.labels).host;
+    let LabelOptions {
+        host: options,
+        network_of,
+        ..
+    } = LabelOptions::checked(&spec.labels);
     let labels = [
         (options.privileged, "the label bramble.privileged"),
         (!options.devices.is_empty(), "the label bramble.devices"),
         (options.pid == NamespaceMode::Host, "the label bramble.pid=host"),
         (options.ipc == NamespaceMode::Host, "the label bramble.ipc=host"),
+        // The other service may be on the board's network, now or later.
+        (network_of.is_some(), "the label bramble.network_of"),
     ];
     let label = labels.into_iter().find(|(asked, _)| *asked);
     let container = spec.task_template.container_spec.as_ref();

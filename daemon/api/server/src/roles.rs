@@ -163,6 +163,7 @@ const VIEW: &[&str] = &[
     "/events",
     "/bramble/address",
     "/bramble/alerts",
+    "/bramble/applications",
     "/bramble/apps",
     "/bramble/apps/*",
     "/bramble/board",
@@ -229,6 +230,8 @@ const DEPLOY: &[(Method, &str)] = &[
     (Method::DELETE, "/configs/*"),
     (Method::POST, "/images/create"),
     (Method::POST, "/auth"),
+    (Method::PUT, "/bramble/applications/*/start"),
+    (Method::PUT, "/bramble/applications/*/stop"),
     (Method::PUT, model::CHECK_DEPLOYMENT_ROUTE),
     (Method::POST, model::CREATE_DEPLOYMENT_ROUTE),
 ];

@@ -147,6 +147,14 @@ impl Check {
         !has_error(&self.problems) && !self.plan.is_empty()
     }
 
+    /// True if the owner has stopped the app.
+    pub fn is_stopped(&self) -> bool {
+        self.cluster
+            .status
+            .as_ref()
+            .is_some_and(|status| status.app.spec.is_stopped)
+    }
+
     /// The names of the objects of a kind to which the plan does this.
     pub fn steps(&self, kind: Kind, action: Action) -> impl Iterator<Item = &String> {
         let chosen = self
@@ -175,6 +183,27 @@ impl Check {
         places
             .flat_map(|places| places.into_values())
             .filter(|source| data::is_plain_volume(source))
+            .collect()
+    }
+
+    /// Those of [`Self::written_volumes`] that have no backup from this time or later.
+    pub fn volumes_unsaved_since(&self, since: model::Timestamp) -> Vec<String> {
+        let known = self.cluster.status.iter().flat_map(|status| &status.volumes);
+        let is_saved = |name: &String| {
+            known.clone().any(|volume| {
+                volume.name == *name
+                    && volume
+                        .last_backup
+                        .as_ref()
+                        .is_some_and(|backup| backup.time >= since)
+            })
+        };
+        // The status leaves out caches.
+        let matters =
+            |name: &String| self.cluster.status.is_none() || known.clone().any(|volume| volume.name == *name);
+        self.written_volumes()
+            .into_iter()
+            .filter(|name| matters(name) && !is_saved(name))
             .collect()
     }
 

@@ -5,12 +5,9 @@ use crate::api::{self, Api, items, text};
 use crate::translate::Wanted;
 use crate::versions::{self, Version};
 use model::errdefs::Error;
-use model::{Node, Service};
+use model::{AppStatus, Node, PROJECT_LABEL, Service};
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// The label of containers, networks and volumes of `docker compose`.
-pub(crate) const PROJECT_LABEL: &str = "com.docker.compose.project";
 
 /// IDs by names.
 pub(crate) type Ids = BTreeMap<String, String>;
@@ -19,6 +16,8 @@ pub(crate) type Ids = BTreeMap<String, String>;
 #[derive(Default)]
 pub(crate) struct Cluster {
     pub versions: Vec<Version>,
+    /// None if the app is new, or the leader's release has no such status.
+    pub status: Option<AppStatus>,
     /// The app's own configs, and the external ones that it names.
     pub configs: Vec<Json>,
     pub secrets: Vec<Json>,
@@ -85,8 +84,10 @@ impl Cluster {
             .flat_map(|service| service.spec.task_template.volumes());
         let volumes = items(&volumes["Volumes"]).iter().map(volume_name).chain(mounted);
         let volumes = volumes.map(str::to_owned).collect();
+        let status = crate::status(api, app).await?;
         Ok(Self {
-            versions: versions::among(&configs),
+            versions: versions::among(&configs, status.as_ref()),
+            status,
             configs,
             secrets: api::get(api, "/secrets").await?,
             services,

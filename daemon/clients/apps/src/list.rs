@@ -2,10 +2,9 @@
 
 use crate::APP_LABEL;
 use crate::api::{self, Api, text};
-use crate::cluster::{self, PROJECT_LABEL};
-use crate::versions::{self, ORIGIN_LABEL, VERSION_LABEL};
-use model::Service;
+use crate::{cluster, status, versions};
 use model::errdefs::Error;
+use model::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus, PROJECT_LABEL, Service};
 use serde_json::Value as Json;
 
 /// Services or containers that belong together.
@@ -21,6 +20,8 @@ pub struct App {
     pub origin: Option<String>,
     /// Empty if the app was removed, and its versions are kept.
     pub members: Vec<Member>,
+    /// None from a leader of an earlier release.
+    pub status: Option<AppStatus>,
 }
 
 /// The way in which an app was deployed.
@@ -63,6 +64,7 @@ fn entry<'a>(apps: &'a mut Vec<App>, name: &str, kind: AppKind) -> &'a mut App {
                 version: None,
                 origin: None,
                 members: Vec::new(),
+                status: None,
             });
             apps.len() - 1
         });
@@ -114,15 +116,21 @@ fn sorted(mut apps: Vec<App>) -> Vec<App> {
 /// The API's error.
 pub async fn list(api: &dyn Api) -> Result<Vec<App>, Error> {
     let mut apps = group(&api::get::<Vec<Service>>(api, "/services?status=true").await?);
-    let configs: Vec<Json> =
-        api::get(api, &format!("/configs?{}", api::filter("label", VERSION_LABEL))).await?;
+    let configs: Vec<Json> = api::get(
+        api,
+        &format!("/configs?{}", api::filter("label", APP_VERSION_LABEL)),
+    )
+    .await?;
     for config in &configs {
         let (Some(name), number) = (cluster::label(config, APP_LABEL), versions::number(config)) else {
             continue;
         };
         let app = entry(&mut apps, name, AppKind::Stack);
         if number > app.version {
-            (app.version, app.origin) = (number, cluster::label(config, ORIGIN_LABEL).map(str::to_owned));
+            (app.version, app.origin) = (
+                number,
+                cluster::label(config, APP_ORIGIN_LABEL).map(str::to_owned),
+            );
         }
     }
     for app in apps.iter_mut().filter(|app| app.version.is_some()) {
@@ -137,6 +145,13 @@ pub async fn list(api: &dyn Api) -> Result<Vec<App>, Error> {
             running: (container["State"] == "running").into(),
             desired: 1,
         });
+    }
+    let statuses = status::query(api, "").await?;
+    for app in &mut apps {
+        app.status = statuses
+            .iter()
+            .find(|status| status.app.name == app.name)
+            .cloned();
     }
     Ok(sorted(apps))
 }

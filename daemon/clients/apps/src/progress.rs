@@ -26,6 +26,12 @@ pub struct Waiting {
 /// The API's error.
 pub async fn waiting(api: &dyn Api, name: &str) -> Result<Vec<Waiting>, Error> {
     let query = api::filter("label", &format!("{STACK_LABEL}={name}"));
+    if crate::status(api, name)
+        .await?
+        .is_some_and(|status| status.app.spec.is_stopped)
+    {
+        return Ok(Vec::new());
+    }
     let since = versions(api, name)
         .await?
         .first()

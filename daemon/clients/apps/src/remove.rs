@@ -2,9 +2,9 @@
 
 use crate::APP_LABEL;
 use crate::api::{self, Api, items};
-use crate::cluster::{self, PROJECT_LABEL};
+use crate::cluster;
 use model::errdefs::Error;
-use model::{STACK_LABEL, Service};
+use model::{PROJECT_LABEL, STACK_LABEL, Service};
 use serde_json::Value as Json;
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -2,20 +2,18 @@
 
 use crate::api::{self, Api, text};
 use crate::images::Pinned;
-use crate::source::Source;
+use crate::source::{Source, Value};
 use crate::{APP_LABEL, names};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use model::Timestamp;
 use model::errdefs::Error;
+use model::{APP_ORIGIN_LABEL, APP_VERSION_LABEL, AppStatus, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use spec::DataPlaces;
 use std::collections::BTreeMap;
 
-/// The label of a version's config, with its number.
-pub(crate) const VERSION_LABEL: &str = "com.bramble.app.version";
-/// The label of a version's config that has [`Source::origin`].
-pub(crate) const ORIGIN_LABEL: &str = "com.bramble.app.origin";
+/// The variable of ready apps that binds them to a board.
+const BOARD: &str = "BOARD";
 /// The number of versions that are kept.
 pub(crate) const MAX_VERSIONS: usize = 10;
 
@@ -63,7 +61,7 @@ pub(crate) fn images_before(all: &[Version], number: u32) -> BTreeMap<String, Pi
 
 /// The number of the version that a config has.
 pub(crate) fn number(config: &Json) -> Option<u32> {
-    text(&config["Spec"]["Labels"][VERSION_LABEL]).parse().ok()
+    text(&config["Spec"]["Labels"][APP_VERSION_LABEL]).parse().ok()
 }
 
 fn parse(config: &Json) -> Option<Version> {
@@ -79,10 +77,28 @@ fn parse(config: &Json) -> Option<Version> {
 }
 
 /// The versions among an app's configs, the newest first.
-pub(crate) fn among(configs: &[Json]) -> Vec<Version> {
+pub(crate) fn among(configs: &[Json], status: Option<&AppStatus>) -> Vec<Version> {
     let mut versions: Vec<Version> = configs.iter().filter_map(parse).collect();
     versions.sort_by_key(|version| std::cmp::Reverse(version.number));
+    if let Some(status) = status {
+        let board = status.app.board.as_deref().unwrap_or_default();
+        versions
+            .iter_mut()
+            .for_each(|version| follow_board(&mut version.source, board));
+    }
     versions
+}
+
+/// Gives a ready app the board that it is bound to now. The stored answer would undo a move, a recovery or a protection.
+fn follow_board(source: &mut Source, board: &str) {
+    if let Some(Value::Plain(answer)) = source
+        .variables
+        .get_mut(BOARD)
+        .filter(|_| source.origin.is_some())
+        && !answer.is_empty()
+    {
+        board.clone_into(answer);
+    }
 }
 
 /// An app's versions, the newest first. A stack of the docker command has none.
@@ -90,7 +106,8 @@ pub(crate) fn among(configs: &[Json]) -> Vec<Version> {
 /// # Errors
 /// The API's error.
 pub async fn versions(api: &dyn Api, name: &str) -> Result<Vec<Version>, Error> {
-    Ok(among(&api::labelled(api, "configs", APP_LABEL, name).await?))
+    let configs = api::labelled(api, "configs", APP_LABEL, name).await?;
+    Ok(among(&configs, crate::status(api, name).await?.as_ref()))
 }
 
 /// The spec of a version's config. It lacks the stack's label, so that it outlasts `docker stack rm`, as the volumes do.
@@ -100,9 +117,9 @@ pub(crate) fn spec(app: &str, number: u32, source: &Source, record: Record) -> R
         record,
     };
     let data = BASE64_STANDARD.encode(serde_json::to_vec(&stored).map_err(Error::internal)?);
-    let mut labels = json!({ APP_LABEL: app, VERSION_LABEL: number.to_string() });
+    let mut labels = json!({ APP_LABEL: app, APP_VERSION_LABEL: number.to_string() });
     if let Some(origin) = &source.origin {
-        labels[ORIGIN_LABEL] = origin.as_str().into();
+        labels[APP_ORIGIN_LABEL] = origin.as_str().into();
     }
     Ok(json!({ "Name": names::object(app, "version", &number.to_string()), "Labels": labels, "Data": data }))
 }
@@ -131,12 +148,15 @@ mod tests {
 
     #[test]
     fn going_back_restores_only_images_that_deployments_have_replaced() {
-        let all = among(&[
-            config(1, &[]),
-            config(2, &[("web", "1")]),
-            config(3, &[("web", "2")]),
-            config(4, &[]),
-        ]);
+        let all = among(
+            &[
+                config(1, &[]),
+                config(2, &[("web", "1")]),
+                config(3, &[("web", "2")]),
+                config(4, &[]),
+            ],
+            None,
+        );
         let image = |number| {
             images_before(&all, number)
                 .remove("web")
@@ -146,6 +166,31 @@ mod tests {
             [1, 2, 3].map(image),
             [Some("1".to_owned()), Some("2".to_owned()), None]
         );
+    }
+
+    #[test]
+    fn a_ready_app_has_the_board_that_it_was_moved_to() {
+        let answer = |origin: Option<&str>, stored: &str, now: Option<&str>| {
+            let source = Source {
+                origin: origin.map(str::to_owned),
+                variables: [(BOARD.to_owned(), Value::Plain(stored.to_owned()))].into(),
+                ..Source::default()
+            };
+            let mut status = AppStatus::default();
+            status.app.board = now.map(str::to_owned);
+            let config = json!({ "Spec": spec("a", 1, &source, Record::default()).unwrap() });
+            among(&[config], Some(&status))
+                .remove(0)
+                .source
+                .variables
+                .remove(BOARD)
+                .unwrap()
+        };
+        let plain = |text: &str| Value::Plain(text.to_owned());
+        assert_eq!(answer(Some("a"), "old", Some("new")), plain("new"));
+        assert_eq!(answer(Some("a"), "old", None), plain(""));
+        assert_eq!(answer(Some("a"), "", Some("new")), plain(""));
+        assert_eq!(answer(None, "chess", None), plain("chess"));
     }
 
     #[test]

@@ -5,6 +5,7 @@ mod folder;
 mod install;
 mod manage;
 mod report;
+mod wishes;
 
 use crate::operation::{carry_out, follow_to_success};
 use crate::question::confirm;
@@ -14,8 +15,8 @@ use client::{ApiClient, explain_older_release};
 use futures::future::join_all;
 use http::Method;
 use model::{
-    APPS_ROUTE, AppState, AppStatus, AppUpdateMode, OperationSpec, RestoreApp, Service, Timestamp, UpdateApp,
-    first_names, short_digest, tag_and_digest,
+    AppUpdateMode, IMAGE_UPDATES_ROUTE, ImageUpdateState, ImageUpdateStatus, OperationSpec, RestoreApp,
+    Service, Timestamp, UpdateApp, first_names, short_digest, tag_and_digest,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -30,6 +31,12 @@ Examples:
   bramble app catalog photos    search the ready apps
   bramble app install immich --env ADDRESS=photos.local
   bramble app install immich --upgrade    take the catalog's newer file, after a backup
+
+A whole app, also a stack or a project of docker compose:
+  bramble app stop shop               stop it until bramble app start shop
+  bramble app move shop home-2        move it with its volumes; --disk NAME for a data disk
+  bramble app protect shop            keep its volumes on two boards, so that it survives the loss of one
+  bramble app continue shop home-2    after the loss of its board, continue from its last backup
 
 Newer images, of an app or of one service:
   bramble app check             ask the registries for newer images now
@@ -46,6 +53,8 @@ A label makes a service follow its tag:
 pub enum Command {
     #[command(flatten)]
     Manage(manage::Command),
+    #[command(flatten)]
+    Wish(wishes::Command),
     /// List all apps, and the services that follow their image's tag.
     #[command(visible_alias = "list", after_help = EXAMPLES)]
     Ls,
@@ -98,6 +107,7 @@ fn explain(error: anyhow::Error) -> anyhow::Error {
 pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> anyhow::Result<()> {
     match command.unwrap_or(Command::Ls) {
         Command::Manage(command) => Box::pin(manage::run(command, api_client)).await?,
+        Command::Wish(command) => Box::pin(wishes::run(command, api_client)).await?,
         Command::Ls => {
             report::print(report::all(&apps::list(api_client).await?));
             let followers = list(api_client).await?;
@@ -112,11 +122,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
             }
             check_all(api_client, all).await?;
         }
-        Command::Update { service } => {
-            for service in services_of(api_client, &service, Wanted::Followers).await? {
-                Box::pin(update(api_client, &service)).await?;
-            }
-        }
+        Command::Update { service } => Box::pin(update_app(api_client, &service)).await?,
         Command::Restore { service, yes } => {
             for service in services_of(api_client, &service, Wanted::LastFailure).await? {
                 Box::pin(restore(api_client, &service, yes)).await?;
@@ -124,7 +130,7 @@ pub(crate) async fn run(command: Option<Command>, api_client: &ApiClient) -> any
         }
         Command::Dismiss { service } => {
             for service in services_of(api_client, &service, Wanted::Failures).await? {
-                let path = format!("{APPS_ROUTE}/{service}/dismiss");
+                let path = format!("{IMAGE_UPDATES_ROUTE}/{service}/dismiss");
                 api_client.ask(Method::PUT, &path, None).await.map_err(explain)?;
                 println!("{service} keeps its data");
             }
@@ -178,16 +184,16 @@ async fn services_of(api_client: &ApiClient, name: &str, wanted: Wanted) -> anyh
     Ok(found.into_iter().map(|status| status.name).collect())
 }
 
-async fn list(api_client: &ApiClient) -> anyhow::Result<Vec<AppStatus>> {
-    api_client.get(APPS_ROUTE).await.map_err(explain)
+async fn list(api_client: &ApiClient) -> anyhow::Result<Vec<ImageUpdateStatus>> {
+    api_client.get(IMAGE_UPDATES_ROUTE).await.map_err(explain)
 }
 
-async fn check(api_client: &ApiClient, service: &str) -> anyhow::Result<AppStatus> {
-    let path = format!("{APPS_ROUTE}/{service}/check");
+async fn check(api_client: &ApiClient, service: &str) -> anyhow::Result<ImageUpdateStatus> {
+    let path = format!("{IMAGE_UPDATES_ROUTE}/{service}/check");
     api_client.json(Method::PUT, &path, None).await.map_err(explain)
 }
 
-fn check_error(app: &AppStatus) -> Option<&str> {
+fn check_error(app: &ImageUpdateStatus) -> Option<&str> {
     app.check.as_ref()?.error.as_deref()
 }
 
@@ -208,40 +214,61 @@ async fn check_all(api_client: &ApiClient, mut services: Vec<String>) -> anyhow:
     Ok(())
 }
 
-async fn update(api_client: &ApiClient, service: &str) -> anyhow::Result<()> {
-    let app = check(api_client, service).await?;
-    if let Some(error) = check_error(&app) {
-        bail!("checking for a newer image failed: {error}");
+/// The first operation takes all services that have a newer image. A leader of an earlier release updates one service at a time.
+async fn update_app(api_client: &ApiClient, name: &str) -> anyhow::Result<()> {
+    let services = services_of(api_client, name, Wanted::Followers).await?;
+    for checked in join_all(services.iter().map(|service| check(api_client, service))).await {
+        let checked = checked?;
+        if let Some(error) = check_error(&checked) {
+            bail!("checking {} for a newer image failed: {error}", checked.name);
+        }
     }
+    let mut has_updated = false;
+    for service in &services {
+        has_updated |= Box::pin(update(api_client, service, services != [name])).await?;
+    }
+    if !has_updated {
+        println!("{name} is up to date");
+    }
+    Ok(())
+}
+
+/// Returns false if the service has no newer image.
+async fn update(api_client: &ApiClient, service: &str, is_of_whole_app: bool) -> anyhow::Result<bool> {
+    let app: ImageUpdateStatus = api_client
+        .get(&format!("{IMAGE_UPDATES_ROUTE}/{service}"))
+        .await?;
     let ended = match (&app.operation, app.updates.newer, app.reason) {
         (Some(id), ..) => follow_to_success(api_client, id).await?,
         (None, Some(newer), _) => {
             let spec = OperationSpec::UpdateApp(UpdateApp {
                 service: app.id,
                 digest: newer.digest,
+                is_of_whole_app,
             });
             match carry_out(api_client, &spec).await {
                 // The check may have started an automatic update.
                 Err(error) if client::status(&error) == Some(409) => {
-                    let app: AppStatus = api_client.get(&format!("{APPS_ROUTE}/{service}")).await?;
+                    let app: ImageUpdateStatus = api_client
+                        .get(&format!("{IMAGE_UPDATES_ROUTE}/{service}"))
+                        .await?;
                     follow_to_success(api_client, &app.operation.ok_or(error)?).await?
                 }
                 ended => ended?,
             }
         }
-        (None, None, Some(reason)) if app.check.is_none() => bail!("{reason}"),
-        (None, None, _) => {
-            println!("{} is up to date", app.name);
-            return Ok(());
+        (None, None, Some(reason)) if app.check.is_none() && app.updates.updated_at.is_none() => {
+            bail!("{reason}")
         }
+        (None, None, _) => return Ok(false),
     };
     println!("{}: {}", ended.title, ended.status.state);
-    Ok(())
+    Ok(true)
 }
 
 async fn restore(api_client: &ApiClient, service: &str, is_confirmed: bool) -> anyhow::Result<()> {
-    let path = format!("{APPS_ROUTE}/{service}");
-    let app: AppStatus = api_client.get(&path).await.map_err(explain)?;
+    let path = format!("{IMAGE_UPDATES_ROUTE}/{service}");
+    let app: ImageUpdateStatus = api_client.get(&path).await.map_err(explain)?;
     let missing =
         || format!("{service} has no failed update with a backup: see bramble backup ls for other backups");
     let failure = app.updates.failure.with_context(missing)?;
@@ -265,7 +292,7 @@ async fn restore(api_client: &ApiClient, service: &str, is_confirmed: bool) -> a
 }
 
 /// The state as a phrase.
-fn state(app: &AppStatus) -> String {
+fn state(app: &ImageUpdateStatus) -> String {
     let newer = app
         .updates
         .newer
@@ -276,19 +303,19 @@ fn state(app: &AppStatus) -> String {
         app.reason.as_deref().unwrap_or_default(),
     );
     match (app.state, &app.operation) {
-        (AppState::Unknown, _) => "unknown".to_owned(),
-        (AppState::Current, _) => "up to date".to_owned(),
-        (AppState::Available, _) => format!("{newer} is available"),
-        (AppState::Waiting, _) => format!("{newer} waits: {reason}"),
-        (AppState::Skipped, _) => format!("skipped: {reason}"),
-        (AppState::Blocked, _) => format!("blocked: {reason}"),
-        (AppState::Updating, Some(id)) => format!("busy: see bramble operation follow {id}"),
-        (AppState::Updating, None) => "busy".to_owned(),
+        (ImageUpdateState::Unknown, _) => "unknown".to_owned(),
+        (ImageUpdateState::Current, _) => "up to date".to_owned(),
+        (ImageUpdateState::Available, _) => format!("{newer} is available"),
+        (ImageUpdateState::Waiting, _) => format!("{newer} waits: {reason}"),
+        (ImageUpdateState::Skipped, _) => format!("skipped: {reason}"),
+        (ImageUpdateState::Blocked, _) => format!("blocked: {reason}"),
+        (ImageUpdateState::Updating, Some(id)) => format!("busy: see bramble operation follow {id}"),
+        (ImageUpdateState::Updating, None) => "busy".to_owned(),
     }
 }
 
 /// The lines below a service's row.
-fn problems(app: &AppStatus) -> Vec<String> {
+fn problems(app: &ImageUpdateStatus) -> Vec<String> {
     let (name, updates) = (&app.name, &app.updates);
     let mut lines = Vec::from_iter(check_error(app).map(|error| format!("the check failed: {error}")));
     lines.extend(
@@ -313,12 +340,13 @@ fn problems(app: &AppStatus) -> Vec<String> {
     lines
 }
 
-fn table(apps: &[AppStatus], now: Timestamp) -> String {
+fn table(apps: &[ImageUpdateStatus], now: Timestamp) -> String {
     if apps.is_empty() {
         return "No service follows its tag. See bramble app --help.\n".to_owned();
     }
-    let tag =
-        |app: &AppStatus| tag_and_digest(&app.image).map_or(app.image.clone(), |(tag, _)| tag.to_owned());
+    let tag = |app: &ImageUpdateStatus| {
+        tag_and_digest(&app.image).map_or(app.image.clone(), |(tag, _)| tag.to_owned())
+    };
     let names = apps
         .iter()
         .map(|app| app.name.len())

@@ -4,10 +4,7 @@ use crate::boards::Level;
 use crate::cluster::{ClusterState, Container};
 use crate::order;
 use crate::rows::{self, Row};
-use model::{NodeState, Service, TaskState, Timestamp};
-
-/// The label by which Compose marks the containers of a project.
-const PROJECT_LABEL: &str = "com.docker.compose.project";
+use model::{NodeState, PROJECT_LABEL, Service, TaskState, Timestamp};
 
 /// An app. Its members are sorted by name, and there is at least one.
 pub(crate) struct App<'a> {

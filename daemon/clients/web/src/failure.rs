@@ -81,11 +81,21 @@ pub(crate) fn wait(task: &Task) -> Option<String> {
         .map(|error| format!("It {error}."))
 }
 
-/// The progress of a task's download, such as `Downloading: 17 of 209 MB.`
-pub(crate) fn download(task: &Task) -> Option<String> {
+/// The progress of a task's download, such as `Downloading: 17 of 209 MB.`, with its two numbers.
+pub(crate) fn download(task: &Task) -> Option<(String, Option<(f64, f64)>)> {
     let is_pulling = task.is_wanted() && task.status.reason == Some(Reason::Pulling);
-    let progress = task.status.err.as_deref().filter(|_| is_pulling)?;
-    Some(format!("Downloading: {}.", progress.rsplit(": ").next()?))
+    let progress = task
+        .status
+        .err
+        .as_deref()
+        .filter(|_| is_pulling)?
+        .rsplit(": ")
+        .next()?;
+    let mut numbers = progress.split(' ').filter_map(|word| word.parse().ok());
+    Some((
+        format!("Downloading: {progress}."),
+        numbers.next().zip(numbers.next()),
+    ))
 }
 
 /// When the next of these tasks starts, if it waits out a backoff.
@@ -159,6 +169,15 @@ mod tests {
         ] {
             assert_eq!(cause(&task(error, reason)), Some((said.to_owned(), remedy)));
         }
+    }
+
+    #[test]
+    fn a_download_has_its_numbers() {
+        let pulling = task("pulling db:17@sha256:1234: 17 of 209 MB", Some("pulling"));
+        assert_eq!(
+            download(&pulling),
+            Some(("Downloading: 17 of 209 MB.".to_owned(), Some((17.0, 209.0))))
+        );
     }
 
     #[test]

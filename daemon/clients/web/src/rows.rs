@@ -44,6 +44,8 @@ pub(crate) struct Row {
     pub ports: Vec<Port>,
     /// Errors, and updates in progress.
     pub notes: Vec<String>,
+    /// The part of its image that has arrived, and the whole.
+    pub download: Option<(f64, f64)>,
     /// The next step, if it fails. The last note is the cause then.
     pub remedy: Option<Remedy>,
 }
@@ -78,7 +80,7 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
     let update = update_of(service);
     let update_level = update.as_ref().map(|(level, _)| *level);
     let mut notes: Vec<String> = update.into_iter().map(|(_, text)| text).collect();
-    let mut remedy = None;
+    let (mut remedy, mut download) = (None, None);
     if level == Level::Warm {
         if let Some((cause, step)) = last_failure(&tasks, now) {
             (level, remedy) = (Level::Bad, Some(step));
@@ -88,7 +90,9 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
             notes.push(wait);
         } else if let Some(doing) = tasks.iter().rev().find_map(|task| starting(task)) {
             level = Level::Quiet;
-            notes.extend(tasks.iter().find_map(|task| failure::download(task)));
+            let (note, numbers) = tasks.iter().find_map(|task| failure::download(task)).unzip();
+            notes.extend(note);
+            download = numbers.flatten();
             if running.is_empty() {
                 doing.clone_into(&mut text);
             }
@@ -113,6 +117,7 @@ pub(crate) fn of_service(state: &ClusterState, service: &Service, host: &str, no
         routes: routes(state, |route| route.service_id == service.id),
         ports: ports_of(state, service, &running, host),
         notes,
+        download,
         remedy,
     }
 }
@@ -318,6 +323,7 @@ pub(crate) fn of_container(state: &ClusterState, container: &Container, host: &s
         since: since(container, now),
         routes: routes(state, |route| names().any(|name| name == route.service)),
         ports,
+        download: None,
         notes: Vec::new(),
         remedy: None,
     }

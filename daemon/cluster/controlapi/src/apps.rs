@@ -1,8 +1,48 @@
-//! Apps that update themselves: the warning about a failed update, and the backups that it protects. `plan` does the rest.
+//! An owner's wishes for an app, the warning about its failed update, and the backups that this warning protects. `plan` does the rest.
 
 use model::errdefs::Error;
-use model::{AppSnapshot, ServiceId, Timestamp};
-use state::{Transaction, View};
+use model::{App, AppSnapshot, AppWish, Meta, ServiceId, Timestamp};
+use state::{Format, Transaction, View};
+
+/// Changes the spec of an app that has services. A no-op if the spec has that wish.
+///
+/// # Errors
+/// [`Error`] if the app has no services, or a manager could not read the object.
+pub fn wish(view: &View, name: &str, wish: AppWish, now: Timestamp) -> Result<Transaction, Error> {
+    if !view
+        .services()
+        .any(|service| service.standalone.is_none() && service.app() == name)
+    {
+        return Err(Error::NotFound(format!(
+            "app {name} has no services: see bramble app ls"
+        )));
+    }
+    let old = view.app(name);
+    let mut app = old.map_or_else(
+        || App {
+            name: name.to_owned(),
+            meta: Meta::new(now),
+            ..App::default()
+        },
+        |old| App::clone(old),
+    );
+    let before = app.spec;
+    match wish {
+        AppWish::Stop => app.spec.is_stopped = true,
+        AppWish::Start => app.spec.is_stopped = false,
+        AppWish::Unprotect => app.spec.is_protected = false,
+    }
+    let mut transaction = Transaction::new();
+    if app.spec != before {
+        crate::releases::all_read(view, Format::Apps, "stopped apps")?;
+        app.meta.updated_at = now;
+        match old {
+            Some(_) => transaction.update(app),
+            None => transaction.create(app),
+        };
+    }
+    Ok(transaction)
+}
 
 /// Forgets a service's failed update, and with it the offer to restore its data. A no-op without one.
 ///

@@ -2,8 +2,9 @@
 
 use crate::{PublicView, conditions, nodes, volumes};
 use model::{
-    AppStatus, Condition, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation, OperationSpec,
-    Progress, Reachability, ReplicatedVolume, StepEvent, Task, TaskStatus, Timestamp, VolumeId, VolumeReport,
+    Condition, ImageUpdateStatus, LocalVolume, ManagerStatus, Node, NodeId, NodeState, Operation,
+    OperationSpec, OperationState, Phase, Progress, Reachability, ReplicatedVolume, StepEvent, Task,
+    TaskState, TaskStatus, Timestamp, VolumeId, VolumeReport,
 };
 use plan::{Reports, with_unstored};
 use rand::SeedableRng as _;
@@ -43,12 +44,40 @@ impl ClusterView {
         }
     }
 
-    /// The same, shared with the store if that has the newest status.
+    /// The same for users, shared with the store if that has the status to show.
     pub(crate) fn shared_task(&self, task: &Arc<Task>) -> Arc<Task> {
-        match self.newer_status(task) {
+        let mut shown = match self.newer_status(task) {
             Some(_) => Arc::new(self.task(task)),
             None => task.clone(),
+        };
+        if let Some(operation) = self.interrupting(&shown) {
+            let status = &mut Arc::make_mut(&mut shown).status;
+            (status.state, status.message) = (
+                TaskState::Starting,
+                format!("stopped for \"{}\"", operation.title),
+            );
         }
+        shown
+    }
+
+    /// The operation for whose last copy a board has stopped a task's process. The board still reports the task as running.
+    fn interrupting(&self, task: &Task) -> Option<&Operation> {
+        let is_running = task.status.state == TaskState::Running && !task.is_standalone();
+        let node = task
+            .node_id
+            .as_ref()
+            .filter(|_| is_running && task.spec.volumes().next().is_some())?;
+        self.view.operations().map(AsRef::as_ref).find(|operation| {
+            let board = match &operation.spec {
+                OperationSpec::Move(spec) => &spec.from,
+                OperationSpec::Replicate(spec) => &spec.node,
+                _ => return false,
+            };
+            board == node
+                && operation.status.state == OperationState::Running
+                && matches!(operation.status.phase, Phase::Syncing | Phase::Closing)
+                && task.spec.volumes().any(|name| operation.locks(name))
+        })
     }
 
     fn newer_status(&self, task: &Task) -> Option<&TaskStatus> {
@@ -124,6 +153,11 @@ impl ClusterView {
     }
 
     fn progress(&self, operation: &Operation) -> Option<Progress> {
+        if let Some(part) = operation.current_part().and_then(|id| self.view.operation(id)) {
+            return self
+                .progress(part)
+                .or_else(|| Some(Progress::message(&part.title)));
+        }
         if let (OperationSpec::MoveReplicated(spec), None) = (&operation.spec, &operation.status.step) {
             let volumes = self.view.volumes();
             let moving = volumes.filter(|volume| volume.move_to.as_ref() == Some(&spec.to));
@@ -148,9 +182,14 @@ impl ClusterView {
         }
     }
 
+    /// The apps whose names are wanted, by name.
+    pub fn apps(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<model::AppStatus> {
+        plan::app_statuses(&self.view, &self.reports, is_wanted, self.now, &mut self.rng())
+    }
+
     /// The services that follow their tags, by name.
-    pub fn apps(&self) -> Vec<AppStatus> {
-        plan::app_statuses(&self.view, &self.reports, self.now, &mut self.rng())
+    pub fn image_updates(&self) -> Vec<ImageUpdateStatus> {
+        plan::image_updates(&self.view, &self.reports, self.now, &mut self.rng())
     }
 
     /// The conditions of the whole cluster.

@@ -100,7 +100,11 @@ fn of_task(before: &ClusterView, after: &ClusterView, id: &TaskId) -> Option<His
 }
 
 fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> Option<HistoryEntry> {
-    let operation = after.view.operation(id)?;
+    // The entry of the whole operation has its parts' errors.
+    let operation = after
+        .view
+        .operation(id)
+        .filter(|operation| operation.parent.is_none())?;
     let (state, title) = (operation.status.state, &operation.title);
     let had_ended = before
         .view
@@ -113,8 +117,15 @@ fn of_operation(before: &ClusterView, after: &ClusterView, id: &OperationId) -> 
     };
     let error = operation.status.error.as_ref().map(|error| format!(": {error}"));
     let message = format!("{title}: {outcome}{}", error.unwrap_or_default());
-    let app = operation.spec.app().and_then(|id| after.view.service(id));
-    let (object, name) = app.map_or(("operation", ""), |app| ("service", app.spec.name.as_str()));
+    let app = operation
+        .spec
+        .updated_service()
+        .and_then(|id| after.view.service(id));
+    let (object, name) = match (operation.spec.app(), app) {
+        (Some(app), _) => ("app", app),
+        (None, Some(service)) => ("service", service.spec.name.as_str()),
+        (None, None) => ("operation", ""),
+    };
     Some(HistoryEntry {
         severity: (state == OperationState::Failed).then_some(Severity::Warning),
         ..HistoryEntry::event(after.now, object, name, &format!("operation-{outcome}"), message)

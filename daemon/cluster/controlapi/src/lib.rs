@@ -9,7 +9,7 @@
 //! services, networks, nodes, cluster, secrets and configs   what the docker command asks of a swarm
 //! routes                                                     the owners of host names
 //! deployments                                                a version of an app, as one transaction
-//! apps                                                       failed updates of services that follow their tags
+//! apps                                                       stopping and starting an app; its failed updates
 //! volumes                                                    replicated volumes
 //! standalone                                                 docker run, rename, network connect …
 //! access, authority                                          client certificates; the nodes' certificate authority

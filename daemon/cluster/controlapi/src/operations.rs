@@ -40,15 +40,37 @@ pub fn create(
         )));
     }
     let title = plan::check_operation(view, reports, spec, now, rng).map_err(Error::Conflict)?;
-    if let OperationSpec::MoveReplicated(spec) = spec {
-        for name in &spec.volumes {
-            let volume = view.volumes().find(|volume| volume.spec.name == *name);
-            let volume = volume.ok_or_else(|| Error::not_found(format!("volume {name}")))?;
-            volumes::move_to(view, reports, &volume.id, spec.to.as_str(), now, rng)?;
-        }
-    }
+    check_replicated_moves(view, reports, spec, now, rng)?;
     transaction.create(Operation::new(id.clone(), spec.clone(), title, now));
     Ok(transaction)
+}
+
+/// Checks that a board can have the replicated volumes that an operation would move there.
+fn check_replicated_moves(
+    view: &View,
+    reports: &Reports,
+    spec: &OperationSpec,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Result<(), Error> {
+    let (names, to) = match spec {
+        OperationSpec::MoveReplicated(spec) => (spec.volumes.clone(), &spec.to),
+        OperationSpec::MoveApp(spec) => {
+            let apps = plan::app_statuses(view, reports, &|name| name == spec.app, now, rng);
+            let volumes = apps
+                .into_iter()
+                .flat_map(|app| app.volumes)
+                .filter(|volume| volume.is_replicated);
+            (volumes.map(|volume| volume.name).collect(), &spec.to)
+        }
+        _ => return Ok(()),
+    };
+    for name in names {
+        let volume = view.volumes().find(|volume| volume.spec.name == name);
+        let volume = volume.ok_or_else(|| Error::not_found(format!("volume {name}")))?;
+        volumes::move_to(view, reports, &volume.id, to.as_str(), now, rng)?;
+    }
+    Ok(())
 }
 
 fn check_volumes(spec: &OperationSpec) -> Result<(), Error> {

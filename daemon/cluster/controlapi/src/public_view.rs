@@ -8,8 +8,8 @@ use crate::{ClusterView, access, certificates, conditions, image_names, key_rota
 use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
-    AppStatus, Cluster, Config, Grant, ImageNames, JoinTokens, KeyStatus, Network, Node, NodeId, Operation,
-    ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId, backup_secret,
+    Cluster, Config, Grant, ImageNames, ImageUpdateStatus, JoinTokens, KeyStatus, Network, Node, NodeId,
+    Operation, ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId, backup_secret,
 };
 use std::sync::Arc;
 
@@ -120,9 +120,22 @@ impl PublicView {
         self.0.operations()
     }
 
+    /// The apps whose names are wanted, by name.
+    pub fn apps(&self, is_wanted: &dyn Fn(&str) -> bool) -> Vec<model::AppStatus> {
+        self.0.apps(is_wanted)
+    }
+
+    /// True if a service's app is stopped.
+    pub fn is_app_stopped(&self, service: &Service) -> bool {
+        self.0
+            .view
+            .app(service.app())
+            .is_some_and(|app| app.spec.is_stopped)
+    }
+
     /// The services that follow their tags, by name.
-    pub fn apps(&self) -> Vec<AppStatus> {
-        self.0.apps()
+    pub fn image_updates(&self) -> Vec<ImageUpdateStatus> {
+        self.0.image_updates()
     }
 
     /// Decides on a request without committing it.

@@ -9,8 +9,8 @@ pub(crate) fn all_read(view: &View, format: Format, what: &str) -> Result<(), Er
     match view.manager_before(format) {
         None => Ok(()),
         Some(node) => Err(Error::precondition(format!(
-            "board {} is a manager and runs an older release, or has a new one on trial: {what} need this release on all managers. \
-             Update it (bramble update), or make it a worker (docker node demote)",
+            "board {} keeps the store and runs an older release, or has a new one on trial: {what} need this release on all managers \
+             and the standby. Update the board (bramble update), or make a manager a worker (docker node demote)",
             name(node)
         ))),
     }
@@ -31,7 +31,7 @@ pub(crate) fn can_read(view: &View, node: &Node) -> Result<(), Error> {
     }
     Err(Error::precondition(format!(
         "board {} runs an older release, or has a new one on trial: it can't be a manager, as it could not read the cluster's \
-         volumes, port ranges, image names, certificates or replaced keys. Update it first (bramble update)",
+         volumes, port ranges, image names, certificates, apps or replaced keys. Update it first (bramble update)",
         name(node)
     )))
 }

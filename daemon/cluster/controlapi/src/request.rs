@@ -16,8 +16,8 @@ use crate::{
 };
 use model::errdefs::Error;
 use model::{
-    ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec, NodeId,
-    NodeSpec, OperationId, OperationSpec, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId,
+    AppWish, ClusterSpec, Config, ConfigSpec, NameChange, NetworkAttachmentConfig, NetworkId, NetworkSpec,
+    NodeId, NodeSpec, OperationId, OperationSpec, ReplicatedVolumeSpec, Secret, SecretSpec, ServiceId,
     StandaloneChange, Timestamp, Version, VolumeId,
 };
 use plan::Reports;
@@ -50,6 +50,8 @@ pub enum Request {
     RemoveService(ServiceId),
     /// Deploys a version of an app.
     Deploy(Box<Deployment>),
+    /// Changes the spec of the app with this name.
+    ChangeApp(String, AppWish),
     /// Forgets a service's failed update.
     DismissAppFailure(ServiceId),
     /// Creates a network.
@@ -162,6 +164,7 @@ impl Request {
             Self::Deploy(deployment) => {
                 deployments::decide(view, reports, *deployment, now, rng).map_err(|refusal| refusal.error)
             }
+            Self::ChangeApp(name, wish) => apps::wish(view, &name, wish, now),
             Self::DismissAppFailure(id) => apps::dismiss(view, &id, now),
             Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
             Self::RemoveNetwork(id) => networks::remove(view, &id),
@@ -205,6 +208,7 @@ impl Request {
             | Self::CreateService(_)
             | Self::UpdateService(..)
             | Self::Deploy(_)
+            | Self::ChangeApp(..)
             | Self::CreateNetwork(..)
             | Self::Secret(_, Edit::Create(_))
             | Self::Config(_, Edit::Create(_))

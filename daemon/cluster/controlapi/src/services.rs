@@ -83,6 +83,7 @@ pub fn create(
     }
     exists(view, &mut spec)?;
     waits_for_itself(view, &spec)?;
+    may_share_network(view, &spec)?;
     networks::ports(view, None, &spec, standalone.is_some())?;
     routes::available(view, None, &spec, standalone.is_some())?;
     port_ranges::of_new(view, &mut spec, standalone.as_mut());
@@ -148,6 +149,7 @@ pub fn update(
     validate::service(&spec)?;
     exists(view, &mut spec)?;
     waits_for_itself(view, &spec)?;
+    may_share_network(view, &spec)?;
     networks::ports(view, Some(id), &spec, false)?;
     routes::available(view, Some(id), &spec, false)?;
     port_ranges::of_update(view, &mut spec, &old.spec);
@@ -246,6 +248,16 @@ pub fn previous(service: &Service, now: Timestamp) -> Result<(ServiceSpec, Optio
     };
     // A job runs again: there is no rolling update that could come to an end.
     Ok((spec, Some(status).filter(|_| !service.spec.is_job())))
+}
+
+/// A leader of an earlier release would run the tasks on a network of their own.
+fn may_share_network(view: &View, spec: &ServiceSpec) -> Result<(), Error> {
+    match spec::LabelOptions::checked(&spec.labels).network_of {
+        Some(_) => {
+            crate::releases::all_read(view, state::Format::Apps, "services in another service's network")
+        }
+        None => Ok(()),
+    }
 }
 
 /// Refuses another name or mode: a service keeps both.

@@ -27,9 +27,8 @@ pub fn wanted<'v>(view: &'v View, reports: &Reports) -> Option<&'v Arc<Node>> {
     if cluster.keys.as_ref()?.unlock_key.is_some() {
         return None;
     }
-    let may_have_copy = |node: &Node| {
-        cluster.trusts(node) && node.protocol() >= Protocol::CURRENT && !node.description.witness
-    };
+    let may_have_copy =
+        |node: &Node| cluster.trusts(node) && node.protocol() >= Protocol::V2 && !node.description.witness;
     let ready = |node: &Node| {
         reports
             .nodes
@@ -44,9 +43,10 @@ pub fn wanted<'v>(view: &'v View, reports: &Reports) -> Option<&'v Arc<Node>> {
     if others().any(|node| node.has_manager_rights()) || !Format::Upkeep.is_read_by(manager) {
         return None;
     }
+    let format = Format::Upkeep.max(view.format());
     let is_fit = |node: &Node| ready(node).is_some_and(|report| report.unfit.is_none());
     others()
-        .filter(|node| may_have_copy(node) && Format::Upkeep.is_read_by(node) && is_fit(node))
+        .filter(|node| may_have_copy(node) && format.is_read_by(node) && is_fit(node))
         .min_by_key(|node| (!node.description.replicates_volumes(), node.meta.created_at))
 }
 

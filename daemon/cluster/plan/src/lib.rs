@@ -10,6 +10,7 @@
 //! ```text
 //! local volumes  which boards have the data of which programs
 //! operations     the next step of each; moves for volumes whose service has to leave its board; updates of apps
+//! apps           an object for each app that has a version
 //! allocator      ports for services that publish some; subnets, VXLAN numbers and addresses in networks
 //! lost nodes     tasks whose board will never report again are orphaned
 //! orchestrator   as many tasks as the service wants, none without a service:
@@ -28,6 +29,8 @@
 #![deny(missing_docs)]
 
 mod allocator;
+mod apps;
+mod board_constraints;
 mod constraint_enforcer;
 mod dependencies;
 mod draft;
@@ -40,18 +43,20 @@ mod orchestrator;
 mod platforms;
 mod quorum;
 mod scheduler;
+mod shared_networks;
 mod slots;
 mod task_reaper;
 mod volumes;
 
 pub use allocator::renumber::with_free_subnet;
+pub use apps::app_statuses;
 pub use dependencies::dependency_cycle;
 pub use draft::{
     Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, PlanCache, Reason, Reports,
     StepReport, parts, with_unstored,
 };
 pub use local_volumes::{DataWait, after_fire, data_waits, saved_volumes};
-pub use operations::{app_statuses, check_operation, volumes_saved_by};
+pub use operations::{check_operation, image_updates, volumes_saved_by};
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use scheduler::move_obstacle;
@@ -85,6 +90,7 @@ impl PlanCache {
 }
 
 fn apply_rules(draft: &mut Draft<'_>) {
+    shared_networks::mark(draft);
     if draft.is_due(&Subject::Volumes) {
         draft.turn_of(Planner::Volumes);
         local_volumes::apply(draft);
@@ -113,6 +119,10 @@ fn apply_rules(draft: &mut Draft<'_>) {
 }
 
 fn apply_round(draft: &mut Draft<'_>) {
+    if draft.is_due(&Subject::Apps) {
+        draft.turn_of(Planner::Apps);
+        apps::apply(draft);
+    }
     draft.turn_of(Planner::Allocator);
     allocator::ports::apply(draft);
     if draft.is_due(&Subject::Networks) {

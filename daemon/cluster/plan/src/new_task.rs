@@ -129,6 +129,7 @@ pub(crate) fn create(
             handover: conditions
                 .predecessor
                 .map(|old| Box::new(handover::from(draft, service, &old))),
+            network_of: None,
             ran_from: None,
             registry_auth: service.registry_auth.is_some(),
             standalone: service.standalone.clone(),

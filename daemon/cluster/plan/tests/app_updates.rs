@@ -1,7 +1,7 @@
 //! Apps that update themselves, with the test in the parts of the registry and the backup repository.
 
 use crate::simulated::{SECOND, SimulatedCluster, disks, spec, volumes};
-use bramble_plan::{StepReport, app_statuses};
+use bramble_plan::{StepReport, image_updates};
 use controlapi::ClusterView;
 use controlapi::apps::{dismiss, protected_snapshots};
 use jiff::SignedDuration;
@@ -136,9 +136,9 @@ impl Site {
         self.operations().iter().map(|one| one.status.state).collect()
     }
 
-    fn status(&mut self) -> AppStatus {
+    fn status(&mut self) -> ImageUpdateStatus {
         let one = &mut self.simulated;
-        app_statuses(&one.view, &one.reports, one.now, &mut one.rng).remove(0)
+        image_updates(&one.view, &one.reports, one.now, &mut one.rng).remove(0)
     }
 
     /// The conditions about updates, in words.
@@ -200,6 +200,7 @@ impl Site {
         let spec = UpdateApp {
             service: "app".into(),
             digest: digest(self.tag),
+            is_of_whole_app: false,
         };
         disks::start(&mut self.simulated, &OperationSpec::UpdateApp(spec))
     }
@@ -212,7 +213,7 @@ fn polls_write_only_news_and_notify_only_tells() {
     site.pass(10);
     assert_eq!(
         (site.simulated.commits, site.status().state),
-        (commits, AppState::Current)
+        (commits, ImageUpdateState::Current)
     );
     site.publish('2');
     assert_eq!((site.simulated.commits, &*site.images()), (commits + 1, "1"));
@@ -260,7 +261,7 @@ fn a_failure_is_rolled_back_offers_the_data_and_is_not_retried() {
             (vec![Failed], old.clone()),
             "{words:?}"
         );
-        assert_eq!(site.status().state, AppState::Skipped);
+        assert_eq!(site.status().state, ImageUpdateState::Skipped);
         site.is_told("warning app-update-failed");
         site.is_told("bramble app restore app");
         let protected = protected_snapshots(&site.simulated.view);
@@ -363,7 +364,7 @@ fn the_next_image_waits_until_the_offer_is_dismissed() {
     site.publish('3');
     assert_eq!(
         (site.status().state, site.update().is_err()),
-        (AppState::Waiting, true)
+        (ImageUpdateState::Waiting, true)
     );
     let dismissed = dismiss(&site.simulated.view, &"app".into(), site.simulated.now).unwrap();
     site.simulated.commit(&dismissed);
@@ -441,7 +442,7 @@ fn an_update_waits_for_its_window_and_minimum_age() {
         site.pass(180);
         assert_eq!(
             (site.status().state, &*site.images()),
-            (AppState::Waiting, "1"),
+            (ImageUpdateState::Waiting, "1"),
             "{label}"
         );
         site.pass(60);

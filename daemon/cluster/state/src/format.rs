@@ -1,7 +1,7 @@
 //! Formats of the store. Each adds objects that earlier releases can't read, so the store takes those only once every manager reads them.
 
 use crate::{Object, View};
-use model::{ClusterKeys, Node, NodeRole, Protocol};
+use model::{ClusterKeys, Node, NodeRole, Operation, Protocol};
 use std::sync::Arc;
 
 /// A format, by the version byte that its log entries and snapshots have. The byte 2 marks a record of the crate `store`.
@@ -25,10 +25,12 @@ pub enum Format {
     Certificates = 8,
     /// Adds what a cluster needs to look after itself: alerts, updates of images, data disks, witnesses.
     Upkeep = 9,
+    /// Adds apps, and the operations on a whole app.
+    Apps = 10,
 }
 
 impl Format {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::First,
         Self::ReplicatedVolumes,
         Self::Operations,
@@ -37,6 +39,7 @@ impl Format {
         Self::ImageNames,
         Self::Certificates,
         Self::Upkeep,
+        Self::Apps,
     ];
 
     /// The format with this version byte; none if a later release wrote the byte.
@@ -62,6 +65,7 @@ impl Format {
             | Self::ImageNames
             | Self::Certificates
             | Self::Upkeep => Protocol::V2,
+            Self::Apps => Protocol::V3,
         };
         node.protocol() >= since && !node.description.is_on_trial()
     }
@@ -69,6 +73,17 @@ impl Format {
 
 fn has_replaced_keys(keys: &ClusterKeys) -> bool {
     !keys.replaced_join_keys.is_empty()
+}
+
+fn format_of_operation(operation: &Operation) -> Format {
+    let progress = operation.status.app.as_ref();
+    match operation.spec.updated_service() {
+        // An earlier release would roll back only the first service.
+        Some(_) if progress.is_some_and(|progress| !progress.others.is_empty()) => Format::Apps,
+        Some(_) => Format::Upkeep,
+        None if operation.spec.app().is_some() => Format::Apps,
+        None => Format::Operations,
+    }
 }
 
 impl Object {
@@ -80,7 +95,7 @@ impl Object {
             }
             Self::Service(service) if service.has_port_ranges() => Format::PortRanges,
             Self::Task(task) if task.has_port_ranges() => Format::PortRanges,
-            Self::Operation(operation) if operation.spec.app().is_some() => Format::Upkeep,
+            Self::Operation(operation) => format_of_operation(operation),
             _ => self.key().format(),
         }
     }
@@ -89,23 +104,24 @@ impl Object {
 impl View {
     /// The oldest format that holds all objects of this view.
     pub fn format(&self) -> Format {
-        if self.operations().any(|operation| operation.spec.app().is_some()) {
-            return Format::Upkeep.max(self.format_of_kinds());
-        }
-        if self.cluster_keys().is_some_and(has_replaced_keys) {
-            return Format::ReplacedKeys.max(self.format_of_kinds());
-        }
-        match self.with_port_ranges > 0 {
-            true => Format::PortRanges.max(self.format_of_kinds()),
-            false => self.format_of_kinds(),
-        }
+        let of_operations = self.operations().map(|operation| format_of_operation(operation));
+        let of_fields = [
+            self.cluster_keys()
+                .is_some_and(has_replaced_keys)
+                .then_some(Format::ReplacedKeys),
+            (self.with_port_ranges > 0).then_some(Format::PortRanges),
+        ];
+        of_operations
+            .chain(of_fields.into_iter().flatten())
+            .fold(self.format_of_kinds(), Format::max)
     }
 
-    /// A manager that keeps the store from taking objects of this format; none if the store can take them.
+    /// A manager or standby that keeps the store from taking objects of this format; none if the store can take them.
     pub fn manager_before(&self, format: Format) -> Option<&Arc<Node>> {
         let is_manager = |node: &&Arc<Node>| {
             let roles = [node.spec.role, node.membership.role];
-            roles.contains(&NodeRole::Manager) || node.membership.raft_id.is_some()
+            roles.contains(&NodeRole::Manager)
+                || node.membership.raft_id.or(node.membership.standby_id).is_some()
         };
         let mut managers = self.nodes().filter(is_manager);
         let manager = managers.find(|node| !format.is_read_by(node));

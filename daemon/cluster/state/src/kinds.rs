@@ -8,9 +8,9 @@ use imbl::OrdMap;
 use model::alert::Alerting;
 use model::https::{Certificate, HttpsSettings};
 use model::{
-    Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node, NodeId,
-    Operation, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId, Version,
-    VolumeId,
+    App, Cluster, Config, ConfigId, ImageName, ImageRemoval, LocalVolume, Meta, Network, NetworkId, Node,
+    NodeId, Operation, OperationId, ReplicatedVolume, Secret, SecretId, Service, ServiceId, Task, TaskId,
+    Version, VolumeId,
 };
 use serde::de::{IgnoredAny, MapAccess};
 use serde::{Deserialize, Serialize};
@@ -286,4 +286,5 @@ kinds! {
     Certificate(Certificate): name: String as str, certificate, certificates, "certificate", Certificates;
     HttpsSettings(HttpsSettings): id: String as str, https_settings, all_https_settings, "set of HTTPS settings", Certificates;
     Alerting(Alerting): id: String as str, alerting, all_alerting, "set of alert settings", Upkeep;
+    App(App): name: String as str, app, apps, "app", Apps;
 }

@@ -94,9 +94,17 @@ async fn run(backend: Arc<Backend>, manager: Manager, (operation, number): (Oper
 /// The registry login of the service whose update pulls an image. The board has the login already, as it runs the service.
 fn login_for(manager: &Manager, operation: &OperationId, step: &Step) -> Option<Hidden<String>> {
     let view = manager.store().view();
-    let service = view.service(view.operation(operation)?.spec.app()?)?;
-    let is_pull = matches!(step.action, Action::Pull(_));
-    service.registry_auth.clone().filter(|_| is_pull)
+    let Action::Pull(images) = &step.action else {
+        return None;
+    };
+    let (tagged, _) = model::tag_and_digest(images.first()?)?;
+    let services = view
+        .operation(operation)?
+        .updated_services()
+        .filter_map(|id| view.service(id));
+    let mut own = services
+        .filter(|service| model::tag_and_digest(service.spec.image()).is_some_and(|(own, _)| own == tagged));
+    own.find_map(|service| service.registry_auth.clone())
 }
 
 /// Has a step performed, and returns its last event.

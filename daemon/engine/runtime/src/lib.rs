@@ -13,6 +13,7 @@ mod cgroup;
 mod config;
 mod container;
 mod container_files;
+mod copied_configs;
 mod creations;
 mod docker_layout;
 mod engine;

@@ -132,6 +132,8 @@ kinds! {
     SeveralWriters = "several-writers", Warning;
     /// The service's last update took a volume with files away from its program.
     DataLeftBehind = "data-left-behind", Hint;
+    /// The service publishes port 80 or 443, and so gets the requests for other services' routes.
+    TakesRoutes = "takes-routes", Warning;
     /// The service's update to a newer image was rolled back.
     AppUpdateFailed = "app-update-failed", Warning;
     /// The service can't be updated as its label asks, or the pull or backup for its update failed.
@@ -140,6 +142,8 @@ kinds! {
     AppCheckFailed = "app-check-failed", Warning;
     /// The service's tag has a newer image.
     AppUpdateAvailable = "app-update-available", Hint;
+    /// The app is to survive the loss of a board, and would not.
+    AppUnprotected = "app-unprotected", Warning;
     /// No board that is up has a complete copy of the replicated volume.
     VolumeUnavailable = "volume-unavailable", Critical;
     /// A board can't keep or open its copy of the replicated volume.

@@ -6,7 +6,7 @@ use crate::data::{self, Places};
 use crate::image_volumes::ImageVolumes;
 use crate::plan::{self, Action};
 use crate::problem::{Problem, Severity, has_error};
-use crate::{capacity, conflicts, images, kept, review, versions};
+use crate::{capacity, conflicts, disks, images, kept, review, versions};
 use model::errdefs::Error;
 
 impl Check {
@@ -51,9 +51,15 @@ impl Check {
             &self.wanted,
             &self.cluster,
         ));
+        if self.is_stopped() {
+            let text = format!("{app} is stopped, and stays so until you start it.");
+            self.problems.push(Problem::new(Severity::Note, None, text));
+        }
         if self.changes_anything() {
             self.problems
                 .extend(capacity::shortage(api, app, &self.wanted.services, &self.cluster).await?);
+            self.problems
+                .extend(disks::shortage(api, &self.wanted.services, &self.cluster).await);
             let is_stored = choices.is_stored || choices.goes_back_to.is_some();
             let found = Box::pin(review::problems(api, self, is_stored)).await?;
             self.is_reviewed = found.is_some();

@@ -134,7 +134,7 @@ impl Translator<'_> {
 
     pub(super) fn refuse_sharing(&mut self, draft: &Draft, key: &str, value: &str) {
         let text = format!(
-            "{key}: {value} is not possible in an app, whose services have namespaces of their own. Remove the line, or run the file with \
+            "{key}: {value} is not possible in an app, whose services can share only a network (network_mode: service:NAME). Remove the line, or run the file with \
              docker compose up."
         );
         self.report(Severity::Error, draft, (key, ""), &text);

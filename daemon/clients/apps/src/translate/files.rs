@@ -31,6 +31,13 @@ impl Draft {
         self.placed.insert(target.to_owned(), (list, reference));
     }
 
+    /// Has the config at this path copied into its volume, where the program can rewrite it.
+    pub(super) fn copy_config(&mut self, target: &str) {
+        let label = &mut self.spec["TaskTemplate"]["ContainerSpec"]["Labels"][model::COPIED_CONFIGS_LABEL];
+        let known = text(label).lines().filter(|line| *line != target);
+        *label = known.chain([target]).collect::<Vec<_>>().join("\n").into();
+    }
+
     /// Gives the container the secret of a variable, and returns the placeholder of its value.
     pub(super) fn use_variable(&mut self, variable: &str) -> String {
         let target = format!("{VARIABLE_TARGET}{variable}");

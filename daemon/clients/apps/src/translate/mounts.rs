@@ -3,6 +3,7 @@
 use super::keys::{number, put, take};
 use super::{Draft, Translator};
 use crate::api::{items, members, text};
+use crate::load::DOT_ENV;
 use crate::problem::Severity;
 use crate::{board_paths, names, paths};
 use serde_json::{Value as Json, json};
@@ -257,6 +258,10 @@ impl Translator<'_> {
             .collect();
         for (file, target) in &files {
             self.place_file(draft, file, target, &mut Json::Null);
+            let is_plain = self.source.files.get(file).is_some_and(|file| !file.is_secret());
+            if !read_only && is_plain && file != DOT_ENV && !target.contains('\n') {
+                draft.copy_config(target);
+            }
         }
         let (shown, at) = (paths::shown(path), ("volumes", target));
         if !files.is_empty() && !read_only {
@@ -264,7 +269,7 @@ impl Translator<'_> {
                 Severity::Note,
                 draft,
                 at,
-                &format!("the files given for {shown} are read-only. Files that the service adds are kept."),
+                &format!("the files given for {shown} are copied into its volume, and again when you change them. Secret files are read-only."),
             );
         } else if path.starts_with('/') {
             let volume = board_paths::volume(path);
@@ -322,7 +327,7 @@ impl Translator<'_> {
         // An empty volume gets the image's files and owner, as programs without root need. Beside given files, the image's would be in the way.
         let mut options = json!({ "Labels": self.stack_labels(&Json::Null), "NoCopy": has_files });
         // Under Compose, the owner creates the folder for that user.
-        if !read_only && !text(&self.project["services"][&draft.key]["user"]).is_empty() {
+        if !read_only && (has_files || !text(&self.project["services"][&draft.key]["user"]).is_empty()) {
             options["Labels"][model::USER_OWNED_LABEL] = "true".into();
         }
         let mount = json!({ "Type": "volume", "Source": name, "Target": target, "ReadOnly": read_only, "VolumeOptions": options });

@@ -24,6 +24,9 @@ impl Translator<'_> {
                 attachments.push(json!({ "Target": name }));
                 self.wanted.networks.insert(name, Some(spec));
             }
+            other if other.starts_with("service:") => {
+                draft.label("bramble.network_of", other.trim_start_matches("service:"))
+            }
             other if other.contains(':') => self.refuse_sharing(draft, "network_mode", other),
             other => {
                 attachments.push(json!({ "Target": other }));

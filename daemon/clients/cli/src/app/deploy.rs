@@ -11,7 +11,7 @@ use model::first_names;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of polls in a row at which all services must run: a program that crashes at its start also runs for a moment.
 const STABLE_POLLS: usize = 3;
 
@@ -129,9 +129,20 @@ pub(super) async fn run(
 
 /// Waits until all services run, or one has failed for good.
 pub(super) async fn wait(api: &ApiClient, name: &str, how: &How) -> anyhow::Result<()> {
-    if how.detach {
+    if apps::status(api, name)
+        .await?
+        .is_some_and(|status| status.app.spec.is_stopped)
+    {
+        println!("{name} is stopped. To start it: bramble app start {name}");
         return Ok(());
     }
+    match how.detach {
+        true => Ok(()),
+        false => wait_until_running(api, name).await,
+    }
+}
+
+pub(super) async fn wait_until_running(api: &ApiClient, name: &str) -> anyhow::Result<()> {
     let (mut told, mut stable) = (BTreeMap::new(), 0);
     loop {
         let waiting = apps::waiting(api, name).await?;

@@ -6,7 +6,7 @@ use apps::{
     Action, App, AppKind, Change, Check, Content, Field, Kind, Problem, Severity, Source, Value, Version,
     Waiting,
 };
-use model::{Timestamp, first_names};
+use model::{AppStatus, AppVolume, Timestamp, first_names};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The longest value in a plan, in characters.
@@ -76,20 +76,23 @@ pub(super) fn all(apps: &[App]) -> Vec<String> {
             .members
             .iter()
             .fold((0, 0), |sums, one| (sums.0 + one.running, sums.1 + one.desired));
-        let running = if app.members.is_empty() {
-            "removed".to_owned()
-        } else {
-            format!("{running}/{desired}")
+        let status = app.status.as_ref().filter(|_| !app.members.is_empty());
+        let running = match status {
+            _ if app.members.is_empty() => "removed".to_owned(),
+            Some(status) if status.app.spec.is_stopped => "stopped".to_owned(),
+            _ => format!("{running}/{desired}"),
         };
+        let survives = status.map_or("-", |status| if status.survives() { "yes" } else { "no" });
         [
             app.name.clone(),
             running,
             app.version.map_or("-".to_owned(), |number| number.to_string()),
             from.to_owned(),
+            survives.to_owned(),
         ]
     };
     table(
-        ["APP", "RUNNING", "VERSION", "FROM"],
+        ["APP", "RUNNING", "VERSION", "FROM", "SURVIVES A LOST BOARD"],
         apps.iter().map(row).collect(),
     )
 }
@@ -108,6 +111,12 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         ]
     });
     let mut lines = table(["SERVICE", "RUNNING", "IMAGE", ""], rows.collect());
+    lines.extend(
+        app.status
+            .iter()
+            .filter(|_| !app.members.is_empty())
+            .flat_map(data),
+    );
     let Some(Version {
         number,
         created_at,
@@ -138,6 +147,46 @@ pub(super) fn one(app: &App, version: Option<&Version>, waiting: &[Waiting]) -> 
         Content::Plain(bytes) => format!("  file {path} ({} bytes)", bytes.len()),
         _ => format!("  file {path} (secret)"),
     }));
+    lines
+}
+
+/// The place of an app's data, and what the loss of a board would mean.
+fn data(status: &AppStatus) -> Vec<String> {
+    let row = |volume: &AppVolume| {
+        let lost = if volume.is_lost { " (lost)" } else { "" };
+        let saved = volume
+            .last_backup
+            .as_ref()
+            .map(|backup| ago(backup.time, Timestamp::now()));
+        [
+            volume.name.clone(),
+            volume.boards.join(", ") + lost,
+            saved.unwrap_or_else(|| "never".to_owned()),
+        ]
+    };
+    let mut lines = vec![String::new()];
+    if !status.volumes.is_empty() {
+        lines.extend(table(
+            ["DATA", "BOARDS", "LAST BACKUP"],
+            status.volumes.iter().map(row).collect(),
+        ));
+        lines.push(String::new());
+    }
+    let name = &status.app.name;
+    lines.extend(
+        status
+            .app
+            .spec
+            .is_stopped
+            .then(|| format!("It is stopped. To start it: bramble app start {name}")),
+    );
+    lines.push(match &status.lost_boards[..] {
+        [] => status.survival(),
+        lost => format!(
+            "It needs {}. If that board is lost: bramble app continue {name} BOARD",
+            lost.join(" and ")
+        ),
+    });
     lines
 }
 

@@ -97,7 +97,7 @@ pub(crate) async fn run(command: Command, api_client: &ApiClient) -> anyhow::Res
 }
 
 /// The board of this name or id.
-fn board<'a>(nodes: &'a [Node], name: &str) -> anyhow::Result<&'a Node> {
+pub(crate) fn board<'a>(nodes: &'a [Node], name: &str) -> anyhow::Result<&'a Node> {
     Node::named(nodes, name).with_context(|| format!("the cluster has no board {name}: see docker node ls"))
 }
 

@@ -11,6 +11,9 @@ use bytes::Bytes;
 use httpd::Engine;
 use model::errdefs::Error;
 use model::{AccessRole, Hidden};
+use model::{Backup, OperationSpec, Timestamp};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Enough for the largest source. Editing a source and showing its fields take quadratic time.
 const MAX_FIELDS: usize = 2500;
@@ -30,6 +33,10 @@ pub(crate) const PROFILE: &str = "profile:";
 pub(crate) const PLAN: &str = "plan";
 /// The action, and then the field, that keeps existing volumes in place of new ones.
 pub(crate) const KEEP: &str = "keep";
+/// The field of a form that gives a ready app the catalog's file.
+pub(crate) const UPGRADE: &str = "upgrade";
+/// The age up to which a backup counts as made for that step.
+const FRESH_BACKUP: Duration = Duration::from_secs(3600);
 
 /// The Engine API, with the user's role.
 pub(crate) struct AppsApi(pub Engine);
@@ -54,7 +61,10 @@ pub(super) async fn submit(context: &Context, form: &Fields) -> Result<Reply, Re
     }
     let api = AppsApi(context.engine.clone());
     if let Some(ready) = ready::find(form.text("ready")) {
-        return install(context, &api, &ready, form).await;
+        return match form.is_set(UPGRADE) {
+            true => Box::pin(upgrade(context, &api, &ready, form)).await,
+            false => Box::pin(install(context, &api, &ready, form)).await,
+        };
     }
     let mut source = Source::default();
     if let Ok(number) = form.text("version").parse::<u32>() {
@@ -205,6 +215,45 @@ async fn install(
         &host,
         &check.problems,
     )))
+}
+
+/// Shows the plan for the catalog's file, starts the backup before it, or applies it.
+async fn upgrade(
+    context: &Context,
+    api: &AppsApi,
+    ready: &ready::Ready,
+    form: &Fields,
+) -> Result<Reply, Refusal> {
+    let previous = current(api, &ready.name).await?;
+    let filled = match ready.upgrade(&BTreeMap::new(), previous.as_ref()) {
+        Ok(filled) => filled,
+        Err(problems) => return Ok(Reply::Shown(html::file::problems(&problems, ""))),
+    };
+    let mut check = apps::check(api, &context.page.loader, &ready.name, filled.source.clone()).await?;
+    check.refuse_abandoning_data();
+    let volumes = check.volumes_unsaved_since(Timestamp::now() - FRESH_BACKUP);
+    let may_apply = match form.act() {
+        // A backup without names would save the whole cluster.
+        "back-up" if !volumes.is_empty() => {
+            let backup = Backup {
+                volumes: check.written_volumes().into_iter().collect(),
+                ..Backup::default()
+            };
+            return Ok(super::operation::start(context, OperationSpec::Backup(backup)).await?);
+        }
+        "start" => volumes.is_empty(),
+        act => act == "start-unsaved",
+    };
+    if !may_apply || !check.is_ready() || form.text(PLAN) != check.fingerprint() {
+        return Ok(Reply::Shown(html::add::upgrade_plan(
+            &check,
+            previous.as_ref(),
+            &volumes,
+        )));
+    }
+    let host = ready::host_name(api).await?;
+    apps::apply(api, &check).await?;
+    Ok(Reply::Shown(html::add::installed(ready, &filled, &host, &[])))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Actions: a form is parsed, and performed through the Engine API with the user's role.
 
 mod alerts;
+mod app;
 pub(crate) mod backups;
 mod board;
 pub(crate) mod compose;
@@ -81,6 +82,7 @@ pub(crate) async fn act(context: &Context, target: &str, form: &Fields) -> Resul
     match segments[..] {
         ["stack"] => Box::pin(compose::submit(context, form)).await,
         ["act", "apps"] => Box::pin(compose::remove(context, form)).await,
+        ["act", "app"] => Box::pin(app::act(context, form)).await,
         ["act", "services", id] => Box::pin(service::on_service(context, id, form)).await,
         ["act", "containers", id] => Box::pin(service::on_container(context, id, form)).await,
         ["act", "updates", id] => Box::pin(operation::on_update(context, id, form)).await,

@@ -8,7 +8,8 @@ use crate::refusal::Refusal;
 use axum::http::Method;
 use model::errdefs::Error;
 use model::{
-    APPS_ROUTE, AccessRole, AppStatus, OPERATIONS_ROUTE, OperationId, OperationSpec, RestoreApp, UpdateApp,
+    AccessRole, IMAGE_UPDATES_ROUTE, ImageUpdateStatus, OPERATIONS_ROUTE, OperationId, OperationSpec,
+    RestoreApp, UpdateApp,
 };
 
 /// Starts an operation, and leads to its progress.
@@ -39,12 +40,16 @@ pub(super) async fn cancel(context: &Context, id: &str, form: &Fields) -> Result
 pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Result<Reply, Refusal> {
     context.require(AccessRole::Admin)?;
     path("services", id)?;
-    let (engine, path) = (&context.engine, format!("{APPS_ROUTE}/{id}"));
+    let (engine, path) = (&context.engine, format!("{IMAGE_UPDATES_ROUTE}/{id}"));
     let (service, digest) = (id.into(), form.text("digest").to_owned());
     let spec = match form.act() {
-        "install" => OperationSpec::UpdateApp(UpdateApp { service, digest }),
+        "install" => OperationSpec::UpdateApp(UpdateApp {
+            service,
+            digest,
+            is_of_whole_app: true,
+        }),
         "restore" => {
-            let app: AppStatus = engine.get(&path).await?;
+            let app: ImageUpdateStatus = engine.get(&path).await?;
             let volumes = app
                 .updates
                 .failure

@@ -8,7 +8,7 @@ use crate::place::{escape, link};
 use crate::refusal::{Refusal, mistake};
 use axum::http::Method;
 use model::errdefs::Error;
-use model::{AccessRole, DiskAction, Move, MoveReplicated, OperationSpec, Replicate};
+use model::{AccessRole, DiskAction, Move, MoveReplicated, NodeId, OperationSpec, Replicate};
 use serde_json::Value;
 
 pub(super) async fn on_storage(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
@@ -24,7 +24,15 @@ pub(super) async fn on_storage(context: &Context, form: &Fields) -> Result<Reply
     }
 }
 
-/// `to` is a node's ID, and may have a slash and the name of a disk behind it. A replicated volume has no `node`.
+/// The field `to` is a node's ID, and may have a slash and the name of a disk behind it.
+pub(super) fn destination(form: &Fields) -> Result<(NodeId, Option<String>), Refusal> {
+    let to = form.required("to")?;
+    Ok(to
+        .split_once('/')
+        .map_or((to.into(), None), |(to, disk)| (to.into(), Some(disk.to_owned()))))
+}
+
+/// A replicated volume has no `node`.
 fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
     let (volume, node) = (form.required("volume")?.to_owned(), form.text("node"));
     if form.act() == "replicate" {
@@ -35,13 +43,9 @@ fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
         let (node, size) = (node.into(), size.map(|size| format!("{size}g")));
         return Ok(OperationSpec::Replicate(Replicate { volume, node, size }));
     }
-    let to = form.required("to")?;
-    let (to, disk) = to
-        .split_once('/')
-        .map_or((to, None), |(to, disk)| (to, Some(disk.to_owned())));
+    let ((to, disk), same_folders) = (destination(form)?, false);
     let mut volumes = vec![volume];
     volumes.extend(form.below("with:").map(|(name, _)| name.to_owned()));
-    let (to, same_folders) = (to.into(), false);
     Ok(match node {
         "" => OperationSpec::MoveReplicated(MoveReplicated {
             volumes,

@@ -3,6 +3,7 @@
 use super::file;
 use super::forms::{Target, input, select};
 use super::parts::{self, head, icon};
+use crate::actions::compose::UPGRADE;
 use crate::app::App;
 use crate::boards::size;
 use crate::lookups::Query;
@@ -115,6 +116,7 @@ fn questions(view: &View<'_>, apps: &[App<'_>], ready: &Ready) -> Markup {
                     @for field in &ready.fields { (question(view, field, last, home)) }
                 };
                 div #questions data-own { (Target("/stack", &[("ready", &ready.name)]).fields("ready", fields, ("start", "Install"))) }
+                @if last.is_some_and(|last| ready.is_origin_of(last) && last.file != ready.file()) { (upgrade(ready)) }
             }
             Err(note) => (note),
         }
@@ -140,17 +142,27 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
             let usable = nodes.filter(|node| {
                 node.status.state == NodeState::Ready && node.spec.availability == Availability::Active
             });
-            let mut boards: Vec<(&str, &str)> = usable
-                .map(|node| node.description.hostname.as_str())
-                .map(|name| (name, name))
+            let disks = super::storage::data_disks(view).unwrap_or_default();
+            let described: Vec<(&str, String)> = usable
+                .map(|node| (node.description.hostname.as_str(), equipment(node, &disks)))
                 .collect();
+            let mut boards: Vec<(&str, &str)> = described
+                .iter()
+                .map(|(name, text)| (*name, text.as_str()))
+                .collect();
+            let proposed = apps::roomiest_disk(&disks, None).filter(|_| last.is_none());
             boards.sort_by_cached_key(|(name, _)| order::key(name));
             match home {
                 Some(home) => boards = vec![(home, home)],
                 None if field.optional => boards.insert(0, ("", "Any board with room")),
                 None => {}
             }
-            select(&field.label, &field.name, &boards, value)
+            select(
+                &field.label,
+                &field.name,
+                &boards,
+                proposed.map_or(value, |disk| &disk.board),
+            )
         }
         // It was installed without a stored file, and its data may need its password.
         Kind::Password if previous.is_none() && home.is_some() => text
@@ -170,6 +182,54 @@ fn question(view: &View<'_>, field: &Field, last: Option<&Source>, home: Option<
         Kind::Port => text.kind("number").value(value).render(),
         _ => text.value(value).render(),
     }
+}
+
+/// A board with its memory and its disk, as a choice.
+fn equipment(node: &model::Node, disks: &[model::DataDisk]) -> String {
+    let name = &node.description.hostname;
+    let memory = node
+        .description
+        .resources
+        .memory_bytes
+        .map(|bytes| format!("{} memory", size(bytes.unsigned_abs())));
+    let disk = apps::roomiest_disk(disks, Some(name))
+        .map(|disk| format!("disk with {} free", size(disk.free.unwrap_or_default())));
+    parts::joined(&[
+        name,
+        &memory.unwrap_or_default(),
+        disk.as_deref().unwrap_or("card only"),
+    ])
+}
+
+/// The step from an installed file to the catalog's.
+fn upgrade(ready: &Ready) -> Markup {
+    let content = html! {
+        p { "This release's catalog has another file for the app. Taking it replaces the installed file, with any edits." }
+        button name="act" value="check" { "See what would change" }
+        div data-result data-own {}
+    };
+    let hidden = [("ready", ready.name.as_str()), (UPGRADE, "on")];
+    parts::section(
+        "upgrade",
+        "The catalog's file",
+        Target("/stack", &hidden).form("upgrade-form", "fields", content),
+    )
+}
+
+/// The plan of that step. It can be applied once no volume is `unsaved`, or if the user does without a backup.
+pub(crate) fn upgrade_plan(check: &Check, current: Option<&Source>, unsaved: &[String]) -> Markup {
+    let buttons = html! {
+        @if unsaved.is_empty() {
+            button.first name="act" value="start" { "Apply" }
+        } @else {
+            p.note { "A newer program may change its data for good. There is no backup of " (model::first_names(unsaved)) " from the last hour." }
+            div.buttons {
+                button.first name="act" value="back-up" { "Back up first" }
+                button.danger name="act" value="start-unsaved" { "Apply without a backup" }
+            }
+        }
+    };
+    html! { div data-plan { (file::problems(&check.problems, "")) @if check.is_ready() { (file::changes(check, current)) (buttons) } } }
 }
 
 /// The reasons why a ready app was not installed. Its form has no plan at which the user could agree to a question.

@@ -2,7 +2,7 @@
 
 use super::forms::Target;
 use super::parts::{self, head, tabs};
-use super::{apps, conditions, file, member};
+use super::{apps, conditions, file, member, whole_app};
 use crate::app::{App, Object};
 use crate::place::link;
 use crate::tasks;
@@ -48,10 +48,13 @@ fn overview(view: &View<'_>, app: &App<'_>) -> Markup {
         let is_said = |row: &crate::rows::Row| {
             condition.kind == model::ConditionKind::TasksFailing && row.remedy.is_some()
         };
-        rows.any(|row| row.id == condition.subject.id && !is_said(row))
+        let subject = &condition.subject;
+        subject.kind == model::SubjectKind::App && subject.name == app.name
+            || rows.any(|row| row.id == subject.id && !is_said(row))
     };
     html! {
         (conditions::section(view, "attention", false, &is_own))
+        (whole_app::card(view, app))
         @for one in &app.members { (member::overview(view, app, one, &usages)) }
     }
 }

@@ -61,7 +61,7 @@ fn entry(view: &View<'_>, condition: &Condition, has_steps: bool) -> Markup {
 pub(super) fn name(condition: &Condition) -> String {
     let subject = &condition.subject;
     match subject.kind {
-        SubjectKind::Board | SubjectKind::Service => subject.name.clone(),
+        SubjectKind::Board | SubjectKind::Service | SubjectKind::App => subject.name.clone(),
         SubjectKind::Volume if subject.name.starts_with('/') => format!("Folder {}", subject.name),
         SubjectKind::Volume => format!("Volume {}", subject.name),
         SubjectKind::Backups => "The backup".to_owned(),
@@ -84,7 +84,6 @@ fn next_step(view: &View<'_>, condition: &Condition) -> Option<(String, &'static
         (Kind::DiskMissing | Kind::DiskFailing | Kind::DiskFull | Kind::DiskConflict, _) => {
             (link(&["storage"]), "See the disks")
         }
-        (Kind::WaitsForData, _) => (link(&["storage"]), "See the volumes"),
         (Kind::AlertFailed, _) => (link(&["settings", "alerts"]), "See the alerts"),
         (
             Kind::CertificateFailed
@@ -98,6 +97,7 @@ fn next_step(view: &View<'_>, condition: &Condition) -> Option<(String, &'static
         (_, SubjectKind::Backups) => (link(&["backups"]), "See the backups"),
         (Kind::TasksFailing, _) => (link(&["apps", app?, "log", &subject.id]), "Read the log"),
         (_, SubjectKind::Service) => (link(&["apps", app?]), "See the app"),
+        (_, SubjectKind::App) => (link(&["apps", &subject.name]), "See the app"),
         (_, SubjectKind::Volume) if !subject.name.starts_with('/') => {
             (link(&["storage", &subject.name]), "See the volume")
         }

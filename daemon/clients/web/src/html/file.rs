@@ -190,14 +190,21 @@ pub(crate) fn checked(check: &Check, current: Option<&Source>, form: &Fields) ->
             (problems(&check.problems, VARIABLE))
             @if check.is_ready() {
                 @if !form.has("file") { h2 { "If you go back" } }
-                @if let Some(current) = current { (difference::of_sources(current, &check.source)) }
-                h2 { "What happens" }
-                (plan(check))
-                input type="hidden" name=(PLAN) value=(check.fingerprint());
+                (changes(check, current))
                 @if keeps_volumes(form) { input type="hidden" name=(KEEP) value="on"; }
                 (buttons(check, current.is_some()))
             }
         }
+    }
+}
+
+/// The differences from the current source, the plan, and the field that ties a consent to this plan.
+pub(super) fn changes(check: &Check, current: Option<&Source>) -> Markup {
+    html! {
+        @if let Some(current) = current { (difference::of_sources(current, &check.source)) }
+        h2 { "What happens" }
+        (plan(check))
+        input type="hidden" name=(PLAN) value=(check.fingerprint());
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
     let steps = match row.remedy {
         None => vec![],
         Some(Remedy::Boards) => vec![(link(&["boards"]), "See the boards")],
-        Some(Remedy::Storage) => vec![(link(&["storage"]), "See the volumes")],
+        Some(Remedy::Storage) => vec![(link(&["apps", app.name]), "See its data")],
         Some(Remedy::Image) if view.may_deploy() => vec![(edit, "Change the image")],
         Some(Remedy::Login) if view.may_deploy() => vec![
             (edit, "Change the image"),
@@ -43,6 +43,7 @@ pub(super) fn notes(view: &View<'_>, app: &App<'_>, member: &Member<'_>) -> Mark
         @if !row.notes.is_empty() {
             div class=(note_class(row.level)) {
                 @for note in row.notes.iter().rev() { p { (note) } }
+                @if let Some((done, all)) = row.download { meter aria-hidden="true" min="0" max=(all) value=(done) {} }
                 @if !steps.is_empty() { div.buttons { @for (link, label) in steps { a.button href=(link) { (label) } } } }
             }
         }
@@ -134,6 +135,11 @@ fn update(view: &View<'_>, service: &Service) -> Markup {
 
 /// `has_all`: also those that neither stop nor start it.
 fn service_buttons(service: &Service, has_all: bool) -> Markup {
+    // Its app is stopped, and only the app's button starts it.
+    let desired = service.service_status.map(|status| status.desired_tasks);
+    if desired == Some(0) && service.spec.replicas().is_some_and(|replicas| replicas > 0) {
+        return html! {};
+    }
     // Start as many replicas as ran before the service was stopped.
     let before = service.previous_spec.as_ref().and_then(|spec| spec.replicas());
     let (replicas, mut buttons) = match service.spec.replicas() {

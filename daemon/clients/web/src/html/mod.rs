@@ -24,6 +24,7 @@ mod storage;
 mod summary;
 pub(crate) mod update;
 mod volume;
+mod whole_app;
 
 pub(crate) use shell::shell;
 

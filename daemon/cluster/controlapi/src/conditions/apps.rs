@@ -1,89 +1,45 @@
-//! Conditions of apps that update themselves.
+//! Conditions of whole apps.
 
 use crate::ClusterView;
-use model::{
-    AppState, AppStatus, AppUpdateMode, Condition, ConditionKind, Severity, Subject, SubjectKind,
-    first_names, short_digest, tag_and_digest,
-};
+use model::{AppStatus, Condition, ConditionKind, Subject, SubjectKind};
 
-/// The number of consecutive failed checks from which the condition is a warning: registries have short outages.
-const LASTING_FAILURES: u32 = 3;
-
+/// Protected apps that would not survive the loss of a board.
 pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
-    let mut all = Vec::new();
-    for app in cluster.apps() {
-        let subject = Subject::new(SubjectKind::Service, &app.name, app.id.as_str());
-        let found = [failed(&app), blocked(&app), unchecked(&app), available(&app)];
-        all.extend(found.into_iter().flatten().map(|one| one.about(subject.clone())));
-    }
-    all
-}
-
-fn tag(app: &AppStatus) -> &str {
-    tag_and_digest(&app.image).map_or(&app.image, |(tag, _)| tag)
-}
-
-fn failed(app: &AppStatus) -> Option<Condition> {
-    let (failure, name) = (app.updates.failure.as_ref()?, &app.name);
-    let digest = short_digest(&failure.digest);
-    let message = format!("the update to image {digest} was rolled back: {}", failure.error);
-    let advice = match failure.snapshots.iter().map(|one| one.time).min() {
-        Some(time) => format!(
-            "that image may have changed {}. To go back to the data of {} and lose later changes, run \"bramble app restore \
-             {name}\"; to keep the data, run \"bramble app dismiss {name}\"",
-            first_names(&failure.volumes()),
-            time.strftime("%Y-%m-%d %H:%M UTC")
-        ),
-        None => format!(
-            "that image is not tried again. To clear this warning, run \"bramble app dismiss {name}\""
-        ),
+    let is_watched = |name: &str| {
+        let mut open = cluster
+            .view
+            .operations()
+            .filter(|one| !one.status.state.has_ended());
+        cluster.view.app(name).is_some_and(|app| app.spec.is_protected)
+            && !open.any(|one| one.spec.app() == Some(name))
     };
-    let condition = Condition::new(ConditionKind::AppUpdateFailed, message);
-    Some(condition.since(failure.at).advise(advice))
-}
-
-fn blocked(app: &AppStatus) -> Option<Condition> {
-    if let Some(reason) = app.reason.as_ref().filter(|_| app.state == AppState::Blocked) {
-        let message = format!("it can't be updated: {reason}");
-        return Some(Condition::new(ConditionKind::AppUpdateBlocked, message));
+    // A board that is down has a condition of its own, which explains every app's risk.
+    let is_whole = cluster.view.nodes().all(|node| !cluster.is_gone(&node.id));
+    let is_at_risk = |status: &AppStatus| {
+        !status.risks.is_empty() && (is_whole || status.volumes.iter().any(|volume| !volume.is_replicated))
+    };
+    if !cluster.view.apps().any(|app| is_watched(&app.name)) {
+        return Vec::new();
     }
-    let postponed = app.updates.postponed.as_ref();
-    let postponed = postponed.filter(|_| app.mode == AppUpdateMode::Auto)?;
-    let message = format!("its update is postponed: {}", postponed.error);
-    let advice = format!(
-        "it is retried with backoff, or now by \"bramble app update {}\"",
-        app.name
-    );
-    let condition = Condition::new(ConditionKind::AppUpdateBlocked, message);
-    Some(condition.advise(advice))
+    cluster
+        .apps(&is_watched)
+        .into_iter()
+        .filter(is_at_risk)
+        .map(|status| unprotected(&status))
+        .collect()
 }
 
-fn unchecked(app: &AppStatus) -> Option<Condition> {
-    let check = app.check.as_ref().filter(|_| app.mode != AppUpdateMode::Off)?;
+fn unprotected(status: &AppStatus) -> Condition {
+    let name = &status.app.name;
     let message = format!(
-        "checking {} for a newer image failed: {}",
-        tag(app),
-        check.error.as_ref()?
+        "it would not survive the loss of a board: {}",
+        status.risks.join("; ")
     );
     let advice = format!(
-        "it is retried with backoff, or now by \"bramble app check {}\"",
-        app.name
+        "\"bramble app protect {name}\" protects it again, \"bramble app protect {name} --off\" ends this warning"
     );
-    let severity = match check.failures >= LASTING_FAILURES {
-        true => Severity::Warning,
-        false => Severity::Hint,
-    };
-    let condition = Condition::new(ConditionKind::AppCheckFailed, message);
-    Some(condition.with_severity(severity).advise(advice))
-}
-
-fn available(app: &AppStatus) -> Option<Condition> {
-    let newer = app
-        .updates
-        .newer
-        .as_ref()
-        .filter(|_| app.state == AppState::Available)?;
-    let message = format!("{} has a newer image, {}", tag(app), short_digest(&newer.digest));
-    let condition = Condition::new(ConditionKind::AppUpdateAvailable, message).since(newer.since);
-    Some(condition.advise(format!("install it with \"bramble app update {}\"", app.name)))
+    let subject = Subject::new(SubjectKind::App, name, "");
+    Condition::new(ConditionKind::AppUnprotected, message)
+        .about(subject)
+        .advise(advice)
 }

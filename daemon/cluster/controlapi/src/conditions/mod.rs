@@ -6,6 +6,7 @@ mod backups;
 mod boards;
 mod certificates;
 mod data;
+mod image_updates;
 mod local_volumes;
 mod replicated_volumes;
 mod services;
@@ -48,6 +49,7 @@ pub fn all(cluster: &ClusterView, rng: &mut impl Rng) -> Vec<Condition> {
     );
     all.extend(waits);
     all.extend(apps::conditions(cluster));
+    all.extend(image_updates::conditions(cluster));
     all.extend(local_volumes::conditions(cluster));
     all.extend(replicated_volumes::conditions(cluster, rng));
     all.extend(backups::conditions(cluster));

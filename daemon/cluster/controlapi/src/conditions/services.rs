@@ -39,6 +39,7 @@ pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
         let found = [
             failing_tasks(cluster, service),
             paused_update(service),
+            takes_routes(cluster, service),
             data::several_writers(service),
             data::left_behind(cluster, service),
         ];
@@ -144,6 +145,28 @@ fn replica<'a>(cluster: &ClusterView, mut tasks: Vec<Seen<'a>>) -> Replica<'a> {
         },
         None => Replica::Changing,
     }
+}
+
+fn takes_routes(cluster: &ClusterView, service: &Service) -> Option<Condition> {
+    let ports = service.spec.ports();
+    let taken = [80, 443].into_iter().find(|number| {
+        ports
+            .iter()
+            .any(|port| port.publishes(model::PortProtocol::Tcp, *number))
+    })?;
+    let others = cluster.view.services().filter(|other| other.id != service.id);
+    let names: Vec<String> = others
+        .flat_map(|other| spec::routes_of(other))
+        .map(|route| route.name)
+        .collect();
+    let message = format!(
+        "it publishes port {taken}, and so gets the requests for {}",
+        model::first_names(&names)
+    );
+    let condition = Condition::new(ConditionKind::TakesRoutes, message);
+    (!names.is_empty()).then(|| {
+        condition.advise("publish another port, or give the service a route of its own (bramble.route)")
+    })
 }
 
 fn paused_update(service: &Service) -> Option<Condition> {

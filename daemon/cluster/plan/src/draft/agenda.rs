@@ -15,6 +15,8 @@ pub enum Subject {
     Networks,
     /// Volumes, operations, and the slots of all tasks that mount something.
     Volumes,
+    /// The objects of apps.
+    Apps,
     /// The services that ask for rebalancing.
     Rebalancing,
     /// The roles of nodes. Due in every plan.

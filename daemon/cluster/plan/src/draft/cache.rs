@@ -13,8 +13,8 @@ use super::reports::{Reports, must_be_stored, newer};
 use super::task_index::TaskIndex;
 use crate::scheduler::NodeInfo;
 use model::{
-    LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation, ReplicatedVolume, Secret, Service,
-    ServiceId, Task, TaskId, Timestamp,
+    App, Config, LocalVolume, Network, NetworkId, Node, NodeId, NodeState, Operation, ReplicatedVolume,
+    Secret, Service, ServiceId, Task, TaskId, Timestamp,
 };
 use spec::LabelOptions;
 use state::{Kind as _, Table, View, changed};
@@ -36,6 +36,7 @@ pub struct PlanCache {
     pub(super) volumes: Table<ReplicatedVolume>,
     pub(super) local_volumes: Table<LocalVolume>,
     pub(super) operations: Table<Operation>,
+    pub(super) apps: Table<App>,
     pub(super) tasks: TaskIndex,
     /// The nodes and tasks that a plan compares with the store's at its end, and that the next plan reads anew.
     pub(super) edited_nodes: BTreeSet<NodeId>,
@@ -45,6 +46,7 @@ pub struct PlanCache {
     /// Services' options, parsed once; none of a service without any.
     pub(super) label_options: BTreeMap<ServiceId, Arc<LabelOptions>>,
     global_services: BTreeSet<ServiceId>,
+    pub(super) network_guests: BTreeSet<ServiceId>,
     /// The routing mesh's network.
     pub(super) ingress: Option<NetworkId>,
     /// The scheduler's sums for the nodes whose load has not changed since it last asked.
@@ -95,6 +97,7 @@ impl PlanCache {
             self.put_service(id, new.cloned());
         }
         self.services = Service::table(view).clone();
+        self.catch_up_apps(&old_view);
         let reported = changed(statuses, &reports.tasks).map(|(id, ..)| id);
         let stored = changed(Task::table(&old_view), Task::table(view)).map(|(id, ..)| id);
         self.catch_up_tasks(stored.chain(reported).cloned(), now);
@@ -120,6 +123,20 @@ impl PlanCache {
             self.mark(subject);
         }
         self.agenda.cancel_due_timers();
+    }
+
+    fn catch_up_apps(&mut self, old_view: &View) {
+        let stored = App::table(&self.view).clone();
+        for (name, _, new) in changed(&self.apps.clone(), &stored) {
+            self.put_app(name, new.cloned());
+        }
+        self.apps = stored;
+        if changed(Config::table(old_view), Config::table(&self.view))
+            .next()
+            .is_some()
+        {
+            self.mark(Subject::Apps);
+        }
     }
 
     fn catch_up_nodes(&mut self, stored: impl Iterator<Item = NodeId>, reported: BTreeSet<NodeId>) {

@@ -3,6 +3,7 @@
 //! Rules read and write here only. Statuses reported by nodes are already in the tasks; whether one of them goes to the
 //! store is decided once, at the end, by `finish`.
 
+mod apps;
 mod backup_settings;
 mod due;
 mod edits;
@@ -208,6 +209,11 @@ impl<'a> Draft<'a> {
         followers
             .filter_map(|(id, _)| self.service(id).cloned())
             .collect()
+    }
+
+    /// The services that share another service's network.
+    pub fn network_guests(&self) -> impl Iterator<Item = &Arc<Service>> {
+        self.cache.network_guests.iter().filter_map(|id| self.service(id))
     }
 
     /// All networks.

@@ -30,8 +30,10 @@ pub enum Cause {
     VolumeUnavailable,
     /// Its volume is on another board now, or is moving to a board with an up-to-date copy.
     VolumeMoves,
-    /// Its volume is being restored from a backup.
-    VolumeRestored,
+    /// An operation saves or restores the volumes of its app.
+    VolumeHeld,
+    /// The task whose network it shares has ended.
+    NetworkGone,
 }
 
 /// One decision. Tasks are named `service.slot`, or `service.board`.
@@ -141,7 +143,8 @@ impl fmt::Display for Cause {
             Self::NoRoom => out.write_str("leaves its board, which no longer has the reserved resources"),
             Self::VolumeUnavailable => out.write_str("leaves its board, where the volume's copy is unusable"),
             Self::VolumeMoves => out.write_str("follows its volume to another board"),
-            Self::VolumeRestored => out.write_str("stops while its volume is restored"),
+            Self::NetworkGone => out.write_str("has lost the network that it shares"),
+            Self::VolumeHeld => out.write_str("stops while its app's volumes are saved or restored"),
         }
     }
 }

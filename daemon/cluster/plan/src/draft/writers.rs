@@ -6,7 +6,8 @@
 //! | orchestrator | tasks and what they are to be; all else of services |
 //! | scheduler | nodes for tasks, and their status until they have one |
 //! | volumes | replicated volumes: their copies, and which board writes; local volumes |
-//! | operations | operations, and what their commits change: the boards of volumes, constraints that name these boards, standalone containers; volumes' last backups, the state of the backup schedule; the images of apps, and the state of their updates |
+//! | operations | operations, and what their commits change: the boards of volumes, constraints that name these boards, standalone containers; volumes' last backups, the state of the backup schedule; the images of apps, the state of their updates, and their wishes |
+//! | apps | apps: their versions and boards; the wishes of an app without services end |
 //! | lost nodes | the status of tasks whose node can't tell it any more |
 //! | task reaper | removes tasks |
 //! | quorum | the wanted roles of nodes |
@@ -14,7 +15,7 @@
 //! Of what others write a planner sees the newest state, in the same plan too. The draft looks at each change in builds with debug
 //! assertions, so that every test of a plan is a test of this table.
 
-use model::{Service, Task, TaskState};
+use model::{Service, Task, TaskOrigin, TaskState};
 
 /// A part of the plan that writes fields of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +30,8 @@ pub enum Planner {
     Volumes,
     /// Operations. A plan in which this planner changes something ends before the orchestrator's turn.
     Operations,
+    /// The objects of apps.
+    Apps,
     /// Tasks whose node can't tell their status any more.
     LostNodes,
     /// Tasks that are forgotten.
@@ -50,9 +53,19 @@ impl Planner {
                 task.job_iteration,
             )
         };
-        let placement = |task: &Task| (task.node_id.clone(), task.assigned_generic_resources.clone());
+        let placement = |task: &Task| {
+            (
+                task.node_id.clone(),
+                task.assigned_generic_resources.clone(),
+                task.origin.network_of.clone(),
+            )
+        };
+        let origin = |task: &Task| TaskOrigin {
+            network_of: None,
+            ..task.origin.clone()
+        };
         let wanted =
-            (&old.spec, &old.origin, old.desired_state) != (&new.spec, &new.origin, new.desired_state);
+            (&old.spec, origin(old), old.desired_state) != (&new.spec, origin(new), new.desired_state);
         fixed(old) == fixed(new)
             && self.wrote(Self::Orchestrator, wanted)
             && self.wrote(

@@ -49,11 +49,14 @@ impl Anchor {
 impl Binding {
     pub(crate) fn of(draft: &Draft<'_>, task: &Task) -> Self {
         let mut binding = Self::default();
-        for mount in spec::data_mounts(task) {
-            if let (Some(volume), Some(service)) =
-                (draft.local_volume(&mount.name), draft.service(&task.service_id))
-            {
-                binding.add(draft, (service, task), &mount, volume);
+        let guests = crate::shared_networks::guests_of(draft, &task.service_id);
+        for task in [task].into_iter().chain(&guests) {
+            for mount in spec::data_mounts(task) {
+                if let (Some(volume), Some(service)) =
+                    (draft.local_volume(&mount.name), draft.service(&task.service_id))
+                {
+                    binding.add(draft, (service, task), &mount, volume);
+                }
             }
         }
         binding

@@ -1,11 +1,11 @@
 //! Explains why a task can't run where its data is, and what the user can do.
 
 use super::{Anchor, Binding};
-use crate::Reports;
 use crate::constraint_enforcer::can_hold;
 use crate::draft::{Draft, takes_tasks};
 use crate::operations::automatic::{self, Obstacle};
-use model::{Contents, NodeState, Task, TaskState, Timestamp, UPDATING};
+use crate::{Reports, board_constraints};
+use model::{Contents, NodeState, Service, Task, TaskState, Timestamp, UPDATING};
 use rand::Rng;
 use state::View;
 use std::fmt;
@@ -105,10 +105,20 @@ fn lost(draft: &Draft<'_>, task: &Task, anchor: &Anchor) -> Words {
     };
     let service = draft.service(&task.service_id);
     let mut others = draft.nodes().filter(|node| takes_tasks(node));
-    let other = others.find(|node| service.is_some_and(|service| can_hold(draft, service, node)));
+    // A restore rewrites the constraints that ask for the lost board.
+    let may_run = |service: &Service, node| {
+        can_hold(draft, service, node)
+            || !anchor.volume.is_folder() && board_constraints::boards(service).next().is_some()
+    };
+    let other = others.find(|node| service.is_some_and(|service| may_run(service, node)));
+    let stack = service.and_then(|service| service.spec.stack());
     let other = other.map_or("BOARD", |node| &node.description.hostname);
     let with_files = match anchor.volume.is_folder() {
         true => format!("\"bramble volume use {name} {other}\" continues with the same folder on {other}"),
+        false if stack.is_some() => format!(
+            "\"bramble app continue {} {other}\" continues from the last backup",
+            stack.unwrap_or_default()
+        ),
         false => {
             format!("\"bramble restore --volume {name} --board {other}\" continues from the last backup")
         }

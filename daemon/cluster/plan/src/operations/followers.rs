@@ -3,8 +3,8 @@
 use crate::constraint_enforcer::with_current_placement;
 use crate::draft::Draft;
 use crate::local_volumes::{self, Binding};
-use crate::new_task;
-use model::{Node, NodeId, Placement, Task, TaskState};
+use crate::{new_task, shared_networks};
+use model::{NodeId, Task, TaskState};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// True if the task mounts one of these volumes.
@@ -32,6 +32,15 @@ pub(super) fn users(draft: &Draft<'_>, volumes: &[String]) -> Vec<Task> {
 /// Those of [`users`] that have their data in the copies on one board.
 pub(super) fn on_board(draft: &Draft<'_>, volumes: &[String], node: &NodeId) -> Vec<Task> {
     let mut users = users(draft, volumes);
+    // The host of a shared network goes where its guests' data is.
+    let hosts = users
+        .iter()
+        .filter_map(|task| shared_networks::host_of(draft, &task.service_id));
+    let hosts: BTreeSet<_> = hosts.map(|host| &host.id).collect();
+    let tasks = hosts.into_iter().flat_map(|host| draft.tasks_of(host));
+    let tasks = tasks.filter(|task| task.is_wanted() && !mounts_any(task, volumes));
+    let hosts: Vec<Task> = tasks.map(|task| with_current_placement(draft, task)).collect();
+    users.extend(hosts);
     users.retain(|task| {
         let required = Binding::of(draft, task).required;
         let mut needed = required
@@ -103,29 +112,6 @@ pub(super) fn assign_folders(draft: &mut Draft<'_>, tasks: &[Task], to: &NodeId)
                 folder.copy_entry(to, &board).contents = model::Contents::Files;
                 folder.assign(user, to, &board);
             });
-        }
-    }
-}
-
-/// Rewrites constraints that name the old board to name the new one.
-pub(super) fn retarget(placement: &mut Option<Placement>, from: &Node, to: &Node) {
-    let constraints = placement
-        .iter_mut()
-        .flat_map(|placement| placement.constraints.iter_mut().flatten());
-    for constraint in constraints {
-        let Some((key, value)) = constraint.split_once("==") else {
-            continue;
-        };
-        let (old, new) = match key.trim() {
-            "node.hostname" => (
-                from.description.hostname.as_str(),
-                to.description.hostname.as_str(),
-            ),
-            "node.id" => (from.id.as_str(), to.id.as_str()),
-            _ => continue,
-        };
-        if value.trim().eq_ignore_ascii_case(old) {
-            *constraint = format!("{}=={new}", key.trim());
         }
     }
 }

@@ -12,10 +12,11 @@ mod moves;
 mod replicate;
 mod replicated_moves;
 mod restores;
+mod updates;
 
-pub use apps::app_statuses;
-pub(crate) use apps::restore::holds;
 pub use backups::volumes_saved_by;
+pub(crate) use updates::hold::holds;
+pub use updates::image_updates;
 
 use crate::draft::{Draft, Subject};
 use crate::{Reason, Reports};
@@ -25,7 +26,7 @@ use model::{
     ReplicatedVolume, Step, StepEvent, StepOutput, Task, TaskState, Timestamp,
 };
 use rand::Rng;
-use state::View;
+use state::{Format, View};
 use std::sync::Arc;
 
 /// Operations that are kept after their end.
@@ -58,14 +59,17 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Backup(spec) => backups::next(draft, operation, &spec, outcome),
         OperationSpec::CheckBackups => backups::next_of_check(draft, operation, outcome),
         OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
-        OperationSpec::UpdateApp(spec) => apps::update::next(draft, operation, &spec, outcome),
-        OperationSpec::RestoreApp(spec) => apps::restore::next(draft, operation, &spec, outcome),
+        OperationSpec::UpdateApp(spec) => updates::update::next(draft, operation, &spec, outcome),
+        OperationSpec::RestoreApp(spec) => updates::restore::next(draft, operation, &spec, outcome),
+        OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => {
+            apps::next(draft, operation)
+        }
     }
 }
 
 /// Undoes an operation's changes in the store, and returns the steps that undo those on boards.
-fn undo(draft: &mut Draft<'_>, operation: &Operation) -> Vec<Step> {
-    match &operation.spec {
+fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
+    match &operation.spec.clone() {
         OperationSpec::Move(spec) => moves::undo(draft, operation.status.phase, spec),
         OperationSpec::MoveReplicated(spec) => replicated_moves::undo(draft, spec),
         OperationSpec::Replicate(spec) => replicate::undo(operation, spec),
@@ -75,10 +79,14 @@ fn undo(draft: &mut Draft<'_>, operation: &Operation) -> Vec<Step> {
         }
         OperationSpec::Restore(_) => restores::settle(operation, false),
         OperationSpec::UpdateApp(spec) => {
-            apps::update::undo(draft, operation, spec);
+            updates::update::undo(draft, operation, spec);
             Vec::new()
         }
-        OperationSpec::RestoreApp(_) => Vec::new(),
+        OperationSpec::RestoreApp(spec) => {
+            updates::restore::undo(draft, operation, spec);
+            Vec::new()
+        }
+        OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => Vec::new(),
     }
 }
 
@@ -93,22 +101,28 @@ pub fn check_operation(
     now: Timestamp,
     rng: &mut impl Rng,
 ) -> Result<String, String> {
-    let draft = Draft::new(view, reports, now, rng);
-    if let Some((volume, other)) = lock_holder(&draft, spec.volumes()) {
+    check_spec(&Draft::new(view, reports, now, rng), spec)
+}
+
+fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
+    if let Some((volume, other)) = lock_holder(draft, spec.volumes()) {
         let (id, title) = (&other.id, &other.title);
         return Err(format!(
             "volume {volume} is in use by the operation \"{title}\": wait for it (bramble operation follow {id}), or cancel it"
         ));
     }
     match spec {
-        OperationSpec::Move(spec) => moves::check(&draft, spec).map(|()| moves::title(&draft, spec)),
-        OperationSpec::MoveReplicated(spec) => replicated_moves::check(&draft, spec),
-        OperationSpec::Replicate(spec) => replicate::check(&draft, spec),
-        OperationSpec::Backup(spec) => backups::check(&draft, spec),
-        OperationSpec::CheckBackups => backups::check_set_up(&draft).map(|()| "backup check".to_owned()),
-        OperationSpec::Restore(spec) => restores::check(&draft, spec),
-        OperationSpec::UpdateApp(spec) => apps::update::check(&draft, spec),
-        OperationSpec::RestoreApp(spec) => apps::restore::check(&draft, spec),
+        OperationSpec::Move(spec) => moves::check(draft, spec).map(|()| moves::title(draft, spec)),
+        OperationSpec::MoveReplicated(spec) => replicated_moves::check(draft, spec),
+        OperationSpec::Replicate(spec) => replicate::check(draft, spec),
+        OperationSpec::Backup(spec) => backups::check(draft, spec),
+        OperationSpec::CheckBackups => backups::check_set_up(draft).map(|()| "backup check".to_owned()),
+        OperationSpec::Restore(spec) => restores::check(draft, spec),
+        OperationSpec::UpdateApp(spec) => updates::update::check(draft, spec),
+        OperationSpec::RestoreApp(spec) => updates::restore::check(draft, spec),
+        OperationSpec::MoveApp(_) | OperationSpec::ProtectApp(_) | OperationSpec::RecoverApp(_) => {
+            apps::check(draft, spec)
+        }
     }
 }
 
@@ -127,7 +141,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     }
     automatic::apply(draft);
     backup_schedule::apply(draft);
-    apps::apply(draft);
+    updates::apply(draft);
     let ended = draft.operations().filter(|operation| is_history(operation));
     let mut ended: Vec<_> = ended.map(|one| (one.meta.updated_at, one.id.clone())).collect();
     ended.sort();
@@ -142,7 +156,7 @@ pub(crate) fn opens(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Option<Node
         .operations()
         .filter(|one| one.status.state == OperationState::Running);
     running.find_map(|operation| {
-        replicate::opens(operation, volume).or_else(|| apps::restore::opens(draft, operation, volume))
+        replicate::opens(operation, volume).or_else(|| updates::hold::opens(draft, operation, volume))
     })
 }
 
@@ -159,11 +173,15 @@ fn is_history(operation: &Operation) -> bool {
 fn advance(draft: &mut Draft<'_>, operation: &mut Operation) {
     let outcome = reported_outcome(draft, operation);
     if operation.status.state != OperationState::Running {
-        return clean_up(draft, operation, outcome);
+        if !apps::has_open_part(draft, operation) {
+            clean_up(draft, operation, outcome);
+        }
+        return;
     }
     let step_node = operation.status.step.as_ref().and_then(|step| step.node.as_ref());
     let outcome = outcome.or_else(|| present(draft, step_node?).err().map(Err));
-    let is_cancelled = operation.cancel || automatic::is_obsolete(draft, operation);
+    let is_cancelled =
+        operation.cancel || automatic::is_obsolete(draft, operation) || apps::is_abandoned(draft, operation);
     let notes = outcome.iter().flatten().flat_map(|output| output.notes.clone());
     let notes: Vec<String> = notes.collect();
     let next = (!is_cancelled).then(|| next(draft, operation, outcome));
@@ -253,7 +271,13 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
             && !(task.is_standalone() || task.is_job())
             && followers::mounts_any(task, operation.spec.volumes())
     };
-    let starting = draft.mounting_tasks().find(is_starting).cloned();
+    // The services of an app that is recovered may wait for its other volumes.
+    let is_of_recovery = operation.parent.is_some() && matches!(operation.spec, OperationSpec::Restore(_));
+    let starting = draft
+        .mounting_tasks()
+        .find(is_starting)
+        .filter(|_| !is_of_recovery)
+        .cloned();
     if let Some(task) = starting {
         if let Some(deadline) = draft.deadline(operation.meta.updated_at, START_TIMEOUT) {
             return draft.wake(deadline);
@@ -281,13 +305,21 @@ fn present<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, Strin
 /// A node that can perform the steps of a transfer, in a cluster whose store keeps the operation through a failover.
 fn capable<'d>(draft: &'d Draft<'_>, id: &NodeId) -> Result<&'d Arc<Node>, String> {
     let node = present(draft, id)?;
-    let older = (node.protocol() < Protocol::V2).then(|| draft.node_name(id));
-    match older.or_else(|| draft.older_manager()) {
-        None => Ok(node),
-        Some(board) => Err(format!(
-            "{board} runs an older release, or has a new one on trial: update it first (bramble update)"
-        )),
+    match node.protocol() < Protocol::V2 {
+        true => Err(older_release(&draft.node_name(id))),
+        false => check_managers(draft, Format::Operations).map(|()| node),
     }
+}
+
+/// Checks that the store can take objects of this format.
+fn check_managers(draft: &Draft<'_>, format: Format) -> Result<(), String> {
+    draft
+        .manager_before(format)
+        .map_or(Ok(()), |board| Err(older_release(&board)))
+}
+
+fn older_release(board: &str) -> String {
+    format!("{board} runs an older release, or has a new one on trial: update it first (bramble update)")
 }
 
 fn news(old: &OperationStatus, new: &OperationStatus) -> Option<String> {

@@ -8,6 +8,7 @@
 //! recreated on the new board. A move to another disk of the same board changes no placement: the board switches to the new files while syncing.
 
 use super::{Next, Outcome, capable, followers, present};
+use crate::board_constraints::{names, retarget, retarget_service};
 use crate::draft;
 use crate::draft::Draft;
 use crate::local_volumes::{self, Sharing};
@@ -64,7 +65,7 @@ pub(super) fn check_move(draft: &Draft<'_>, spec: &Move, is_automatic: bool) -> 
     for task in &mut tasks {
         check_follower(draft, task, spec)?;
         if !is_automatic {
-            followers::retarget(&mut task.spec.placement, from, to);
+            retarget(&mut task.spec.placement, &|board| names(board, from), Some(to));
         }
     }
     check_copies(draft, spec, is_automatic)?;
@@ -243,12 +244,7 @@ fn commit(
             let recreated = recreate(draft, &task.service_id, from, to);
             start.extend(recreated.filter(|_| operation.status.stopped.contains(&task.service_id)));
         } else if !operation.is_automatic {
-            draft.edit_service(&task.service_id, |service| {
-                // The previous spec too, or a rollback would move the volumes back.
-                for spec in service.previous_spec.iter_mut().chain([&mut service.spec]) {
-                    followers::retarget(&mut spec.task_template.placement, from, to);
-                }
-            });
+            retarget_service(draft, &task.service_id, &|board| names(board, from), Some(to));
         }
     }
     let settle = |node: &Node| Step::on(&node.id, Action::Settle { committed: true });
@@ -290,7 +286,7 @@ pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is
 fn recreate(draft: &mut Draft<'_>, id: &ServiceId, from: &Node, to: &Node) -> Option<ServiceId> {
     let mut service = (**draft.service(id)?).clone();
     let placement = &mut service.spec.task_template.placement;
-    followers::retarget(placement, from, to);
+    retarget(placement, &|board| names(board, from), Some(to));
     let (constraints, there) = (
         placement
             .get_or_insert_default()

@@ -17,6 +17,11 @@ pub(super) fn check(draft: &Draft<'_>, spec: &MoveReplicated) -> Result<String, 
     let all = spec.volumes.join(" ");
     for task in followers::users(draft, &spec.volumes) {
         let title = followers::title(&task);
+        if crate::shared_networks::is_guest(draft, &task) {
+            return Err(format!(
+                "{title} runs on the board of the service whose network it shares: drain that board instead"
+            ));
+        }
         let mut replicated = task
             .spec
             .volumes()

@@ -5,7 +5,8 @@
 //! ```
 //! A replicated volume, and a board of an earlier release, get their files within the first step.
 
-use super::{Next, Outcome, backups, capable, present};
+use super::{Next, Outcome, backups, capable, followers, present};
+use crate::board_constraints::retarget_service;
 use crate::draft::Draft;
 use model::{Action, BackupStep, Contents, LocalCopy, Operation, Phase, Restore, Step};
 
@@ -60,13 +61,32 @@ pub(super) fn next(
         ));
     }
     if draft.volume_named(&spec.volume).is_none() {
-        let from = replaced_copy(draft, spec).map(|copy| copy.node.clone());
+        let replaced = replaced_copy(draft, spec).cloned();
+        if let Some(copy) = replaced.as_ref().filter(|copy| copy.node != spec.node) {
+            retarget_users(draft, spec, copy);
+        }
+        let from = replaced.map(|copy| copy.node);
         let (board, now) = (draft.node_name(&spec.node), draft.now);
         draft.edit_local_volume(&spec.volume, |_, volume| {
             volume.restore(from.as_ref(), (&spec.node, &board), now)
         });
     }
     Ok(Next::Finish(settle(operation, true)))
+}
+
+/// Lets the services follow whose constraints ask for the board of the replaced copy.
+fn retarget_users(draft: &mut Draft<'_>, spec: &Restore, old: &LocalCopy) {
+    let Some(to) = draft.node(&spec.node).cloned() else {
+        return;
+    };
+    let is_old = |board: &str| board.eq_ignore_ascii_case(&old.board) || board == old.node.as_str();
+    let users = followers::on_board(draft, std::slice::from_ref(&spec.volume), &old.node);
+    for task in users
+        .iter()
+        .filter(|task| task.slot.is_some() && !task.is_standalone())
+    {
+        retarget_service(draft, &task.service_id, &is_old, Some(&to));
+    }
 }
 
 fn step(draft: &Draft<'_>, spec: &Restore) -> Step {

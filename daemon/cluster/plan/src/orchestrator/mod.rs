@@ -15,7 +15,7 @@ pub(crate) mod update;
 use crate::Reason;
 use crate::draft::Draft;
 use crate::slots::{self, Slot};
-use model::TaskState;
+use model::{Service, TaskState};
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     restart::apply(draft);
@@ -32,6 +32,8 @@ fn fill_slots(draft: &mut Draft<'_>) {
         let mode = &service.spec.mode;
         if let Some(standalone) = &service.standalone {
             standalone::apply(draft, &service, standalone);
+        } else if draft.is_app_stopped(&service) {
+            stop(draft, &service);
         } else if mode.replicated_job.is_some() || mode.global_job.is_some() {
             jobs::apply(draft, &service);
         } else if mode.global.is_some() {
@@ -39,6 +41,25 @@ fn fill_slots(draft: &mut Draft<'_>) {
         } else if let Some(replicas) = service.spec.replicas() {
             replicated::apply(draft, &service, replicas);
         }
+    }
+}
+
+/// The service of a stopped app has no tasks. A job keeps those that have ended, or it would run again.
+fn stop(draft: &mut Draft<'_>, service: &Service) {
+    let is_job = service.spec.is_job();
+    for task in draft.due_slots(&service.id).values().flat_map(|slot| &slot.0) {
+        if !(is_job && task.status.state.is_final()) {
+            draft.want(&task.id, TaskState::Remove);
+        }
+    }
+    // Runs that fall into the stop are not made up for.
+    if is_job {
+        draft.edit_service(&service.id, |service| {
+            service
+                .job_status
+                .iter_mut()
+                .for_each(|status| status.schedule = None);
+        });
     }
 }
 

@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 pub(crate) enum Rejection {
     /// The task's data is on another board.
     DataElsewhere,
+    /// The task whose network it shares is on another board.
+    NetworkElsewhere,
     /// It has a superseded or offline copy of a local volume, given by its index among the forbidden copies.
     Superseded(usize),
     /// Down, paused or drained.
@@ -49,6 +51,7 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
     let constraints = requirements.constraints.as_ref();
     let meets = constraints.is_some_and(|all| all.iter().all(|constraint| constraint.holds(&node_info.node)));
     let (binding, id) = (&requirements.binding, &node_info.node.id);
+    let host = requirements.network_of.as_ref();
     let runs = ImagePlatform::any_fits(&requirements.platforms, &node_info.node)
         && !requirements.rejecting.contains(id);
     // A board that is hot or short of power still runs tasks, and no other board has this task's data.
@@ -57,6 +60,8 @@ pub(crate) fn permanent_rejection(node_info: &NodeInfo, requirements: &Requireme
     };
     if binding.required.iter().any(|anchor| anchor.node != *id) {
         Some(Rejection::DataElsewhere)
+    } else if requirements.is_guest && host.and_then(|host| host.node_id.as_ref()) != Some(id) {
+        Some(Rejection::NetworkElsewhere)
     } else if let Some(at) = binding.forbidden.iter().position(|anchor| anchor.node == *id) {
         Some(Rejection::Superseded(at))
     } else if !node_info.takes_tasks {
@@ -179,6 +184,7 @@ pub(crate) fn words(rejection: Rejection, count: usize, requirements: &Requireme
             });
             words.unwrap_or_default()
         }
+        Rejection::NetworkElsewhere => format!("the service whose network it shares does not run on {nodes}"),
         Rejection::NotReady => format!("{nodes} not available for new tasks"),
         Rejection::Unfit(ailment) => format!("{} on {nodes}", condition(ailment)),
         Rejection::Resources => format!("insufficient resources on {nodes}"),

@@ -79,9 +79,10 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         }
         tasks.sort_by(|a, b| (a.meta.created_at, a.slot, &a.id).cmp(&(b.meta.created_at, b.slot, &b.id)));
         if is_free
-            && tasks
-                .iter()
-                .any(|task| !local_volumes::mounts(draft, task).is_empty())
+            && tasks.iter().any(|task| {
+                !local_volumes::mounts(draft, task).is_empty()
+                    || !local_volumes::Binding::of(draft, task).is_free()
+            })
         {
             for task in tasks {
                 place_by_data(draft, &mut node_set, task, &label_options);
@@ -263,6 +264,7 @@ fn assign(
     let (id, now) = (node_info.node.id.clone(), draft.now);
     draft.edit_task(&task.id, |task| {
         task.node_id = Some(id.clone());
+        task.origin.network_of = requirements.network_of.as_ref().map(|host| host.id.clone());
         task.assigned_generic_resources = Some(given).filter(|given| !given.is_empty());
         task.status = TaskStatus {
             timestamp: now,

@@ -5,9 +5,11 @@ use crate::constraint_enforcer;
 use crate::draft::Draft;
 use crate::local_volumes::Binding;
 use crate::platforms::{self, ImagePlatform};
+use crate::shared_networks;
 use model::{DiscreteResource, NodeId, PortConfig, PortSpan, Task};
 use spec::{Constraint, Feature, LabelOptions};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The requirements of tasks of one spec.
 pub(crate) struct Requirements {
@@ -34,6 +36,10 @@ pub(crate) struct Requirements {
     pub(crate) volumes: Vec<MountedVolume>,
     /// Local volumes and folders; set only for the task that is being placed.
     pub(crate) binding: Binding,
+    /// True of a task that is being placed, and shares another task's network.
+    pub(crate) is_guest: bool,
+    /// That other task, if one runs.
+    pub(crate) network_of: Option<Arc<Task>>,
 }
 
 impl Requirements {
@@ -75,6 +81,8 @@ impl Requirements {
                 .unwrap_or(0),
             volumes: Vec::new(),
             binding: Binding::default(),
+            is_guest: false,
+            network_of: None,
         }
     }
 
@@ -91,6 +99,8 @@ impl Requirements {
         Self {
             volumes: volumes::mounted(draft, task),
             binding: Binding::of(draft, task),
+            is_guest: shared_networks::is_guest(draft, task),
+            network_of: shared_networks::host_task(draft, task).cloned(),
             ..Self::to_move(draft, task)
         }
     }

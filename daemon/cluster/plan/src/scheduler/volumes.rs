@@ -24,7 +24,12 @@ pub(crate) struct MountedVolume {
 
 /// The replicated volumes of a task.
 pub(crate) fn mounted(draft: &Draft<'_>, task: &Task) -> Vec<MountedVolume> {
-    let volumes = task.spec.volumes().filter_map(|name| draft.volume_named(name));
+    let guests = crate::shared_networks::guests_of(draft, &task.service_id);
+    let names = [task]
+        .into_iter()
+        .chain(&guests)
+        .flat_map(|task| task.spec.volumes());
+    let volumes = names.filter_map(|name| draft.volume_named(name));
     // Tasks that an update replaces close their volumes before its new tasks open them.
     let makes_way = |other: &Task| {
         (task.origin.handover.is_some() || other.service_id == task.service_id)

@@ -99,7 +99,12 @@ pub(crate) fn is_elsewhere(draft: &Draft<'_>, task: &Task) -> bool {
         return false;
     };
     let named = |name: &str| draft.volumes().find(|volume| volume.spec.name == name);
-    let mut mounted = task.spec.volumes().filter_map(named);
+    let guests = crate::shared_networks::guests_of(draft, &task.service_id);
+    let mut mounted = [task]
+        .into_iter()
+        .chain(&guests)
+        .flat_map(|task| task.spec.volumes())
+        .filter_map(named);
     mounted.any(|volume| {
         let is_here = volume.is_in_step_on(node);
         let mut others = volume

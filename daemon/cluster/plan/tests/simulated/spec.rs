@@ -57,6 +57,7 @@ pub fn write(spec: &mut ServiceSpec, words: &[&str]) {
                     kind: Some(if value.starts_with('/') { "bind" } else { "volume" }.to_owned()),
                     read_only: (key == "ro").then_some(true),
                     source: Some(value.to_owned()),
+                    target: Some(format!("/mnt/{value}")),
                     ..Mount::default()
                 };
                 let container = template.container_spec.get_or_insert_default();

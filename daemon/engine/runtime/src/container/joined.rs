@@ -12,15 +12,18 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Container {
     /// The id of the container whose network it shares.
-    pub fn shares_with(&self) -> Option<&str> {
+    pub fn shares_with(&self) -> Option<String> {
         let mut networks = self.task.spec.networks.iter().flatten();
-        networks.find_map(|network| network.container())
+        let named = networks
+            .find_map(|network| network.container())
+            .map(str::to_owned);
+        named.or_else(|| self.task.origin.network_of.as_ref().map(model::container_id))
     }
 
     /// The network that it has instead of the usual one. A container that does not run has none to be shared: it is looked for again
     /// with each start.
     pub async fn joined(&self) -> Result<Joined, Error> {
-        if let Some(id) = self.shares_with() {
+        if let Some(id) = &self.shares_with() {
             return Ok(self.other(id).await?.map_or(Joined::Nothing, Joined::Other));
         }
         let mut networks = self.task.spec.networks.iter().flatten();
@@ -35,7 +38,7 @@ impl Container {
     /// # Errors
     /// [`Error::Fatal`] in Docker's words if it does not.
     pub async fn can_join(&self) -> Result<(), Error> {
-        let Some(id) = self.shares_with() else {
+        let Some(id) = &self.shares_with() else {
             return Ok(());
         };
         match self.other(id).await? {
@@ -62,7 +65,7 @@ impl Container {
     /// Waits until the container whose network it shares runs with another one: it was started again. What runs in this one is then
     /// on a network that leads nowhere.
     pub async fn network_restarted(&self) {
-        let Some(id) = self.shares_with() else {
+        let Some(id) = &self.shares_with() else {
             return std::future::pending().await;
         };
         let transitions = self.engine.locks.get(id).transitions();

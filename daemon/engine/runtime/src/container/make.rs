@@ -2,10 +2,11 @@
 
 use super::{Container, IMAGE_LABEL, TASK_LABEL};
 use crate::container_files;
+use crate::copied_configs::{self, Copies};
 use crate::docker_layout;
 use crate::health::Check;
 use crate::layers::layers;
-use crate::oci::{self, Joined, Parts, User};
+use crate::oci::{self, Joined, Parts, SecretMount, User};
 use crate::secrets;
 use containerd::{SNAPSHOTTER, ignore_exists, status_error};
 use containerd_client::services::v1::container::Runtime as RuntimeName;
@@ -60,6 +61,8 @@ impl Container {
         let mut uses = oci::uses(&self.id, &image.config, container)?;
         uses.iter_mut().for_each(|used| set_owner(used, &user));
         Box::pin(self.acquire_volumes(uses.clone(), layers)).await?;
+        let (mounted, copies) = self.secrets_and_configs(container);
+        give_to(&user, copies).await?;
         let files = self.run_folder();
         let parts = Parts {
             task: &task,
@@ -72,7 +75,7 @@ impl Container {
             files: &files,
             options: &self.options,
             devices: &oci::devices_of(&self.options)?,
-            secrets: &secrets::mounts(&self.files_folder(), container),
+            secrets: &mounted,
             uses: &uses,
             places: &self.engine.places(&self.id),
             init: INITS.iter().map(Path::new).find(|path| path.is_file()),
@@ -82,6 +85,31 @@ impl Container {
         let check = health_check(&task, container, &image.config)?;
         self.write_files(&parts, check).await?;
         self.record(image.name, image.id, spec).await
+    }
+
+    /// The secrets and configs that it mounts, and the configs that are copied into its volumes.
+    fn secrets_and_configs(&self, container: &ContainerSpec) -> (Vec<SecretMount>, Copies) {
+        let mut mounted = secrets::mounts(&self.files_folder(), container);
+        let copies = copied_configs::take(&mut mounted, container, &self.engine.places(&self.id).volumes);
+        (mounted, copies)
+    }
+
+    /// Copies configs into its volumes. Not before its start: while it is made, its predecessor may still write there.
+    pub(super) async fn copy_configs(&self) -> Result<(), Error> {
+        if !self
+            .spec()
+            .and_then(|spec| spec.labels.as_ref())
+            .is_some_and(|labels| labels.contains_key(model::COPIED_CONFIGS_LABEL))
+        {
+            return Ok(());
+        }
+        let (_, copies) = self.secrets_and_configs(&self.expanded()?.spec.container_spec.unwrap_or_default());
+        let copied = self
+            .engine
+            .volumes
+            .run_remote(move || copied_configs::apply(&copies))
+            .await?;
+        copied.map_err(|error| Error::Fatal(format!("copying the app's files into its volume: {error}")))
     }
 
     /// Builds its spec, as JSON, and chooses its shim.
@@ -273,6 +301,21 @@ async fn user(container: &ContainerSpec, image: &ImageConfig, layers: LocalLayer
         container.groups.clone().unwrap_or_default(),
     );
     run_blocking(move || oci::resolve_user(&name, &groups, &layers)).await?
+}
+
+/// Gives the files of copied configs to the container's user, who is to rewrite the copies.
+async fn give_to(user: &User, copies: Copies) -> Result<(), Error> {
+    if copies.is_empty() {
+        return Ok(());
+    }
+    let (uid, gid) = (Some(user.uid), Some(user.gid));
+    let give = move || {
+        copies
+            .values()
+            .flat_map(|files| files.values())
+            .try_for_each(|file| std::os::unix::fs::chown(file, uid, gid))
+    };
+    run_blocking(give).await?.map_err(not_written)
 }
 
 /// Gives a volume to the container's user, if its mount asks for that.

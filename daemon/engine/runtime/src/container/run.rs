@@ -58,6 +58,7 @@ impl Container {
     /// [`Error::Fatal`] if there is no such program, or it can't be started.
     pub async fn run(&self) -> Result<(), Error> {
         Box::pin(self.take_over_volumes()).await?;
+        Box::pin(self.copy_configs()).await?;
         self.attach().await?;
         // Until the OCI runtime has mounted them: it takes paths only, no open files.
         let subpaths = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;

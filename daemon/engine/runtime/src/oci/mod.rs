@@ -31,6 +31,7 @@ pub use process::{all_sets, console_size, every_capability, oom_score_adj, user}
 pub use sysinfo::SysInfo;
 pub(crate) use sysinfo::major_minor;
 pub use users::{User, resolve_user};
+pub(crate) use volume_mounts::data as volume_data;
 pub use volume_mounts::{subpaths, uses};
 
 use exec::{Error, Sandbox};

@@ -1,66 +1,53 @@
-//! `/bramble/apps`: services that update themselves, for `bramble app` and the web page. Docker has no such routes.
+//! `/bramble/applications`: whole apps, for `bramble app` and the web page. Docker has no such routes.
 //!
-//! Updates and restores are operations: [`model::UpdateApp`] and [`model::RestoreApp`].
+//! Moves, protection and recovery are operations: [`model::MoveApp`], [`model::ProtectApp`] and [`model::RecoverApp`].
 
-use super::services;
-use crate::Error;
+use crate::roles::Client;
 use crate::state::ApiState;
+use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, put};
-use axum::{Json, Router};
 use controlapi::Request;
-use httpd::{HttpError, JsonList};
-use model::{APPS_ROUTE, AppStatus, AppUpdateMode};
+use httpd::{HttpError, JsonList, Query};
+use model::{APPS_ROUTE, AppStatus, AppWish};
 
 /// The routes; only the leader answers them.
 pub(crate) fn routes() -> Router<ApiState> {
-    Router::new()
-        .route(APPS_ROUTE, get(list))
-        .route("/bramble/apps/{id}", get(inspect))
-        .route("/bramble/apps/{id}/check", put(check))
-        .route("/bramble/apps/{id}/dismiss", put(dismiss))
+    let mut routes = Router::new().route(APPS_ROUTE, get(list));
+    for wish in [AppWish::Stop, AppWish::Start, AppWish::Unprotect] {
+        let path = format!("{APPS_ROUTE}/{{name}}/{}", wish.as_str());
+        routes = routes.route(
+            &path,
+            put(move |state, client, name| change(state, client, name, wish)),
+        );
+    }
+    routes
 }
 
-async fn find(state: &ApiState, wanted: &str) -> Result<AppStatus, Error> {
-    let view = state.backend.view().await?;
-    let service = services::one(&view, wanted)?;
-    let found = view.apps().into_iter().find(|app| app.id == service.id);
-    found.ok_or_else(|| not_followed(&service.spec.name))
-}
-
-fn not_followed(name: &str) -> Error {
-    Error::Conflict(format!(
-        "service {name} does not follow its tag: run docker service update --label-add bramble.update=notify {name}"
+/// `?name=` leaves out all other apps.
+async fn list(State(state): State<ApiState>, query: Query) -> Result<JsonList<AppStatus>, HttpError> {
+    let (view, wanted) = (state.backend.view().await?, query.text("name"));
+    Ok(JsonList(
+        view.apps(&|name| wanted.is_none_or(|wanted| wanted == name)),
     ))
 }
 
-async fn list(State(state): State<ApiState>) -> Result<JsonList<AppStatus>, HttpError> {
-    Ok(JsonList(state.backend.view().await?.apps()))
-}
-
-async fn inspect(
+async fn change(
     State(state): State<ApiState>,
-    Path(id): Path<String>,
-) -> Result<Json<AppStatus>, HttpError> {
-    Ok(Json(find(&state, &id).await?))
-}
-
-/// Asks the registry now. Its error is part of the status.
-async fn check(State(state): State<ApiState>, Path(id): Path<String>) -> Result<Json<AppStatus>, HttpError> {
-    let app = find(&state, &id).await?;
-    if app.mode == AppUpdateMode::Off {
-        return Err(not_followed(&app.name).into());
+    client: Client,
+    Path(name): Path<String>,
+    wish: AppWish,
+) -> Result<StatusCode, HttpError> {
+    let view = state.backend.view().await?;
+    let (services, nodes) = (view.services(), view.nodes());
+    // A role that could not run a service must not start it, nor stop what it could not start again.
+    for service in services
+        .iter()
+        .filter(|service| service.standalone.is_none() && service.app() == name)
+    {
+        client.may_run(&service.spec, &nodes)?;
     }
-    state.backend.check_image(&app.id).await?;
-    Ok(Json(find(&state, app.id.as_str()).await?))
-}
-
-async fn dismiss(State(state): State<ApiState>, Path(id): Path<String>) -> Result<StatusCode, HttpError> {
-    let service = services::one(&state.backend.view().await?, &id)?;
-    state
-        .backend
-        .submit(Request::DismissAppFailure(service.id))
-        .await?;
+    state.submit_to_swarm(Request::ChangeApp(name, wish)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

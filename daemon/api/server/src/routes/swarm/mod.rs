@@ -7,6 +7,7 @@ mod confinement;
 mod contexts;
 mod deployments;
 mod https;
+mod image_updates;
 mod logs;
 pub mod networks;
 mod nodes;
@@ -45,6 +46,7 @@ pub fn routes_of_leader() -> Router<ApiState> {
         .route("/tasks/{id}/logs", get(logs::of_task))
         .merge(alerts::routes())
         .merge(apps::routes())
+        .merge(image_updates::routes())
         .merge(contexts::routes())
         .merge(deployments::routes())
         .merge(https::routes())

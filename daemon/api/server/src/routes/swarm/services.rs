@@ -54,7 +54,11 @@ pub(crate) async fn list(
     if query.flag("status") {
         for service in &mut services {
             let own = view.tasks_of_service(&service.id);
-            service.service_status = Some(status(service, own.iter().map(|task| &**task)));
+            let mut status = status(service, own.iter().map(|task| &**task));
+            if view.is_app_stopped(service) {
+                status.desired_tasks = 0;
+            }
+            service.service_status = Some(status);
         }
     }
     Ok(JsonList(services.into_iter().map(shown).map(Unfolded).collect()))
@@ -258,7 +262,8 @@ pub(crate) async fn update(
     let mut spec = (source == SpecSource::Given)
         .then(|| spec_in(&body))
         .transpose()?;
-    let service = one(&state.backend.view().await?, &id)?;
+    let view = state.backend.view().await?;
+    let service = one(&view, &id)?;
     let settle = |spec| unconfirmed_images::settle(&headers, spec, Some(&service));
     let mut unconfirmed = spec.as_mut().and_then(settle);
     let is_docker_29 = query.text("rollback") == Some("none");
@@ -281,6 +286,10 @@ pub(crate) async fn update(
         .flat_map(|spec| warnings::of(spec, Timestamp::now()))
         .collect();
     warnings.extend(unconfirmed);
+    warnings.extend(
+        view.is_app_stopped(&service)
+            .then(|| warnings::of_stopped_app(service.app())),
+    );
     warnings.extend(
         spec.iter()
             .flat_map(|spec| warnings::of_data(&service.spec, spec)),

@@ -90,6 +90,11 @@ fn first_run(spec: &ServiceSpec, now: Timestamp) -> Option<String> {
     ))
 }
 
+/// The warning for a change that gets no tasks for now.
+pub(super) fn of_stopped_app(app: &str) -> String {
+    format!("the app {app} is stopped, so the service gets no tasks until you run: bramble app start {app}")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

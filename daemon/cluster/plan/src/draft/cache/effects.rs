@@ -3,8 +3,9 @@
 //! | change of | makes due |
 //! |---|---|
 //! | a task | its slot; if its load changed, its node's addresses; the volumes if it has mounts |
-//! | a service | all its slots; the volumes if it has mounts, or follows its tag |
-//! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, rebalancing |
+//! | a service | all its slots; the volumes if it has mounts, or follows its tag; apps if its app or placement changed |
+//! | an app, a config | apps; the slots of an app that stops or starts |
+//! | a node or its report | the slots of its tasks, and its slot in each global service; networks, volumes, apps, rebalancing |
 //! | a network | networks; everything if it is the routing mesh's, or is renumbered |
 //! | a volume, an operation, a secret, a report on volumes, a registry's answer | volumes |
 //! | the cluster, the leader | everything |
@@ -17,7 +18,7 @@ use crate::draft::address_index::is_alike;
 use crate::draft::task_index::has_mounts;
 use crate::draft::{SlotKey, Subject};
 use model::{
-    Membership, Network, NetworkId, Node, NodeDescription, NodeId, NodeSpec, Service, ServiceId, Task,
+    App, Membership, Network, NetworkId, Node, NodeDescription, NodeId, NodeSpec, Service, ServiceId, Task,
     TaskId, TaskState,
 };
 use spec::LabelOptions;
@@ -84,6 +85,13 @@ impl PlanCache {
         if options.as_ref().is_some_and(|options| options.update.is_on()) {
             self.mark(Subject::Volumes);
         }
+        match options
+            .as_ref()
+            .is_some_and(|options| options.network_of.is_some())
+        {
+            true => self.network_guests.insert(id.clone()),
+            false => self.network_guests.remove(id),
+        };
         match options.filter(|options| *options != LabelOptions::default()) {
             Some(options) => self.label_options.insert(id.clone(), Arc::new(options)),
             None => self.label_options.remove(id),
@@ -98,11 +106,26 @@ impl PlanCache {
                 self.mark(Subject::Volumes);
             }
         }
+        if old.as_deref().map(app_and_placement) != new.as_deref().map(app_and_placement) {
+            self.mark(Subject::Apps);
+        }
         // Local volumes name their users, also those that have dropped the mount.
         if new.is_none() && !self.local_volumes.is_empty() {
             self.mark(Subject::Volumes);
         }
         self.mark(Subject::Slots(id.clone()));
+    }
+
+    /// Adds, replaces or removes an app.
+    pub(in crate::draft) fn put_app(&mut self, name: &String, new: Option<Arc<App>>) {
+        let old = set(&mut self.apps, name, &new);
+        self.mark(Subject::Apps);
+        if old.is_some_and(|old| old.spec.is_stopped) != new.is_some_and(|new| new.spec.is_stopped) {
+            let own = self.services.values().filter(|service| service.app() == name);
+            for id in own.map(|service| service.id.clone()).collect::<Vec<_>>() {
+                self.mark(Subject::Slots(id));
+            }
+        }
     }
 
     /// Adds, replaces or removes a node, and returns the old one.
@@ -146,7 +169,12 @@ impl PlanCache {
         let of_tasks = self.tasks.by_node.get(id).map(|task| Subject::of(task));
         let global = self.global_services.iter();
         let global = global.map(|service| Subject::Slot(service.clone(), Some(SlotKey::Node(id.clone()))));
-        let others = [Subject::Networks, Subject::Volumes, Subject::Rebalancing];
+        let others = [
+            Subject::Networks,
+            Subject::Volumes,
+            Subject::Apps,
+            Subject::Rebalancing,
+        ];
         for subject in of_tasks.chain(global).chain(others).collect::<Vec<_>>() {
             self.mark(subject);
         }
@@ -179,7 +207,7 @@ impl PlanCache {
                 let nodes = self.nodes.keys().cloned().map(Subject::Node);
                 services
                     .chain(nodes)
-                    .chain([Subject::Networks, Subject::Volumes])
+                    .chain([Subject::Networks, Subject::Volumes, Subject::Apps])
                     .collect()
             }
             Subject::Volumes => self
@@ -222,6 +250,10 @@ impl PlanCache {
 /// All of a node that constraints and platforms can ask for.
 pub(super) fn traits(node: &Node) -> (&NodeSpec, &NodeDescription, &Membership, &Option<String>) {
     (&node.spec, &node.description, &node.membership, &node.status.addr)
+}
+
+fn app_and_placement(service: &Service) -> (&str, &Option<model::Placement>) {
+    (service.app(), &service.spec.task_template.placement)
 }
 
 /// True if a change leaves a task on its node, with the same reservations and addresses. Most changes are steps of its start.

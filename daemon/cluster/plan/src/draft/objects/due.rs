@@ -113,6 +113,7 @@ impl Draft<'_> {
         let subject = match self.planner {
             Planner::Allocator => Subject::Networks,
             Planner::Volumes | Planner::Operations => Subject::Volumes,
+            Planner::Apps => Subject::Apps,
             Planner::Quorum => Subject::Quorum,
             Planner::Orchestrator | Planner::Scheduler | Planner::LostNodes | Planner::TaskReaper => {
                 Subject::All

@@ -3,7 +3,7 @@
 use super::Draft;
 use crate::draft::reports::must_be_stored;
 use crate::draft::{Plan, PlanCache};
-use model::{Network, ReplicatedVolume, Service, Task};
+use model::{App, Network, ReplicatedVolume, Service, Task};
 use state::{Kind as _, Transaction, changed};
 use std::sync::Arc;
 
@@ -17,6 +17,7 @@ impl Draft<'_> {
         self.finish_later_kinds(&mut changes, &mut unstored);
         self.finish_backup_secret(&mut changes);
         changes.add_difference::<Network>(Network::table(self.view), &self.cache.networks, self.now);
+        changes.add_difference::<App>(App::table(self.view), &self.cache.apps, self.now);
         self.finish_nodes(&mut changes);
         let stored_volumes = ReplicatedVolume::table(self.view);
         changes.add_difference::<ReplicatedVolume>(stored_volumes, &self.cache.volumes, self.now);

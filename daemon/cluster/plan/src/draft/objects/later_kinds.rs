@@ -55,6 +55,11 @@ impl Draft<'_> {
         self.cache.operations.values()
     }
 
+    /// An operation.
+    pub fn operation(&self, id: &OperationId) -> Option<&Arc<Operation>> {
+        self.cache.operations.get(id)
+    }
+
     /// An id for a new operation.
     pub fn new_operation_id(&mut self) -> OperationId {
         OperationId::generate(&mut *self.rng)
@@ -93,6 +98,9 @@ impl Draft<'_> {
     /// The format that the store has after this plan.
     pub fn store_format(&self) -> Format {
         let has_some = !self.cache.local_volumes.is_empty() || !self.cache.operations.is_empty();
+        if self.apps().next().is_some() {
+            return Format::Apps.max(self.view.format());
+        }
         match has_some && self.older_manager().is_none() {
             true => Format::Operations.max(self.view.format()),
             false => self.view.format(),

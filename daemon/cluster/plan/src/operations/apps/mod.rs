@@ -1,93 +1,157 @@
-//! Apps that update themselves: services with the label `bramble.update`.
+//! Operations on a whole app. Each consists of operations on volumes, which run one after another.
 //!
 //! ```text
-//!  a registry's answer ── record: news are stored ── readiness: may an update begin? ── update: the operation
-//!                                                                 data: what to save ──┘    └─ restore: a user's way back
+//!  pending: the parts are listed → each part, as an operation of its own → commit: the services' constraints follow
 //! ```
+//! A part that is done stays done if a later one fails. The same command then continues with the rest.
 
-mod data;
-mod readiness;
-mod record;
-pub(super) mod restore;
-pub(super) mod update;
+mod moving;
+mod protect;
+mod recover;
 
-use crate::Reports;
-use crate::draft::time::after;
-use crate::draft::{Draft, Subject};
-use jiff::SignedDuration;
-use model::{AppState, AppStatus, OperationSpec, Service, Timestamp, UPDATE_LABEL, UpdateApp, Version};
-use rand::Rng;
-use readiness::Readiness;
-use state::View;
+use super::{Next, add_note, check_spec};
+use crate::apps::data::{self, AppData};
+use crate::draft::Draft;
+use model::{Operation, OperationParts, OperationSpec, OperationState, Phase, Service};
+use state::Format;
 use std::sync::Arc;
 
-/// A wait for a time of day is reviewed at this interval, as the clock may jump.
-const REVIEW_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
+/// An app that has members.
+struct Target {
+    name: String,
+    members: Vec<Arc<Service>>,
+    data: AppData,
+}
 
-/// Stores what the registries have reported, and begins the updates that are due.
-pub(super) fn apply(draft: &mut Draft<'_>) {
-    for service in draft.updated_services() {
-        let updates = record::current(draft, &service);
-        let readiness = readiness::of(draft, &service, &updates);
-        record::edit(draft, &service.id, |stored| *stored = updates);
-        match readiness {
-            Readiness::Due(digest) => {
-                let spec = UpdateApp {
-                    service: service.id.clone(),
-                    digest,
-                };
-                let (title, spec) = (update::title(&service, &spec), OperationSpec::UpdateApp(spec));
-                super::begin_automatic(draft, spec, title, "started because the tag has a newer image");
-            }
-            Readiness::Waiting(_, Some(until)) => draft.wake(until.min(after(draft.now, REVIEW_INTERVAL))),
-            // Changes of tasks without mounts don't make operations due.
-            Readiness::Waiting(_, None) => draft.retry(Subject::Volumes),
-            _ => {}
+impl Target {
+    fn find(draft: &Draft<'_>, name: &str) -> Result<Self, String> {
+        let members = draft.members_of(name);
+        match members.is_empty() {
+            true => Err(format!("app {name} not found: see bramble app ls")),
+            false => Ok(Self {
+                name: name.to_owned(),
+                data: data::of(draft, &members),
+                members,
+            }),
         }
     }
-}
 
-/// The services that have the label or a failed update, by name.
-pub fn app_statuses(view: &View, reports: &Reports, now: Timestamp, rng: &mut impl Rng) -> Vec<AppStatus> {
-    let is_listed = |service: &&Arc<Service>| {
-        service.spec.labels.contains_key(UPDATE_LABEL) || record::failure(service).is_some()
-    };
-    let mut services: Vec<&Arc<Service>> = view.services().filter(is_listed).collect();
-    if services.is_empty() {
-        return Vec::new();
-    }
-    services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
-    let draft = Draft::new(view, reports, now, rng);
-    services.iter().map(|service| status(&draft, service)).collect()
-}
-
-fn status(draft: &Draft<'_>, service: &Service) -> AppStatus {
-    let updates = record::current(draft, service);
-    let (state, reason) = match readiness::of(draft, service, &updates) {
-        Readiness::Unknown => (AppState::Unknown, None),
-        Readiness::Current => (AppState::Current, None),
-        Readiness::Available => (AppState::Available, None),
-        Readiness::Waiting(reason, _) => (AppState::Waiting, Some(reason)),
-        Readiness::Skipped(reason) => (AppState::Skipped, Some(reason)),
-        Readiness::Blocked(reason) => (AppState::Blocked, Some(reason)),
-        Readiness::Due(_) | Readiness::Busy => (AppState::Updating, None),
-    };
-    AppStatus {
-        id: service.id.clone(),
-        name: service.spec.name.clone(),
-        image: service.spec.image().to_owned(),
-        mode: draft.label_options(&service.id).update.mode,
-        state,
-        reason,
-        operation: readiness::operation_of(draft, &service.id).map(|operation| operation.id.clone()),
-        check: record::check(draft, service).cloned(),
-        updates,
+    fn services(&self) -> impl Iterator<Item = &Arc<Service>> {
+        self.members.iter().filter(|member| member.standalone.is_none())
     }
 }
 
-/// Gives a service's spec its next version, which begins a rolling update.
-fn bump_version(service: &mut Service) {
-    let index = service.spec_version.unwrap_or_default().index + 1;
-    service.spec_version = Some(Version { index });
-    service.update_status = None;
+/// The title and the parts of an operation, each of which could begin now.
+fn plan(draft: &Draft<'_>, spec: &OperationSpec) -> Result<(String, Vec<OperationSpec>), String> {
+    let app = Target::find(draft, spec.app().unwrap_or_default())?;
+    let (title, parts) = match spec {
+        OperationSpec::MoveApp(spec) => moving::plan(draft, &app, spec)?,
+        OperationSpec::ProtectApp(spec) => protect::plan(draft, &app, spec)?,
+        OperationSpec::RecoverApp(spec) => recover::plan(draft, &app, spec)?,
+        _ => return Err("this operation has no parts".to_owned()),
+    };
+    parts
+        .iter()
+        .try_for_each(|part| check_spec(draft, part).map(drop))?;
+    Ok((title, parts))
+}
+
+/// Returns the title.
+pub(super) fn check(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String> {
+    super::check_managers(draft, Format::Apps)?;
+    check_idle(draft, spec.app().unwrap_or_default())?;
+    plan(draft, spec).map(|(title, _)| title)
+}
+
+/// An app has one operation at a time.
+pub(super) fn check_idle(draft: &Draft<'_>, app: &str) -> Result<(), String> {
+    let is_of_app = |operation: &&Arc<Operation>| {
+        let updated = operation.spec.updated_service().and_then(|id| draft.service(id));
+        operation.spec.app().or(updated.map(|service| service.app())) == Some(app)
+    };
+    let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
+    open.find(is_of_app).map_or(Ok(()), |other| {
+        Err(format!(
+            "\"{}\" is under way: see bramble operation follow {}",
+            other.title, other.id
+        ))
+    })
+}
+
+pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Next, String> {
+    let spec = operation.spec.clone();
+    let app = Target::find(draft, spec.app().unwrap_or_default())?;
+    if operation.status.parts.is_none() {
+        let (_, remaining) = plan(draft, &spec)?;
+        operation.status.parts = Some(Box::new(OperationParts {
+            current: None,
+            remaining,
+        }));
+        if let OperationSpec::ProtectApp(_) = spec {
+            protect::unbind(draft, operation, &app);
+        }
+    }
+    if let Some(phase) = run_parts(draft, operation)? {
+        return Ok(enter(operation, phase));
+    }
+    match &spec {
+        OperationSpec::MoveApp(spec) => moving::commit(draft, &app, spec),
+        OperationSpec::RecoverApp(spec) => recover::commit(draft, &app, spec),
+        _ => protect::await_copies(draft, operation, &app),
+    }
+}
+
+fn enter(operation: &Operation, phase: Phase) -> Next {
+    match operation.status.phase == phase {
+        true => Next::Wait,
+        false => Next::Phase(phase, None),
+    }
+}
+
+/// Follows the current part, and begins the next. Returns the part's phase; none once all parts are done.
+fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<Phase>, String> {
+    if let Some(id) = operation.current_part() {
+        let part = draft
+            .operation(id)
+            .ok_or("the record of its last part is gone: repeat the command")?;
+        if !part.status.state.has_ended() {
+            return Ok(Some(part.status.phase));
+        }
+        for note in &part.status.notes {
+            add_note(&mut operation.status, note.clone());
+        }
+        match (part.status.state, &part.status.error) {
+            (_, Some(error)) => return Err(format!("{}: {error}", part.title)),
+            (OperationState::Done, None) => add_note(&mut operation.status, format!("{}: done", part.title)),
+            (_, None) => return Err(format!("{} was cancelled", part.title)),
+        }
+        operation.status.bytes = operation.status.bytes.saturating_add(part.status.bytes);
+    }
+    let parts = operation.status.parts.get_or_insert_default();
+    parts.current = None;
+    if parts.remaining.is_empty() {
+        return Ok(None);
+    }
+    let spec = parts.remaining.remove(0);
+    let title = check_spec(draft, &spec)?;
+    let mut part = Operation::new(draft.new_operation_id(), spec, title, draft.now);
+    (part.parent, parts.current) = (Some(operation.id.clone()), Some(part.id.clone()));
+    draft.set_operation(part);
+    Ok(Some(Phase::Pending))
+}
+
+/// True of a part whose operation has failed or was cancelled.
+pub(super) fn is_abandoned(draft: &Draft<'_>, part: &Operation) -> bool {
+    let is_running = |id| {
+        draft
+            .operation(id)
+            .is_some_and(|parent| parent.status.state == OperationState::Running)
+    };
+    part.parent.as_ref().is_some_and(|parent| !is_running(parent))
+}
+
+/// True while an operation's part has not ended.
+pub(super) fn has_open_part(draft: &Draft<'_>, operation: &Operation) -> bool {
+    let part = operation.current_part().and_then(|id| draft.operation(id));
+    part.is_some_and(|part| !part.status.state.has_ended())
 }

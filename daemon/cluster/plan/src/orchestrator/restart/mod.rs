@@ -13,7 +13,9 @@ use crate::new_task::{StartConditions, create};
 use crate::operations::{self, automatic};
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, SlotKey};
-use crate::{Cause, Reason, constraint_enforcer, local_volumes, platforms, scheduler, volumes};
+use crate::{
+    Cause, Reason, constraint_enforcer, local_volumes, platforms, scheduler, shared_networks, volumes,
+};
 use jiff::SignedDuration;
 use model::{Service, Task, TaskId, TaskState, Timestamp};
 use std::collections::BTreeSet;
@@ -90,7 +92,7 @@ fn replace(
     // A task that a move has stopped did not end by itself, and a misplaced task has never run.
     let is_restarted = matches!(
         cause,
-        Cause::VolumeMoves | Cause::VolumeRestored | Cause::Platform
+        Cause::VolumeMoves | Cause::VolumeHeld | Cause::NetworkGone | Cause::Platform
     ) || policy::should_restart(task, &attempts);
     if !is_restarted || !is_kept(draft, service, slot_key, task) {
         draft.add_reason(Reason::Stopped { task: name, cause });
@@ -169,9 +171,10 @@ fn cause(draft: &Draft<'_>, task: &Task, displaced: &Displaced) -> Option<Cause>
         HostState::Down if crate::lost_nodes::awaits_board(draft, task) => None,
         HostState::Down => Some(Cause::NodeDown),
         HostState::Present if task.desired_state > TaskState::Ready && operations::holds(draft, task) => {
-            Some(Cause::VolumeRestored)
+            Some(Cause::VolumeHeld)
         }
         HostState::Present if local_volumes::is_misplaced(draft, task) => Some(Cause::VolumeMoves),
+        HostState::Present if shared_networks::is_cut_off(draft, task) => Some(Cause::NetworkGone),
         HostState::Present if automatic::is_awaited(draft, task) => None,
         HostState::Present if leaves_drained(draft, task) => Some(Cause::NodeDrained),
         HostState::Present if constraint_enforcer::violates_constraints(draft, task) => Some(Cause::Misfit),

@@ -23,7 +23,7 @@ use crate::new_task::{StartConditions, create, goal};
 use crate::orchestrator::{handover, rebalance};
 use crate::slots::{self, Slot, SlotKey, Slots};
 use crate::{Reason, dependencies};
-use model::{Service, Task, TaskState, UpdateOrder, UpdateState};
+use model::{Service, Task, TaskState, UpdateOrder, UpdateState, Version};
 use settings::Settings;
 use stage::Stage;
 use std::collections::BTreeSet;
@@ -51,6 +51,13 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
             update(draft, &service);
         }
     }
+}
+
+/// Gives a service's spec its next version, which begins a rolling update.
+pub(crate) fn bump_version(service: &mut Service) {
+    let index = service.spec_version.unwrap_or_default().index + 1;
+    service.spec_version = Some(Version { index });
+    service.update_status = None;
 }
 
 /// True if a due slot of a service without an open update needs one, or has a task too many.

@@ -3,17 +3,18 @@
 //! ```text
 //!  stopping → restoring, volume by volume → commit: the service gets new tasks
 //! ```
-//! Meanwhile the orchestrator stops the tasks that mount the volumes, and does not start their successors ([`holds`]).
+//! Meanwhile the orchestrator stops the tasks that mount the volumes, and does not start their successors ([`hold`]).
 
-use super::{bump_version, readiness, record};
+use super::{hold, record, siblings};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome, add_note, backups, followers, present};
-use crate::volumes;
+use crate::operations::{Next, Outcome, add_note, apps, backups, check_managers, present};
+use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use model::{
-    Action, AppSnapshot, BackupStep, LocalCopy, NodeId, Operation, OperationSpec, OperationState, Phase,
-    ReplicatedVolume, Restore, RestoreApp, Step, Task, TaskState,
+    Action, AppSnapshot, BackupStep, LocalCopy, NodeId, Operation, Phase, Restore, RestoreApp, Service, Step,
+    UpdateState,
 };
+use state::Format;
 
 /// For the tasks to stop, and for a replicated volume to open.
 const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
@@ -22,8 +23,11 @@ const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Result<String, String> {
     let snapshots = offered(draft, spec)?;
     backups::check_set_up(draft)?;
-    readiness::check_idle(draft, &spec.service)?;
-    readiness::check_managers(draft)?;
+    apps::check_idle(
+        draft,
+        draft.service(&spec.service).map_or("", |service| service.app()),
+    )?;
+    check_managers(draft, Format::Upkeep)?;
     for snapshot in snapshots
         .iter()
         .filter(|one| draft.volume_named(&one.volume).is_none())
@@ -59,37 +63,6 @@ fn home(draft: &Draft<'_>, snapshot: &AppSnapshot) -> NodeId {
     moved.map_or(&snapshot.node, |copy| &copy.node).clone()
 }
 
-/// True if a restore keeps a service's task from running.
-pub(crate) fn holds(draft: &Draft<'_>, task: &Task) -> bool {
-    draft.operations().any(|operation| match &operation.spec {
-        OperationSpec::RestoreApp(spec) if operation.status.state == OperationState::Running => {
-            !task.is_standalone() && followers::mounts_any(task, &spec.volumes)
-        }
-        _ => false,
-    })
-}
-
-/// The board that opens a replicated volume for the restore: a service in a crash loop may have no task that keeps the volume open.
-pub(in crate::operations) fn opens(
-    draft: &Draft<'_>,
-    operation: &Operation,
-    volume: &ReplicatedVolume,
-) -> Option<NodeId> {
-    if !matches!(operation.spec, OperationSpec::RestoreApp(_)) || !operation.locks(&volume.spec.name) {
-        return None;
-    }
-    let is_usable = |node: &&NodeId| volume.is_in_step_on(node) && present(draft, node).is_ok();
-    match volume.writer.as_ref().or(volume.closing.as_ref()) {
-        Some(last) => Some(last).filter(is_usable).cloned(),
-        None => volume
-            .copies
-            .iter()
-            .map(|copy| &copy.node)
-            .find(is_usable)
-            .cloned(),
-    }
-}
-
 pub(in crate::operations) fn next(
     draft: &mut Draft<'_>,
     operation: &mut Operation,
@@ -116,7 +89,7 @@ pub(in crate::operations) fn next(
             add_note(&mut operation.status, format!("{name} is as it was at {time}"));
             Ok(Next::Phase(Phase::Restoring, None))
         }
-        (false, _) => match board_for(draft, spec, &snapshot) {
+        (false, _) => match board_for(draft, operation, &snapshot) {
             Ok(node) => Ok(Next::Phase(Phase::Restoring, Some(step(snapshot, &node)))),
             Err(reason) => {
                 let deadline = draft.deadline(operation.meta.updated_at, TIMEOUT);
@@ -131,25 +104,12 @@ pub(in crate::operations) fn next(
 ///
 /// # Errors
 /// What the restore waits for.
-fn board_for(draft: &Draft<'_>, spec: &RestoreApp, snapshot: &AppSnapshot) -> Result<NodeId, String> {
-    let may_run = |task: &Task| task.desired_state != TaskState::Ready && !draft.is_stopped(task);
-    let mut tasks = draft.mounting_tasks().filter(|task| !task.is_standalone());
-    if let Some(task) = tasks.find(|task| may_run(task) && followers::mounts_any(task, &spec.volumes)) {
-        return Err(format!("{} did not stop", followers::title(task)));
+fn board_for(draft: &Draft<'_>, operation: &Operation, snapshot: &AppSnapshot) -> Result<NodeId, String> {
+    hold::check_stopped(draft, operation)?;
+    match draft.volume_named(&snapshot.volume) {
+        Some(volume) => hold::open_on(draft, volume),
+        None => Ok(home(draft, snapshot)),
     }
-    let Some(volume) = draft.volume_named(&snapshot.volume) else {
-        return Ok(home(draft, snapshot));
-    };
-    let is_open = |node: &NodeId| {
-        volumes::report(draft, volume, node).is_some_and(|report| report.open && report.epoch == volume.epoch)
-    };
-    let writer = volume.writer.clone().filter(is_open);
-    writer.ok_or_else(|| {
-        format!(
-            "no board has opened {0}: see docker volume inspect {0}",
-            snapshot.volume
-        )
-    })
 }
 
 fn step(snapshot: AppSnapshot, node: &NodeId) -> Step {
@@ -168,11 +128,55 @@ fn step(snapshot: AppSnapshot, node: &NodeId) -> Step {
 
 /// Replaces the tasks: on the changed data they may have reached a long backoff, or paused the rollback.
 fn commit(draft: &mut Draft<'_>, spec: &RestoreApp) -> Next {
-    draft.edit_service(&spec.service, |service| {
-        let template = &mut service.spec.task_template;
-        template.force_update = template.force_update.wrapping_add(1);
-        bump_version(service);
-    });
+    let has_suffered = |service: &Service| {
+        let is_paused = service
+            .update_status
+            .as_ref()
+            .is_some_and(|status| status.state == UpdateState::RollbackPaused);
+        is_paused
+            || draft
+                .tasks_of(&service.id)
+                .any(|task| task.is_wanted() && task.origin.failures > 0)
+    };
+    let others = draft
+        .service(&spec.service)
+        .map(|service| siblings(draft, service))
+        .unwrap_or_default();
+    let others = others
+        .iter()
+        .filter(|other| has_suffered(other))
+        .map(|other| &other.id);
+    for id in others.chain([&spec.service]).collect::<Vec<_>>() {
+        draft.edit_service(id, |service| {
+            let template = &mut service.spec.task_template;
+            template.force_update = template.force_update.wrapping_add(1);
+            bump_version(service);
+        });
+    }
     record::edit(draft, &spec.service, |updates| updates.failure = None);
     Next::Finish(Vec::new())
+}
+
+/// Stops the app if the restore has ended halfway: its programs must not run on volumes of two moments.
+pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &mut Operation, spec: &RestoreApp) {
+    let all = offered(draft, spec).map_or(0, |snapshots| snapshots.len());
+    let left = operation
+        .status
+        .app
+        .as_ref()
+        .map_or(all, |progress| progress.snapshots.len());
+    // A cancelled step may have replaced its volume.
+    let has_begun = left < all || operation.cancel && operation.status.step.is_some();
+    let is_mixed = has_begun && spec.volumes.len() > 1 && check_managers(draft, Format::Apps).is_ok();
+    let Some(service) = draft.service(&spec.service).filter(|_| is_mixed) else {
+        return;
+    };
+    let mut app = draft.app(service.app());
+    app.spec.is_stopped = true;
+    let note = format!(
+        "{0} is stopped, as only some of its volumes were restored. Repeat the restore, and then run bramble app start {0}",
+        app.name
+    );
+    add_note(&mut operation.status, note);
+    draft.set_app(app);
 }

@@ -3,7 +3,7 @@
 use super::{data, record};
 use crate::draft::Draft;
 use crate::draft::time::{after, wait};
-use crate::operations::lock_holder;
+use crate::operations::{apps, check_managers, lock_holder};
 use jiff::SignedDuration;
 use model::{
     AppPostponement, AppUpdateMode, AppUpdates, Backoff, NewerImage, NodeState, Operation, OperationSpec,
@@ -21,7 +21,7 @@ const LAST_RETRY: Duration = Duration::from_secs(12 * 3600);
 /// The number of consecutive failures from which a task counts as crash-looping.
 const CRASH_LOOP: u32 = 2;
 
-/// The states of [`model::AppState`], with their reasons.
+/// The states of [`model::ImageUpdateState`], with their reasons.
 pub(super) enum Readiness {
     Unknown,
     Current,
@@ -36,6 +36,19 @@ pub(super) enum Readiness {
 }
 
 pub(super) fn of(draft: &Draft<'_>, service: &Service, updates: &AppUpdates) -> Readiness {
+    let readiness = regardless_of_others(draft, service, updates);
+    let has_turn =
+        || apps::check_idle(draft, service.app()).and_then(|()| check_registry_free(draft, service));
+    match readiness {
+        Readiness::Due(_) => {
+            has_turn().map_or_else(|reason| Readiness::Waiting(reason, None), |()| readiness)
+        }
+        _ => readiness,
+    }
+}
+
+/// The same without a look at the updates of other services.
+pub(super) fn regardless_of_others(draft: &Draft<'_>, service: &Service, updates: &AppUpdates) -> Readiness {
     let options = draft.label_options(&service.id);
     let (policy, name) = (&options.update, &service.spec.name);
     if operation_of(draft, &service.id).is_some() {
@@ -80,7 +93,7 @@ fn of_confirmed(
     policy: &UpdatePolicy,
     (newer, postponed): (&NewerImage, Option<&AppPostponement>),
 ) -> Readiness {
-    if let Err(reason) = check_no_offer(service).and_then(|()| check_managers(draft)) {
+    if let Err(reason) = check_no_offer(draft, service).and_then(|()| check_managers(draft, Format::Upkeep)) {
         return Readiness::Waiting(reason, None);
     }
     let backoff = Backoff::new(policy.interval.unsigned_abs().min(FIRST_RETRY), LAST_RETRY);
@@ -94,7 +107,7 @@ fn of_confirmed(
     if let Some(opens) = closed_until(policy, draft.now) {
         return Readiness::Waiting(format!("the window opens at {}", in_words(opens)), Some(opens));
     }
-    match check_steady(draft, service).and_then(|()| check_registry_free(draft, service)) {
+    match check_steady(draft, service) {
         Ok(()) => Readiness::Due(newer.digest.clone()),
         Err(reason) => Readiness::Waiting(reason, None),
     }
@@ -113,16 +126,7 @@ pub(super) fn closed_until(policy: &UpdatePolicy, now: Timestamp) -> Option<Time
 /// The service's update or restore that has not ended.
 pub(super) fn operation_of<'d>(draft: &'d Draft<'_>, service: &ServiceId) -> Option<&'d Arc<Operation>> {
     let mut open = draft.operations().filter(|one| !one.status.state.has_ended());
-    open.find(|one| one.spec.app() == Some(service))
-}
-
-pub(super) fn check_idle(draft: &Draft<'_>, service: &ServiceId) -> Result<(), String> {
-    operation_of(draft, service).map_or(Ok(()), |other| {
-        Err(format!(
-            "\"{}\" is under way: see bramble operation follow {}",
-            other.title, other.id
-        ))
-    })
+    open.find(|one| one.updated_services().any(|updated| updated == service))
 }
 
 /// Without a digest, a rollback would get the tag's new image again.
@@ -138,21 +142,15 @@ pub(super) fn check_pinned(service: &Service) -> Result<(), String> {
     ))
 }
 
-/// Another update would save data that the failed image may have damaged, and replace the offer to go back.
-pub(super) fn check_no_offer(service: &Service) -> Result<(), String> {
-    let name = &service.spec.name;
-    match record::failure(service).is_some_and(|failure| !failure.snapshots.is_empty()) {
-        true => Err(format!(
-            "the last update failed: first run bramble app restore {name}, or bramble app dismiss {name}"
-        )),
-        false => Ok(()),
-    }
-}
-
-pub(super) fn check_managers(draft: &Draft<'_>) -> Result<(), String> {
-    draft.manager_before(Format::Upkeep).map_or(Ok(()), |board| {
+/// Another update of the app would save data that the failed image may have damaged, and replace the offer to go back.
+pub(super) fn check_no_offer(draft: &Draft<'_>, service: &Service) -> Result<(), String> {
+    let siblings = super::siblings(draft, service);
+    let mut all = [service].into_iter().chain(siblings.iter().map(AsRef::as_ref));
+    let failed = all.find(|one| record::failure(one).is_some_and(|failure| !failure.snapshots.is_empty()));
+    failed.map_or(Ok(()), |failed| {
         Err(format!(
-            "{board} runs an older release, or has a new one on trial: update it first (bramble update)"
+            "the last update failed: first run bramble app restore {0}, or bramble app dismiss {0}",
+            failed.spec.name
         ))
     })
 }
@@ -160,6 +158,12 @@ pub(super) fn check_managers(draft: &Draft<'_>) -> Result<(), String> {
 /// An update can only be judged on a service that runs, and that nothing else is changing. A service that keeps failing has nothing to lose,
 /// and the new image may be its fix.
 pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), String> {
+    if draft.is_app_stopped(service) {
+        return Err(format!(
+            "the app is stopped: run bramble app start {}",
+            service.app()
+        ));
+    }
     let is_failing = is_failing(draft, service);
     match service.update_status.as_ref().map(|status| status.state) {
         None | Some(UpdateState::Completed | UpdateState::RollbackCompleted) => {}
@@ -176,8 +180,19 @@ pub(super) fn check_steady(draft: &Draft<'_>, service: &Service) -> Result<(), S
     }
 }
 
-/// True if each of a service's tasks follows several failed ones.
+/// True if a service keeps failing, or waits for another service of its app that does.
 fn is_failing(draft: &Draft<'_>, service: &Service) -> bool {
+    let waits =
+        !draft.label_options(&service.id).depends_on.is_empty() && running_since(draft, service).is_none();
+    is_crash_looping(draft, service)
+        || waits
+            && super::siblings(draft, service)
+                .iter()
+                .any(|other| is_crash_looping(draft, other))
+}
+
+/// True if each of a service's tasks follows several failed ones.
+fn is_crash_looping(draft: &Draft<'_>, service: &Service) -> bool {
     let mut tasks = draft
         .tasks_of(&service.id)
         .filter(|task| task.is_wanted())

@@ -60,16 +60,10 @@ pub(super) fn to_save(draft: &Draft<'_>, service: &Service) -> Result<Copies, St
 /// The other services of a service's stack, as a web app migrates the data of its database. Services whose volumes need no backup, or are
 /// only caches, are left out.
 fn rest_of_app(draft: &Draft<'_>, service: &Service) -> Vec<ServiceId> {
-    let Some(stack) = service.spec.stack() else {
-        return Vec::new();
-    };
-    let mut others = draft.services();
+    let mut others = super::siblings(draft, service);
     others.retain(|other| {
         let options = draft.label_options(&other.id);
-        other.id != service.id
-            && other.spec.stack() == Some(stack)
-            && options.update.backup != UpdateBackup::Nothing
-            && options.volume_affinity != Some(false)
+        options.update.backup != UpdateBackup::Nothing && options.volume_affinity != Some(false)
     });
     others.iter().map(|other| other.id.clone()).collect()
 }

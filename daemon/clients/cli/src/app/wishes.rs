@@ -1,0 +1,190 @@
+//! The subcommands that act on a whole app, however it was deployed.
+
+use super::deploy::{POLL_INTERVAL, wait_until_running};
+use super::{EXAMPLES, name};
+use crate::operation::carry_out;
+use crate::question::confirm;
+use crate::terminal::show_progress;
+use anyhow::Context as _;
+use clap::Subcommand;
+use client::{ApiClient, explain_older_release};
+use http::Method;
+use model::{APPS_ROUTE, AppStatus, AppWish, MoveApp, Node, NodeId, OperationSpec, ProtectApp, RecoverApp};
+
+/// The subcommands.
+#[derive(Subcommand)]
+pub enum Command {
+    /// Stop all of an app's programs. Its settings and volumes stay.
+    #[command(after_help = EXAMPLES)]
+    Stop {
+        /// The app.
+        #[arg(value_parser = name)]
+        app: String,
+    },
+    /// Start an app that was stopped.
+    #[command(after_help = EXAMPLES)]
+    Start {
+        /// The app.
+        #[arg(value_parser = name)]
+        app: String,
+    },
+    /// Move an app with its volumes to a board or disk.
+    #[command(after_help = EXAMPLES)]
+    Move {
+        /// The app.
+        #[arg(value_parser = name)]
+        app: String,
+        /// Destination board.
+        board: String,
+        /// Data disk of the destination, or "card" [default: where its new volumes go].
+        #[arg(long, value_name = "DISK")]
+        disk: Option<String>,
+        /// Confirm that the destination has the same files in all folders that the app mounts.
+        #[arg(long)]
+        same_folders: bool,
+    },
+    /// Replicate all of an app's volumes, so that it survives the loss of a board.
+    #[command(after_help = EXAMPLES)]
+    Protect {
+        /// The app.
+        #[arg(value_parser = name)]
+        app: String,
+        /// The size of a volume, such as shop_data=8g [default: 1.5 times its files, at least 1g].
+        #[arg(long = "size", value_name = "VOLUME=SIZE", value_parser = size)]
+        sizes: Vec<(String, String)>,
+        /// Stop warning while the app would not survive. Its volumes stay replicated.
+        #[arg(long, conflicts_with = "sizes")]
+        off: bool,
+    },
+    /// After the loss of an app's board, continue on another board from its last backup.
+    #[command(after_help = EXAMPLES)]
+    Continue {
+        /// The app.
+        #[arg(value_parser = name)]
+        app: String,
+        /// The board that gets the lost volumes.
+        board: String,
+        /// Do not ask for confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+fn size(text: &str) -> Result<(String, String), String> {
+    let (volume, size) = text
+        .split_once('=')
+        .ok_or("expected VOLUME=SIZE, such as shop_data=8g")?;
+    Ok((volume.to_owned(), size.to_owned()))
+}
+
+pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()> {
+    match command {
+        Command::Stop { app } => stop(api, &app).await,
+        Command::Start { app } => {
+            apps::set_running(api, &status(api, &app).await?, true).await?;
+            Box::pin(wait_until_running(api, &app)).await
+        }
+        Command::Move {
+            app,
+            board,
+            disk,
+            same_folders,
+        } => {
+            status(api, &app).await?;
+            let to = board_id(api, &board).await?;
+            run_operation(
+                api,
+                &OperationSpec::MoveApp(MoveApp {
+                    app,
+                    to,
+                    disk,
+                    same_folders,
+                }),
+            )
+            .await
+        }
+        Command::Protect { app, off: true, .. } => {
+            status(api, &app).await?;
+            let path = format!("{APPS_ROUTE}/{app}/{}", AppWish::Unprotect.as_str());
+            api.ask(Method::PUT, &path, None).await?;
+            println!(
+                "There are no more warnings about the protection of {app}. Its volumes stay as they are."
+            );
+            Ok(())
+        }
+        Command::Protect { app, sizes, .. } => {
+            status(api, &app).await?;
+            let spec = ProtectApp {
+                app: app.clone(),
+                sizes: sizes.into_iter().collect(),
+            };
+            run_operation(api, &OperationSpec::ProtectApp(spec)).await?;
+            println!("{}", status(api, &app).await?.survival());
+            Ok(())
+        }
+        Command::Continue { app, board, yes } => Box::pin(recover(api, &app, &board, yes)).await,
+    }
+}
+
+async fn status(api: &ApiClient, app: &str) -> anyhow::Result<AppStatus> {
+    let asked = api
+        .get::<Vec<AppStatus>>(&format!("{APPS_ROUTE}?name={app}"))
+        .await;
+    let mut found = asked.map_err(|error| explain_older_release(error, "the leader", "act on whole apps"))?;
+    found
+        .pop()
+        .with_context(|| format!("app {app} not found: see bramble app ls"))
+}
+
+async fn board_id(api: &ApiClient, board: &str) -> anyhow::Result<NodeId> {
+    let nodes: Vec<Node> = api.get("/nodes").await?;
+    Ok(crate::volume::board(&nodes, board)?.id.clone())
+}
+
+async fn run_operation(api: &ApiClient, spec: &OperationSpec) -> anyhow::Result<()> {
+    let ended = Box::pin(carry_out(api, spec)).await?;
+    println!("{}: {}", ended.title, ended.status.state);
+    Ok(())
+}
+
+async fn stop(api: &ApiClient, app: &str) -> anyhow::Result<()> {
+    apps::set_running(api, &status(api, app).await?, false).await?;
+    loop {
+        let now = status(api, app).await?;
+        if now.running_tasks == 0 {
+            break;
+        }
+        anyhow::ensure!(now.app.spec.is_stopped, "{app} was started again meanwhile");
+        show_progress(&format!("waiting for {} tasks to stop", now.running_tasks));
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    show_progress("");
+    println!("{app} is stopped.");
+    Ok(())
+}
+
+async fn recover(api: &ApiClient, app: &str, board: &str, is_confirmed: bool) -> anyhow::Result<()> {
+    let (status, to) = (status(api, app).await?, board_id(api, board).await?);
+    let loss = status.recovery_loss(&|time| time.strftime("%Y-%m-%d %H:%M UTC").to_string());
+    if !loss.is_empty() && !is_confirmed {
+        let boards = status.lost_boards.join(" and ");
+        confirm(&format!(
+            "{}\nIf {boards} can be repaired, wait for that instead. Continue?",
+            loss.join("\n")
+        ))?;
+    }
+    let snapshots = status.recovery_snapshots();
+    run_operation(
+        api,
+        &OperationSpec::RecoverApp(RecoverApp {
+            app: app.to_owned(),
+            to,
+            snapshots,
+        }),
+    )
+    .await?;
+    match status.app.spec.is_stopped {
+        true => Ok(()),
+        false => wait_until_running(api, app).await,
+    }
+}

@@ -1,0 +1,73 @@
+//! Actions on a whole app.
+
+use super::{AppsApi, Context, operation, storage};
+use crate::form::{Fields, Reply};
+use crate::refusal::{Refusal, mistake};
+use model::errdefs::Error;
+use model::{AccessRole, MoveApp, OperationSpec, ProtectApp, RecoverApp};
+
+pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
+    context.require(AccessRole::Deploy)?;
+    let (api, name) = (AppsApi(context.engine.clone()), form.required("name")?);
+    let is_running = match form.act() {
+        "start" => true,
+        "stop" => false,
+        _ => {
+            let started = operation::start(context, operation_of(form)?).await;
+            return started.map_err(|error| mistake(error, form.is_set("to").then_some("to")));
+        }
+    };
+    let status = apps::status(&api, name).await?;
+    let status = status.ok_or_else(|| Error::NotFound(format!("There is no app {name}.")))?;
+    apps::set_running(&api, &status, is_running).await?;
+    Ok(format!("{name} is {}.", if is_running { "starting" } else { "stopping" }).into())
+}
+
+/// The form of a recovery has the backups that the user saw.
+fn operation_of(form: &Fields) -> Result<OperationSpec, Refusal> {
+    let app = form.required("name")?.to_owned();
+    Ok(match form.act() {
+        "move" => {
+            let (to, disk) = storage::destination(form)?;
+            OperationSpec::MoveApp(MoveApp {
+                app,
+                to,
+                disk,
+                same_folders: false,
+            })
+        }
+        "protect" => {
+            let given = form.below("size:").filter(|(_, size)| !size.trim().is_empty());
+            let sizes = given.map(|(volume, size)| (volume.to_owned(), format!("{}g", size.trim())));
+            OperationSpec::ProtectApp(ProtectApp {
+                app,
+                sizes: sizes.collect(),
+            })
+        }
+        "continue" => OperationSpec::RecoverApp(RecoverApp {
+            app,
+            to: form.required("to")?.into(),
+            snapshots: form
+                .text("snapshots")
+                .split_whitespace()
+                .map(str::to_owned)
+                .collect(),
+        }),
+        _ => return Err(form.unknown().into()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_sizes_that_were_typed_are_sent() {
+        let spec = operation_of(&Fields::parse(b"act=protect&name=shop&size:db=8&size:files="));
+        let expected = ProtectApp {
+            app: "shop".to_owned(),
+            sizes: [("db".to_owned(), "8g".to_owned())].into(),
+        };
+        assert_eq!(spec, Ok(OperationSpec::ProtectApp(expected)));
+    }
+}

@@ -1,0 +1,152 @@
+//! An app as a whole: the place of its data, and the buttons that stop, move, protect and recover it.
+
+use super::forms::{Target, input, select};
+use super::parts::{fact, fold, joined};
+use super::storage;
+use crate::app::App;
+use crate::lookups::Query;
+use crate::place::escape;
+use crate::view::View;
+use maud::{Markup, html};
+use model::{APPS_ROUTE, AppStatus, AppVolume, CARD, DiskState, Node, NodeState};
+
+const TO: &str = "/act/app";
+
+/// Empty while the leader runs an earlier release.
+pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
+    let all = view.get::<Vec<AppStatus>>(Query::Api(format!("{APPS_ROUTE}?name={}", escape(app.name))));
+    let Some(status) = all.ok().and_then(|mut all| all.pop()) else {
+        return html! {};
+    };
+    let hidden = [("name", app.name)];
+    let (target, is_whole) = (Target(TO, &hidden), status.lost_boards.is_empty());
+    html! {
+        section.card #whole-app {
+            @if is_whole { p { (status.survival()) } }
+            @if !status.volumes.is_empty() { dl.facts { @for volume in &status.volumes { (fact(&volume.name, &place(view, volume))) } } }
+            @if view.is_admin() && !is_whole { (recovery(view, &status)) }
+            @if view.may_deploy() { (run_buttons(target, &status)) }
+            @if view.is_admin() && is_whole {
+                @if !status.volumes.is_empty() || status.app.board.is_some() { (moving(view, target)) }
+                @if !status.risks.is_empty() && status.containers.is_empty() { (protection(target, &status)) }
+            }
+        }
+    }
+}
+
+fn place(view: &View<'_>, volume: &AppVolume) -> String {
+    let saved = volume
+        .last_backup
+        .as_ref()
+        .map(|backup| format!("saved {}", view.time(backup.time)));
+    joined(&[
+        &volume.boards.join(" and "),
+        if volume.is_lost { "offline" } else { "" },
+        saved.as_deref().unwrap_or("no backup"),
+    ])
+}
+
+fn run_buttons(target: Target<'_>, status: &AppStatus) -> Markup {
+    let (start, stop) = (("start", "Start the app"), ("stop", "Stop the app"));
+    let buttons = match (status.services.len(), status.containers.len()) {
+        _ if status.app.spec.is_stopped => vec![start],
+        // The only member has buttons of its own.
+        (0, 1) | (1, 0) => return html! {},
+        (_, 0) => vec![stop],
+        _ => vec![start, stop],
+    };
+    target.buttons("run-app", &buttons)
+}
+
+fn boards<'a>(view: &View<'a>) -> impl Iterator<Item = &'a Node> {
+    let all = view.state.nodes.iter();
+    all.filter(|node| node.status.state == NodeState::Ready && !node.description.witness)
+}
+
+fn choice(label: &str, places: &[(String, String)]) -> Markup {
+    let places: Vec<(&str, &str)> = places
+        .iter()
+        .map(|(value, text)| (value.as_str(), text.as_str()))
+        .collect();
+    select(label, "to", &places, "")
+}
+
+fn moving(view: &View<'_>, target: Target<'_>) -> Markup {
+    let disks = storage::data_disks(view).unwrap_or_default();
+    let mut places = Vec::new();
+    for node in boards(view) {
+        let (id, board) = (&node.id, &node.description.hostname);
+        let own = disks
+            .iter()
+            .filter(|disk| disk.node_id == id.as_str() && disk.state == DiskState::InUse);
+        let own: Vec<_> = own
+            .map(|disk| {
+                (
+                    format!("{id}/{}", disk.id()),
+                    format!("{board}: {}", disk.summary()),
+                )
+            })
+            .collect();
+        let card = match own.is_empty() {
+            true => (id.to_string(), board.clone()),
+            false => (format!("{id}/{CARD}"), format!("{board}: {CARD}")),
+        };
+        places.extend(own.into_iter().chain([card]));
+    }
+    let fields = html! {
+        p { "The app keeps running while its files are copied, and then stops for a moment." }
+        (choice("To", &places))
+    };
+    fold(
+        "move-app",
+        "Move …",
+        target.fields("move-app-form", fields, ("move", "Move")),
+    )
+}
+
+fn protection(target: Target<'_>, status: &AppStatus) -> Markup {
+    let local = status
+        .volumes
+        .iter()
+        .filter(|volume| !volume.is_replicated && !volume.name.starts_with('/'));
+    let fields = html! {
+        p { "A second board keeps a copy of every write, and the app is no longer bound to one board. It stops for a moment for each volume." }
+        @for volume in local {
+            (input(&format!("Size of {} in GB", volume.name), &format!("size:{}", volume.name)).kind("number").example("1.5 times its files, at least 1"))
+        }
+    };
+    fold(
+        "protect-app",
+        "Protect …",
+        target.fields("protect-app-form", fields, ("protect", "Protect")),
+    )
+}
+
+fn recovery(view: &View<'_>, status: &AppStatus) -> Markup {
+    let (lost, loss) = (
+        status.lost_boards.join(" and "),
+        status.recovery_loss(&|time| view.time(time)),
+    );
+    let unsaved = status
+        .volumes
+        .iter()
+        .find(|volume| volume.is_lost && (volume.is_replicated || volume.last_backup.is_none()));
+    if let Some(volume) = unsaved {
+        return html! { p { "The app needs " (lost) ", as no backup can stand in for " (volume.name) ". " a href="#/storage" { "See the volumes" } } };
+    }
+    let places: Vec<_> = boards(view)
+        .map(|node| (node.id.to_string(), node.description.hostname.clone()))
+        .collect();
+    let snapshots = status.recovery_snapshots().join(" ");
+    let hidden = [("name", status.app.name.as_str()), ("snapshots", &snapshots)];
+    let label = if loss.is_empty() {
+        "Continue there"
+    } else {
+        "Continue from the last backup"
+    };
+    let fields = html! {
+        p { "The app needs " (lost) ". If that board can be repaired, wait for it. Otherwise continue on another board. " (loss.join(" ")) }
+        (choice("Board", &places))
+    };
+    Target(TO, &hidden).fields("continue-app", fields, ("continue", label))
+}

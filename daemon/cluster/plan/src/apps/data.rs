@@ -1,0 +1,105 @@
+//! The volumes and folders that an app's programs can't do without.
+
+use crate::draft::Draft;
+use crate::local_volumes::{self, Sharing};
+use crate::new_task;
+use model::{Contents, LocalCopy, NodeId, NodeState, ReplicatedVolume, Service, Task, VolumeBackup};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The data of an app.
+#[derive(Default)]
+pub(crate) struct AppData {
+    /// Its local volumes, and the folders that it writes to.
+    pub local: Vec<LocalData>,
+    pub replicated: Vec<Arc<ReplicatedVolume>>,
+}
+
+/// A local volume or folder.
+pub(crate) struct LocalData {
+    pub name: String,
+    /// The copy that the app uses; none until a task has created it.
+    pub copy: Option<LocalCopy>,
+    pub last_backup: Option<VolumeBackup>,
+}
+
+impl LocalData {
+    pub(crate) fn is_folder(&self) -> bool {
+        self.name.starts_with('/')
+    }
+
+    /// `volume db` or `folder /srv/db`.
+    pub(crate) fn title(&self) -> String {
+        let noun = if self.is_folder() { "folder" } else { "volume" };
+        format!("{noun} {}", self.name)
+    }
+
+    /// The copy, if it had files that no board can reach now.
+    pub(crate) fn lost_copy(&self, draft: &Draft<'_>) -> Option<&LocalCopy> {
+        let copy = self.copy.as_ref().filter(|copy| copy.has_data());
+        copy.filter(|copy| copy.is_unavailable() || is_gone(draft, &copy.node))
+    }
+}
+
+/// True of a board that is down, or was removed.
+pub(crate) fn is_gone(draft: &Draft<'_>, node: &NodeId) -> bool {
+    draft
+        .node(node)
+        .is_none_or(|node| node.status.state == NodeState::Down)
+}
+
+/// The boards that have a complete copy of a replicated volume.
+pub(crate) fn complete_copies(volume: &ReplicatedVolume) -> impl Iterator<Item = &NodeId> {
+    let nodes = volume.copies.iter().map(|copy| &copy.node);
+    nodes.filter(|node| volume.is_in_step_on(node))
+}
+
+/// Caches, and the volumes that a global service has on each board, are left out.
+pub(crate) fn of(draft: &Draft<'_>, members: &[Arc<Service>]) -> AppData {
+    let (mut data, mut seen) = (AppData::default(), BTreeSet::new());
+    for service in members {
+        let sample = new_task::sample(draft, service);
+        let wanted = draft.tasks_of(&service.id).filter(|task| task.is_wanted());
+        for task in wanted.map(AsRef::as_ref).chain([&sample]) {
+            let replicated = task.spec.volumes().filter_map(|name| draft.volume_named(name));
+            data.replicated.extend(
+                replicated
+                    .filter(|volume| seen.insert(volume.spec.name.clone()))
+                    .cloned(),
+            );
+            for mount in local_volumes::mounts(draft, task) {
+                let is_cache = service.standalone.is_none()
+                    && local_volumes::sharing(draft, service, &mount) == Sharing::Unbound;
+                let is_only_read = mount.is_folder() && !mount.is_writable;
+                if !is_cache && !is_only_read && seen.insert(mount.name.clone()) {
+                    data.local.extend(local(draft, (service, task), &mount));
+                }
+            }
+        }
+    }
+    data
+}
+
+/// None of a volume whose files are on a server.
+fn local(
+    draft: &Draft<'_>,
+    (service, task): (&Service, &Task),
+    mount: &spec::DataMount,
+) -> Option<LocalData> {
+    let volume = draft.local_volume(&mount.name);
+    let copy = volume.and_then(|volume| {
+        let own = local_volumes::user(service, task, mount).and_then(|user| volume.copy_of(&user));
+        let usable = || volume.copies.iter().find(|copy| !copy.is_superseded);
+        own.or_else(|| volume.primary()).or_else(usable)
+    });
+    // The backup of another copy has another program's files.
+    let is_primary = volume.and_then(|volume| volume.primary()) == copy;
+    copy.is_none_or(|copy| copy.contents != Contents::Remote)
+        .then(|| LocalData {
+            name: mount.name.clone(),
+            copy: copy.cloned(),
+            last_backup: volume
+                .and_then(|volume| volume.last_backup.clone())
+                .filter(|_| is_primary),
+        })
+}

@@ -1,0 +1,49 @@
+//! The objects of apps. They follow from the configs of versions, so the apps of earlier releases get theirs without a restart.
+
+pub(crate) mod data;
+mod status;
+
+pub use status::app_statuses;
+pub(crate) use status::{lost_boards, status};
+
+use crate::board_constraints;
+use crate::draft::Draft;
+use model::{App, AppSpec, AppVersion, Service};
+use state::Format;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub(crate) fn apply(draft: &mut Draft<'_>) {
+    let mut versions = draft.newest_versions();
+    let stored = draft.apps().map(|app| app.name.clone());
+    let names: BTreeSet<String> = stored.chain(versions.keys().cloned()).collect();
+    if names.is_empty() || draft.manager_before(Format::Apps).is_some() {
+        return;
+    }
+    for name in names {
+        let app = current(draft, &name, versions.remove(&name), &draft.members_of(&name));
+        draft.set_app(app);
+    }
+}
+
+/// An app's object, brought up to date with its newest version and its members.
+fn current(draft: &Draft<'_>, name: &str, deployed: Option<AppVersion>, members: &[Arc<Service>]) -> App {
+    let mut app = App {
+        deployed,
+        ..draft.app(name)
+    };
+    let mut services = members
+        .iter()
+        .filter(|member| member.standalone.is_none())
+        .peekable();
+    match services.peek() {
+        // An app that is deployed again is to run.
+        None => app.spec = AppSpec::default(),
+        Some(_) => {
+            app.board = services
+                .find_map(|service| board_constraints::hostname(service))
+                .map(str::to_owned)
+        }
+    }
+    app
+}

@@ -1,0 +1,162 @@
+//! The status of an app: where its data is, and whether it would survive the loss of a board.
+
+use super::data::{self, AppData, complete_copies, is_gone};
+use crate::constraint_enforcer::can_hold;
+use crate::draft::{Draft, takes_tasks};
+use crate::{Reports, board_constraints};
+use model::{AppStatus, AppVersion, AppVolume, Node, NodeRole, Service, TaskState, Timestamp, first_names};
+use rand::Rng;
+use state::View;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The fewest managers whose quorum survives the loss of one.
+const SAFE_MANAGERS: usize = 3;
+
+/// The apps whose names are wanted, by name. An app that was removed is listed while its versions are kept.
+pub fn app_statuses(
+    view: &View,
+    reports: &Reports,
+    is_wanted: &dyn Fn(&str) -> bool,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Vec<AppStatus> {
+    let draft = Draft::new(view, reports, now, rng);
+    let mut versions = draft.newest_versions();
+    let mut members: BTreeMap<String, Vec<Arc<Service>>> =
+        versions.keys().map(|name| (name.clone(), Vec::new())).collect();
+    let mut services = draft.services();
+    services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
+    for service in services {
+        members.entry(service.app().to_owned()).or_default().push(service);
+    }
+    let wanted = members.iter().filter(|(name, _)| is_wanted(name));
+    wanted
+        .map(|(name, members)| status(&draft, name, versions.remove(name), members))
+        .collect()
+}
+
+pub(crate) fn status(
+    draft: &Draft<'_>,
+    name: &str,
+    deployed: Option<AppVersion>,
+    members: &[Arc<Service>],
+) -> AppStatus {
+    let data = data::of(draft, members);
+    let (containers, services): (Vec<_>, Vec<_>) =
+        members.iter().partition(|member| member.standalone.is_some());
+    let containers: Vec<String> = containers
+        .iter()
+        .map(|container| container.spec.name.clone())
+        .collect();
+    let mut risks = risks_of_data(draft, &data);
+    risks.extend(
+        services
+            .iter()
+            .filter_map(|service| risk_of_placement(draft, service, &data)),
+    );
+    if !containers.is_empty() {
+        risks.push(format!(
+            "standalone containers stay on their board ({})",
+            first_names(&containers)
+        ));
+    }
+    let tasks = services.iter().flat_map(|service| draft.tasks_of(&service.id));
+    let managers = draft
+        .nodes()
+        .filter(|node| node.membership.role == NodeRole::Manager);
+    AppStatus {
+        app: super::current(draft, name, deployed, members),
+        services: services.iter().map(|service| service.id.clone()).collect(),
+        running_tasks: tasks
+            .filter(|task| task.status.state == TaskState::Running && !draft.is_stopped(task))
+            .count(),
+        containers,
+        volumes: volumes(draft, &data),
+        risks,
+        lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
+        lost_boards: lost_boards(draft, members, &data),
+    }
+}
+
+fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
+    let local = data.local.iter().map(|local| AppVolume {
+        name: local.name.clone(),
+        boards: local.copy.iter().map(|copy| copy.board.clone()).collect(),
+        is_replicated: false,
+        is_lost: local.lost_copy(draft).is_some(),
+        last_backup: local.last_backup.clone(),
+    });
+    let replicated = data.replicated.iter().map(|volume| AppVolume {
+        name: volume.spec.name.clone(),
+        boards: complete_copies(volume)
+            .map(|node| draft.node_name(node))
+            .collect(),
+        is_replicated: true,
+        is_lost: volume.epoch > 0 && complete_copies(volume).all(|node| is_gone(draft, node)),
+        last_backup: volume.last_backup.clone(),
+    });
+    let mut all: Vec<AppVolume> = local.chain(replicated).collect();
+    all.sort_by(|a, b| a.name.cmp(&b.name));
+    all
+}
+
+fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<String> {
+    let mut by_board: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for local in &data.local {
+        let board = local.copy.as_ref().map_or("one board", |copy| &copy.board);
+        by_board.entry(board).or_default().push(local.name.clone());
+    }
+    let local = by_board
+        .iter()
+        .map(|(board, names)| format!("only {board} has {}", first_names(names)));
+    let degraded = data.replicated.iter().filter(|volume| {
+        complete_copies(volume)
+            .filter(|node| !is_gone(draft, node))
+            .count()
+            < 2
+    });
+    local
+        .chain(degraded.map(|volume| format!("volume {} has no complete second copy", volume.spec.name)))
+        .collect()
+}
+
+/// A service needs a second board that it may run on, and that has its replicated volumes.
+fn risk_of_placement(draft: &Draft<'_>, service: &Service, data: &AppData) -> Option<String> {
+    let own = data
+        .replicated
+        .iter()
+        .filter(|volume| service.spec.task_template.mounts_volume(&volume.spec.name));
+    // A volume without a second copy is a risk of its own.
+    let own: Vec<_> = own.filter(|volume| volume.copies.len() > 1).collect();
+    let is_usable = |node: &&Arc<Node>| {
+        takes_tasks(node)
+            && can_hold(draft, service, node)
+            && own.iter().all(|volume| volume.copy_on(&node.id).is_some())
+    };
+    let (mut boards, name) = (draft.nodes().filter(is_usable), &service.spec.name);
+    match (boards.next(), boards.next()) {
+        (None, _) => Some(format!("no board can run {name}")),
+        (Some(only), None) => Some(format!("only {} can run {name}", only.description.hostname)),
+        _ => None,
+    }
+}
+
+/// The lost boards that have an app's local data, or that its services' constraints ask for.
+pub(crate) fn lost_boards(draft: &Draft<'_>, members: &[Arc<Service>], data: &AppData) -> Vec<String> {
+    let is_there = |board: &str| {
+        draft
+            .nodes()
+            .any(|node| board_constraints::names(board, node) && !is_gone(draft, &node.id))
+    };
+    let services = members.iter().filter(|member| member.standalone.is_none());
+    let asked = services
+        .flat_map(|service| board_constraints::boards(service))
+        .filter(|board| !is_there(board));
+    let of_data = data
+        .local
+        .iter()
+        .filter_map(|local| Some(local.lost_copy(draft)?.board.as_str()));
+    let boards: BTreeSet<&str> = asked.chain(of_data).collect();
+    boards.into_iter().map(str::to_owned).collect()
+}

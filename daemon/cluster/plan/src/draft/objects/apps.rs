@@ -1,0 +1,65 @@
+//! Apps in a draft.
+
+use super::Draft;
+use crate::draft::writers::Planner;
+use model::{App, AppSpec, AppVersion, Meta, Service};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Draft<'_> {
+    /// The apps that have an object.
+    pub fn apps(&self) -> impl Iterator<Item = &Arc<App>> {
+        self.cache.apps.values()
+    }
+
+    /// An app's object; a default one if the store has none.
+    pub fn app(&self, name: &str) -> App {
+        let stored = self.cache.apps.get(name).map(|app| App::clone(app));
+        stored.unwrap_or_else(|| App {
+            name: name.to_owned(),
+            meta: Meta::new(self.now),
+            ..App::default()
+        })
+    }
+
+    /// The services and standalone containers of an app.
+    pub fn members_of(&self, app: &str) -> Vec<Arc<Service>> {
+        let all = self.cache.services.values();
+        let mut members: Vec<_> = all.filter(|service| service.app() == app).cloned().collect();
+        members.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
+        members
+    }
+
+    /// True if the service is to have no tasks, as its app is stopped.
+    pub fn is_app_stopped(&self, service: &Service) -> bool {
+        let app = self.cache.apps.get(service.app());
+        service.standalone.is_none() && app.is_some_and(|app| app.spec.is_stopped)
+    }
+
+    /// The newest version of each app, by the configs that store them.
+    pub fn newest_versions(&self) -> BTreeMap<String, AppVersion> {
+        let mut newest: BTreeMap<String, AppVersion> = BTreeMap::new();
+        let labels = self
+            .view
+            .configs()
+            .filter_map(|config| config.spec.labels.as_ref());
+        for (app, version) in labels.filter_map(AppVersion::of_config) {
+            let known = newest.entry(app.to_owned()).or_default();
+            if version > *known {
+                *known = version;
+            }
+        }
+        newest
+    }
+
+    /// Creates or changes an app's object. An app without a version and without wishes has none.
+    pub fn set_app(&mut self, app: App) {
+        debug_assert!(matches!(self.planner, Planner::Apps | Planner::Operations));
+        let name = app.name.clone();
+        let new = Some(app).filter(|app| app.deployed.is_some() || app.spec != AppSpec::default());
+        if new.as_ref() != self.cache.apps.get(&name).map(AsRef::as_ref) {
+            self.cache.put_app(&name, new.map(Arc::new));
+            self.edits += 1;
+        }
+    }
+}

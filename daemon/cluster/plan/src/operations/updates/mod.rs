@@ -1,0 +1,108 @@
+//! Apps that update themselves: services with the label `bramble.update`.
+//!
+//! ```text
+//!  a registry's answer ── record: news are stored ── readiness: may an update begin? ── update: the operation
+//!                                                                 data: what to save ──┘    └─ restore: a user's way back
+//! ```
+
+mod data;
+pub(super) mod hold;
+mod readiness;
+mod record;
+pub(super) mod restore;
+mod saving;
+pub(super) mod update;
+mod watch;
+
+use crate::Reports;
+use crate::draft::time::after;
+use crate::draft::{Draft, Subject};
+use jiff::SignedDuration;
+use model::{
+    ImageUpdateState, ImageUpdateStatus, OperationSpec, Service, Timestamp, UPDATE_LABEL, UpdateApp,
+};
+use rand::Rng;
+use readiness::Readiness;
+use state::View;
+use std::sync::Arc;
+
+/// A wait for a time of day is reviewed at this interval, as the clock may jump.
+const REVIEW_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
+
+/// Stores what the registries have reported, and begins the updates that are due.
+pub(super) fn apply(draft: &mut Draft<'_>) {
+    for service in draft.updated_services() {
+        let updates = record::current(draft, &service);
+        let readiness = readiness::of(draft, &service, &updates);
+        record::edit(draft, &service.id, |stored| *stored = updates);
+        match readiness {
+            Readiness::Due(digest) => {
+                let spec = UpdateApp {
+                    service: service.id.clone(),
+                    digest,
+                    is_of_whole_app: true,
+                };
+                let (title, spec) = (update::title(&service, &spec), OperationSpec::UpdateApp(spec));
+                super::begin_automatic(draft, spec, title, "started because the tag has a newer image");
+            }
+            Readiness::Waiting(_, Some(until)) => draft.wake(until.min(after(draft.now, REVIEW_INTERVAL))),
+            // Changes of tasks without mounts don't make operations due.
+            Readiness::Waiting(_, None) => draft.retry(Subject::Volumes),
+            _ => {}
+        }
+    }
+}
+
+/// The services that have the label or a failed update, by name.
+pub fn image_updates(
+    view: &View,
+    reports: &Reports,
+    now: Timestamp,
+    rng: &mut impl Rng,
+) -> Vec<ImageUpdateStatus> {
+    let is_listed = |service: &&Arc<Service>| {
+        service.spec.labels.contains_key(UPDATE_LABEL) || record::failure(service).is_some()
+    };
+    let mut services: Vec<&Arc<Service>> = view.services().filter(is_listed).collect();
+    if services.is_empty() {
+        return Vec::new();
+    }
+    services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
+    let draft = Draft::new(view, reports, now, rng);
+    services.iter().map(|service| status(&draft, service)).collect()
+}
+
+fn status(draft: &Draft<'_>, service: &Service) -> ImageUpdateStatus {
+    let updates = record::current(draft, service);
+    let (state, reason) = match readiness::of(draft, service, &updates) {
+        Readiness::Unknown => (ImageUpdateState::Unknown, None),
+        Readiness::Current => (ImageUpdateState::Current, None),
+        Readiness::Available => (ImageUpdateState::Available, None),
+        Readiness::Waiting(reason, _) => (ImageUpdateState::Waiting, Some(reason)),
+        Readiness::Skipped(reason) => (ImageUpdateState::Skipped, Some(reason)),
+        Readiness::Blocked(reason) => (ImageUpdateState::Blocked, Some(reason)),
+        Readiness::Due(_) | Readiness::Busy => (ImageUpdateState::Updating, None),
+    };
+    ImageUpdateStatus {
+        id: service.id.clone(),
+        name: service.spec.name.clone(),
+        image: service.spec.image().to_owned(),
+        mode: draft.label_options(&service.id).update.mode,
+        state,
+        reason,
+        operation: readiness::operation_of(draft, &service.id).map(|operation| operation.id.clone()),
+        check: record::check(draft, service).cloned(),
+        updates,
+    }
+}
+
+/// The other services of a service's app.
+fn siblings(draft: &Draft<'_>, service: &Service) -> Vec<Arc<Service>> {
+    let mut all = service
+        .spec
+        .stack()
+        .map(|stack| draft.members_of(stack))
+        .unwrap_or_default();
+    all.retain(|other| other.id != service.id && other.standalone.is_none());
+    all
+}

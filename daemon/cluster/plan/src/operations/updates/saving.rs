@@ -1,0 +1,237 @@
+//! The backup before an update.
+//!
+//! ```text
+//!  queued → saving, while the app runs ───────────────────────→ the images may change
+//!              └→ stopping → saving the last changes ──┘   (several volumes)
+//! ```
+//! One volume is saved at one moment by the backup itself. Several are only of one moment while nothing writes to any of them.
+
+use super::data::{self, Copies};
+use super::update::{Member, cancel, progress};
+use super::{hold, readiness};
+use crate::draft::Draft;
+use crate::operations::{Next, Outcome, add_note, backups};
+use crate::orchestrator::update::settings::start_limit;
+use jiff::SignedDuration;
+use model::{AppSnapshot, AppStop, Backup, Operation, OperationState, Phase, Service, short_digest};
+
+/// The phases in which an app may be out of service.
+const DISRUPTIVE: [Phase; 4] = [
+    Phase::Watching,
+    Phase::RollingBack,
+    Phase::Stopping,
+    Phase::Restoring,
+];
+/// The longest stop of an app. The repository may hang.
+const MAX_STOP: SignedDuration = SignedDuration::from_mins(15);
+/// For a board to open a replicated volume.
+const OPEN_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
+
+/// None once the images may change.
+pub(super) fn next(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    members: &[Member],
+    outcome: Option<Outcome>,
+) -> Result<Option<Next>, String> {
+    let mut copies = Copies::new();
+    for service in services(members) {
+        copies.extend(data::to_save(draft, service)?);
+    }
+    let stop = hold::stop_of(operation).cloned();
+    if let Some(stop) = &stop {
+        if services(members).any(|service| draft.is_app_stopped(service))
+            || stop.volumes != data::names(&copies)
+        {
+            return Ok(Some(cancel(operation, "a user has changed the app meanwhile")));
+        }
+        let deadline = draft.deadline(stop.since, MAX_STOP);
+        let reason = || {
+            check_quiet(draft, operation, stop)
+                .err()
+                .unwrap_or_else(|| "saving the last changes took over 15 minutes".to_owned())
+        };
+        draft.wake(deadline.ok_or_else(reason)?);
+    }
+    match (operation.status.phase, &stop) {
+        (Phase::Queued, _) => return begin(draft, operation, members, !copies.is_empty()),
+        (Phase::Stopping, Some(stop)) if check_quiet(draft, operation, stop).is_err() => {
+            return Ok(Some(Next::Wait));
+        }
+        (Phase::Stopping, _) => return Ok(Some(Next::Phase(Phase::Saving, None))),
+        _ => {}
+    }
+    if let (None, Err(reason)) = (&operation.status.backup, check_open(draft, &data::names(&copies))) {
+        draft.wake(
+            draft
+                .deadline(operation.meta.updated_at, OPEN_TIMEOUT)
+                .ok_or(reason)?,
+        );
+        return Ok(Some(Next::Wait));
+    }
+    if let Some(next) = save(draft, operation, &copies, outcome)? {
+        return Ok(Some(next));
+    }
+    // The backup is repeated after the wait, so that a restore loses as little as possible.
+    if stop.is_none()
+        && (has_missed_window(draft, operation, members)
+            || is_taken(draft, operation, &DISRUPTIVE)
+            || check_steady(draft, members).is_err())
+    {
+        return Ok(Some(Next::Phase(Phase::Queued, None)));
+    }
+    let volumes = data::names(&copies);
+    if stop.is_none() && volumes.len() > 1 {
+        match spread_service(draft, members, &volumes) {
+            Some(name) => add_note(
+                &mut operation.status,
+                format!(
+                    "the volumes are not saved at one moment: {name} has several tasks, and keeps running"
+                ),
+            ),
+            None => {
+                let progress = progress(operation);
+                progress.snapshots.clear();
+                progress.stop = Some(AppStop {
+                    volumes,
+                    since: draft.now,
+                });
+                return Ok(Some(Next::Phase(Phase::Stopping, None)));
+            }
+        }
+    }
+    note_snapshots(draft, operation, &copies).map(|()| None)
+}
+
+/// The members that are not jobs.
+fn services(members: &[Member]) -> impl Iterator<Item = &Service> {
+    members
+        .iter()
+        .map(|member| &*member.service)
+        .filter(|service| !service.spec.is_job())
+}
+
+fn check_steady(draft: &Draft<'_>, members: &[Member]) -> Result<(), String> {
+    services(members).try_for_each(|service| readiness::check_steady(draft, service))
+}
+
+/// Checks that nothing writes to the volumes, and that a board can read each.
+fn check_quiet(draft: &Draft<'_>, operation: &Operation, stop: &AppStop) -> Result<(), String> {
+    hold::check_stopped(draft, operation)?;
+    check_open(draft, &stop.volumes)
+}
+
+fn check_open(draft: &Draft<'_>, volumes: &[String]) -> Result<(), String> {
+    let mut replicated = volumes.iter().filter_map(|name| draft.volume_named(name));
+    replicated.try_for_each(|volume| hold::open_on(draft, volume).map(drop))
+}
+
+/// The name of a service that a stop would hit, and whose several tasks are meant to keep it available through an update.
+fn spread_service(draft: &Draft<'_>, members: &[Member], volumes: &[String]) -> Option<String> {
+    let writing = draft
+        .mounting_tasks()
+        .filter(|task| task.is_wanted() && hold::writes_any(task, volumes));
+    let writers = writing.filter_map(|task| draft.service(&task.service_id).map(AsRef::as_ref));
+    let is_spread = |service: &&Service| {
+        !service.spec.is_job() && service.spec.replicas().is_none_or(|replicas| replicas > 1)
+    };
+    services(members)
+        .chain(writers)
+        .find(is_spread)
+        .map(|service| service.spec.name.clone())
+}
+
+/// True if another app's update or restore is in one of these phases, or keeps its app stopped.
+fn is_taken(draft: &Draft<'_>, operation: &Operation, phases: &[Phase]) -> bool {
+    draft.operations().any(|other| {
+        other.id != operation.id
+            && other.spec.updated_service().is_some()
+            && other.status.state == OperationState::Running
+            && (phases.contains(&other.status.phase) || hold::stop_of(other).is_some())
+    })
+}
+
+fn has_missed_window(draft: &Draft<'_>, operation: &Operation, members: &[Member]) -> bool {
+    let is_closed = |service: &Service| {
+        readiness::closed_until(&draft.label_options(&service.id).update, draft.now).is_some()
+    };
+    operation.is_automatic && services(members).take(1).any(is_closed)
+}
+
+fn begin(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    members: &[Member],
+    has_data: bool,
+) -> Result<Option<Next>, String> {
+    if has_missed_window(draft, operation, members) {
+        return Ok(Some(cancel(
+            operation,
+            "the window has closed: the update waits for the next",
+        )));
+    }
+    if is_taken(draft, operation, &DISRUPTIVE) || has_data && is_taken(draft, operation, &[Phase::Saving]) {
+        return Ok(Some(Next::Wait));
+    }
+    if let Err(reason) = check_steady(draft, members) {
+        let limit = services(members)
+            .map(|service| start_limit(draft, service))
+            .max()
+            .unwrap_or_default();
+        draft.wake(draft.deadline(operation.meta.updated_at, limit).ok_or(reason)?);
+        return Ok(Some(Next::Wait));
+    }
+    progress(operation).snapshots.clear();
+    Ok(has_data.then_some(Next::Phase(Phase::Saving, None)))
+}
+
+/// One pass over all volumes; none once it has ended.
+fn save(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    copies: &Copies,
+    outcome: Option<Outcome>,
+) -> Result<Option<Next>, String> {
+    let board = operation.status.step.as_ref().and_then(|step| step.node.clone());
+    if let (Some(node), Some(Ok(output))) = (board, &outcome) {
+        for (volume, snapshot) in output.backup.volumes.clone() {
+            let is_needed = copies.contains(&(volume.clone(), node.clone()));
+            let snapshots = &mut progress(operation).snapshots;
+            snapshots.retain(|old| (&old.volume, &old.node) != (&volume, &node));
+            snapshots.extend(snapshot.filter(|_| is_needed).map(|snapshot| AppSnapshot {
+                volume,
+                node: node.clone(),
+                snapshot,
+                time: draft.now,
+            }));
+        }
+    }
+    // A backup without names would save the whole cluster.
+    if !copies.is_empty() {
+        let backup = Backup {
+            volumes: data::names(copies),
+            ..Backup::default()
+        };
+        match backups::next(draft, operation, &backup, outcome)? {
+            Next::Finish(_) => {}
+            next => return Ok(Some(next)),
+        }
+    }
+    operation.status.backup = None;
+    Ok(None)
+}
+
+/// Names each copy's snapshot, and fails if one is missing.
+fn note_snapshots(draft: &Draft<'_>, operation: &mut Operation, copies: &Copies) -> Result<(), String> {
+    for (volume, node) in copies {
+        let (board, mut saved) = (draft.node_name(node), progress(operation).snapshots.iter());
+        let found = saved.find(|one| (&one.volume, &one.node) == (volume, node));
+        let found = found.ok_or_else(|| format!("{volume} on {board} was not saved"))?;
+        let note = format!(
+            "{board}: the backup of {volume} is {}",
+            short_digest(&found.snapshot)
+        );
+        add_note(&mut operation.status, note);
+    }
+    Ok(())
+}

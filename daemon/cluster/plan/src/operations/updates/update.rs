@@ -1,0 +1,281 @@
+//! The update of an app's services to other digests of their tags.
+//!
+//! ```text
+//!  pulling → queued → saving → the specs get the digests → watching → done
+//!              ↑────────┘                                     └→ rolling back → failed
+//! ```
+//! Until the specs change, a failure only postpones the update. The orchestrator then replaces the tasks by each service's own rules.
+//! One app is watched at a time, so that a database that restarts is not held against the new image of its client.
+
+use super::readiness::{self, Readiness};
+use super::{hold, record, saving, siblings, watch};
+use crate::draft::{Draft, Subject};
+use crate::operations::{Next, Outcome, add_note, apps, check_managers};
+use crate::orchestrator::update::bump_version;
+use jiff::SignedDuration;
+use model::{
+    Action, AppPostponement, AppProgress, AppUpdateMode, Operation, Phase, Protocol, Service, ServiceUpdate,
+    Step, UpdateApp, is_digest, short_digest, tag_and_digest,
+};
+use state::Format;
+use std::sync::Arc;
+
+/// Boards that pull an image beforehand. Further boards get it from these, while their old tasks still run.
+const MAX_PULLS: usize = 16;
+/// For one board's pull. The next attempt reuses the layers that have arrived.
+const PULL_TIMEOUT: SignedDuration = SignedDuration::from_hours(2);
+
+/// A service of the update.
+pub(super) struct Member {
+    /// The service as it was when the rule began.
+    pub service: Arc<Service>,
+    pub update: ServiceUpdate,
+}
+
+impl Member {
+    fn new(service: Arc<Service>, digest: String) -> Self {
+        let update = ServiceUpdate {
+            service: service.id.clone(),
+            digest,
+            previous_image: service.spec.image().to_owned(),
+            spec_version: service.spec_version,
+            pulled: Vec::new(),
+        };
+        Self { service, update }
+    }
+
+    /// True if a user or the orchestrator has given the service another spec.
+    pub(super) fn is_replaced(&self) -> bool {
+        self.update.spec_version != self.service.spec_version
+    }
+
+    fn new_image(&self) -> String {
+        let (name, _) = tag_and_digest(&self.update.previous_image).unwrap_or_default();
+        format!("{name}@{}", self.update.digest)
+    }
+}
+
+/// Returns the title.
+pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &UpdateApp) -> Result<String, String> {
+    let service = draft.service(&spec.service);
+    let service = service.ok_or_else(|| format!("service {} not found", spec.service))?;
+    let name = &service.spec.name;
+    if !draft.label_options(&service.id).update.is_on() {
+        return Err(format!(
+            "service {name} needs the label bramble.update=notify or bramble.update=auto"
+        ));
+    }
+    if !is_digest(&spec.digest) {
+        return Err("a digest is sha256: and 64 hexadecimal digits".to_owned());
+    }
+    if record::digest_of(service.spec.image()) == Some(spec.digest.as_str()) {
+        return Err(format!("service {name} already has this image"));
+    }
+    readiness::check_pinned(service)?;
+    apps::check_idle(draft, service.app())?;
+    readiness::check_no_offer(draft, service)?;
+    check_managers(draft, Format::Upkeep)?;
+    readiness::check_steady(draft, service)?;
+    Ok(title(service, spec))
+}
+
+pub(super) fn title(service: &Service, spec: &UpdateApp) -> String {
+    format!("update {} to {}", service.spec.name, short_digest(&spec.digest))
+}
+
+/// True until an update needs its registry no more.
+pub(super) fn is_fetching(operation: &Operation) -> bool {
+    matches!(operation.status.phase, Phase::Pending | Phase::Pulling)
+}
+
+pub(super) fn progress(operation: &mut Operation) -> &mut AppProgress {
+    operation.status.app.get_or_insert_default()
+}
+
+pub(super) fn cancel(operation: &mut Operation, reason: &str) -> Next {
+    add_note(&mut operation.status, reason.to_owned());
+    Next::Cancel
+}
+
+/// The services of an update that still exist.
+fn members(draft: &Draft<'_>, operation: &Operation, spec: &UpdateApp) -> Vec<Member> {
+    let Some(progress) = &operation.status.app else {
+        let first = draft.service(&spec.service).cloned();
+        return first
+            .map(|first| Member::new(first, spec.digest.clone()))
+            .into_iter()
+            .collect();
+    };
+    let member = |update: ServiceUpdate| {
+        let service = draft.service(&update.service)?.clone();
+        Some(Member { service, update })
+    };
+    progress.services(spec).into_iter().filter_map(member).collect()
+}
+
+pub(in crate::operations) fn next(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: &UpdateApp,
+    outcome: Option<Outcome>,
+) -> Result<Next, String> {
+    let mut members = members(draft, operation, spec);
+    let first = members
+        .first()
+        .filter(|_| members.len() == operation.updated_services().count());
+    let Some(first) = first.map(|first| first.service.clone()) else {
+        return Ok(cancel(operation, "the service was removed"));
+    };
+    if operation.status.phase == Phase::Pending {
+        readiness::check_pinned(&first)?;
+    }
+    mark_held(draft, operation);
+    let is_off = draft.label_options(&first.id).update.mode != AppUpdateMode::Auto;
+    let next = match operation.status.phase {
+        Phase::RollingBack => watch::await_rollback(draft, operation, &members),
+        Phase::Watching => Ok(watch::next(draft, operation, &members)),
+        _ if members.iter().any(Member::is_replaced) => Ok(cancel(operation, watch::REPLACED)),
+        _ if is_off && operation.is_automatic => Ok(cancel(operation, "automatic updates were switched off")),
+        Phase::Queued | Phase::Saving | Phase::Stopping => {
+            let next = saving::next(draft, operation, &members, outcome)?;
+            Ok(next.unwrap_or_else(|| switch(draft, operation, &mut members)))
+        }
+        _ => {
+            if spec.is_of_whole_app && check_managers(draft, Format::Apps).is_ok() {
+                add_siblings(draft, operation, &first, &mut members);
+            }
+            pull(draft, operation, &mut members, outcome)
+        }
+    };
+    progress(operation).set_services(members.into_iter().map(|member| member.update).collect());
+    next
+}
+
+/// The orchestrator has to look at held tasks, also at those without mounts.
+fn mark_held(draft: &mut Draft<'_>, operation: &Operation) {
+    if hold::stop_of(operation).is_some() {
+        operation
+            .updated_services()
+            .for_each(|id| draft.mark(Subject::Slots(id.clone())));
+    }
+}
+
+/// Adds the app's other services that have a newer image. Services with one image keep one image, as a program and its worker must.
+fn add_siblings(draft: &Draft<'_>, operation: &mut Operation, first: &Service, members: &mut Vec<Member>) {
+    for other in siblings(draft, first) {
+        if members.iter().any(|member| member.service.id == other.id) {
+            continue;
+        }
+        let same = members
+            .iter()
+            .find(|member| member.update.previous_image == other.spec.image());
+        let same = same.map(|member| member.update.digest.clone());
+        let updates = record::current(draft, &other);
+        let is_possible = || {
+            readiness::check_pinned(&other)
+                .and_then(|()| readiness::check_steady(draft, &other))
+                .is_ok()
+        };
+        let digest = match (draft.label_options(&other.id).update.mode, operation.is_automatic) {
+            // A job can't have the label, and may be the app's migration.
+            _ if other.spec.is_job() => same,
+            (AppUpdateMode::Off, _) | (AppUpdateMode::Notify, true) => None,
+            (_, false) => same
+                .or(updates.newer.map(|newer| newer.digest))
+                .filter(|_| is_possible()),
+            (AppUpdateMode::Auto, true) => match readiness::regardless_of_others(draft, &other, &updates) {
+                Readiness::Due(digest) => same.or(Some(digest)),
+                _ => same.filter(|_| is_possible()),
+            },
+        };
+        members.extend(digest.map(|digest| Member::new(other, digest)));
+    }
+    if members.len() > 1 {
+        operation.title = format!("update {} ({} services)", first.app(), members.len());
+    }
+}
+
+fn pull(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    members: &mut [Member],
+    outcome: Option<Outcome>,
+) -> Result<Next, String> {
+    if operation.status.step.is_some() && outcome.transpose()?.is_none() {
+        let deadline = draft.deadline(operation.meta.updated_at, PULL_TIMEOUT);
+        draft.wake(deadline.ok_or("pulling the image timed out after 2 hours")?);
+        return Ok(Next::Wait);
+    }
+    for member in members
+        .iter_mut()
+        .filter(|member| member.update.pulled.len() < MAX_PULLS)
+    {
+        let tasks = draft.tasks_of(&member.service.id).filter(|task| task.is_wanted());
+        let nodes = tasks.filter_map(|task| draft.node(task.node_id.as_ref()?));
+        // Boards of earlier releases perform no steps.
+        let nodes =
+            nodes.filter(|node| node.protocol() >= Protocol::V2 && !member.update.pulled.contains(&node.id));
+        if let Some(node) = nodes.map(|node| node.id.clone()).min() {
+            let step = Step::on(&node, Action::Pull(vec![member.new_image()]));
+            member.update.pulled.push(node);
+            return Ok(Next::Phase(Phase::Pulling, Some(step)));
+        }
+    }
+    Ok(Next::Phase(Phase::Queued, None))
+}
+
+pub(super) fn set_image(service: &mut Service, image: String) {
+    let container = service.spec.task_template.container_spec.get_or_insert_default();
+    container.image = Some(image);
+    // Both images have the same registry, and so the same login.
+    service.previous_registry_auth = None;
+    bump_version(service);
+}
+
+fn switch(draft: &mut Draft<'_>, operation: &mut Operation, members: &mut [Member]) -> Next {
+    progress(operation).stop = None;
+    for member in members {
+        let (id, image) = (&member.service.id, member.new_image());
+        draft.edit_service(id, |service| {
+            service.previous_spec = Some(service.spec.clone());
+            set_image(service, image);
+            member.update.spec_version = service.spec_version;
+        });
+        record::edit(draft, id, |updates| {
+            (updates.newer, updates.postponed) = (None, None);
+            record::add_tried(updates, &member.update.digest);
+        });
+    }
+    Next::Phase(Phase::Watching, None)
+}
+
+/// Ends an update that has failed, or was cancelled by a user or by its own rule.
+pub(in crate::operations) fn undo(draft: &mut Draft<'_>, operation: &Operation, spec: &UpdateApp) {
+    let members = members(draft, operation, spec);
+    mark_held(draft, operation);
+    match (operation.status.phase, &operation.status.error) {
+        (Phase::Watching, _) if operation.cancel && !members.iter().any(Member::is_replaced) => {
+            watch::roll_back(draft, operation, &members, (0, "a user cancelled the update"));
+        }
+        (Phase::Watching | Phase::RollingBack, _) => {}
+        _ if operation.cancel => {
+            for member in &members {
+                record::edit(draft, &member.service.id, |updates| {
+                    updates.postponed = None;
+                    record::add_tried(updates, &member.update.digest);
+                });
+            }
+        }
+        (_, Some(error)) if operation.is_automatic => {
+            for member in members.iter().filter(|member| !member.service.spec.is_job()) {
+                let (at, error) = (draft.now, record::shortened(error));
+                record::edit(draft, &member.service.id, |updates| {
+                    let earlier = updates.postponed.as_ref().map_or(0, |last| last.attempts);
+                    let attempts = earlier.saturating_add(1);
+                    updates.postponed = Some(AppPostponement { at, error, attempts });
+                });
+            }
+        }
+        _ => {}
+    }
+}

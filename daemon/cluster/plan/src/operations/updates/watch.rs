@@ -1,0 +1,205 @@
+//! The watch over an update's new tasks, and the rollback of all its services if one fails.
+
+use super::update::{Member, cancel, set_image};
+use super::{readiness, record, siblings};
+use crate::draft::Draft;
+use crate::draft::time::{in_words, nanos};
+use crate::operations::Next;
+use crate::orchestrator::restart::policy::is_failure;
+use crate::orchestrator::restart::start::STOP_TIMEOUT;
+use crate::orchestrator::update::settings::start_limit;
+use jiff::SignedDuration;
+use model::errdefs::Reason;
+use model::{
+    AppFailure, NodeState, Operation, Phase, Service, TaskState, Timestamp, UpdateState, UpdateStatus,
+};
+
+/// The reason why a user's own change cancels an update.
+pub(super) const REPLACED: &str = "a user has updated the service meanwhile";
+
+pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation, members: &[Member]) -> Next {
+    if members
+        .iter()
+        .any(|member| member.is_replaced() && !was_rolled_back(member))
+    {
+        return cancel(operation, REPLACED);
+    }
+    if members
+        .iter()
+        .any(|member| member.service.spec.replicas() == Some(0) || draft.is_app_stopped(&member.service))
+    {
+        return cancel(operation, "a user has stopped the service meanwhile");
+    }
+    let mut are_healthy = true;
+    // A job that fails keeps the services that wait for it from starting.
+    for (at, member) in members
+        .iter()
+        .enumerate()
+        .filter(|(_, member)| !member.service.spec.is_job())
+    {
+        let verdict = match &member.service.update_status {
+            Some(status) if member.is_replaced() => Err(status.message.clone()),
+            _ => is_healthy(draft, operation, &member.service),
+        };
+        match verdict {
+            Ok(is_healthy) => are_healthy &= is_healthy,
+            Err(error) => {
+                roll_back(draft, operation, members, (at, &error));
+                return Next::Phase(Phase::RollingBack, None);
+            }
+        }
+    }
+    if !are_healthy {
+        return Next::Wait;
+    }
+    let now = draft.now;
+    for member in members {
+        record::edit(draft, &member.service.id, |updates| {
+            (updates.updated_at, updates.failure) = (Some(now), None)
+        });
+    }
+    Next::Finish(Vec::new())
+}
+
+/// True if the orchestrator has gone back, by `--update-failure-action rollback`. A user's rollback leaves a previous spec.
+fn was_rolled_back(Member { service, update }: &Member) -> bool {
+    service.previous_spec.is_none()
+        && service.update_status.is_some()
+        && service.spec.image() == update.previous_image
+}
+
+/// The longest time from a task's creation to its start.
+fn patience(draft: &Draft<'_>, service: &Service) -> SignedDuration {
+    let container = service.spec.task_template.container_spec.as_ref();
+    let grace = container.and_then(|container| container.stop_grace_period);
+    start_limit(draft, service) + STOP_TIMEOUT + nanos(grace, SignedDuration::ZERO)
+}
+
+/// The same with the time for the services and jobs that it waits for, which the update may have restarted too.
+fn patience_with_dependencies(draft: &Draft<'_>, service: &Service) -> SignedDuration {
+    let options = draft.label_options(&service.id);
+    let mut awaited = siblings(draft, service);
+    awaited.retain(|other| options.depends_on.iter().any(|name| other.spec.called(name)));
+    awaited.iter().fold(patience(draft, service), |sum, other| {
+        sum.saturating_add(patience(draft, other))
+    })
+}
+
+/// The earliest time since which a task has been starting, or its board has been down.
+fn out_of_service_since(draft: &Draft<'_>, service: &Service) -> Option<Timestamp> {
+    let wanted = draft.tasks_of(&service.id).filter(|task| task.is_wanted());
+    let times = wanted.filter_map(|task| match task.status.state < TaskState::Running {
+        true => Some(task.made_at()),
+        false => {
+            let report = draft.reports.nodes.get(task.node_id.as_ref()?)?;
+            (report.state == NodeState::Down).then_some(report.since)
+        }
+    });
+    times.min()
+}
+
+/// True once the rolling update has ended, and all tasks have run for the healthy time.
+///
+/// # Errors
+/// The reason why the new image has failed.
+fn is_healthy(draft: &mut Draft<'_>, operation: &Operation, service: &Service) -> Result<bool, String> {
+    let tasks = draft.tasks_of(&service.id);
+    let new = tasks.filter(|task| Some(task.origin.spec_version) == service.spec_version);
+    let new: Vec<_> = new.cloned().collect();
+    let ended = new
+        .iter()
+        .find(|task| is_failure(task) || task.status.state == TaskState::Complete);
+    if let Some(task) = ended {
+        let error = task.status.err.as_deref().unwrap_or("exit code 0");
+        return Err(format!("its task on {} ended: {error}", draft.host_name(task)));
+    }
+    // With a short task history, only the successor remembers a failure.
+    if new.iter().any(|task| task.origin.failures > 0) {
+        return Err("one of its tasks failed".to_owned());
+    }
+    let status = service.update_status.as_ref();
+    if let Some(paused) = status.filter(|status| status.state == UpdateState::Paused) {
+        return Err(paused.message.clone());
+    }
+    let is_rolling = status.is_some_and(|status| status.state == UpdateState::Updating);
+    let began = operation.meta.updated_at;
+    let waits_since = match new.iter().any(|task| task.is_wanted()) {
+        true => out_of_service_since(draft, service).map(|since| since.max(began)),
+        false => Some(began),
+    };
+    if let Some(since) = waits_since {
+        let limit = patience_with_dependencies(draft, service);
+        let deadline = draft.deadline(since, limit);
+        draft.wake(deadline.ok_or_else(|| format!("its tasks did not run within {}", in_words(limit)))?);
+        return Ok(false);
+    }
+    let Some(since) = readiness::running_since(draft, service).filter(|_| !is_rolling) else {
+        return Ok(false);
+    };
+    let healthy_at = draft.deadline(since, draft.label_options(&service.id).update.healthy_time);
+    healthy_at.into_iter().for_each(|at| draft.wake(at));
+    Ok(healthy_at.is_none())
+}
+
+/// Only the images go back: a user may have scaled a service, or changed its labels. The member at `culprit` gets the record of the failure.
+pub(super) fn roll_back(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    members: &[Member],
+    (culprit, error): (usize, &str),
+) {
+    let now = draft.now;
+    for member in members.iter().filter(|member| !member.is_replaced()) {
+        draft.edit_service(&member.service.id, |service| {
+            service.previous_spec = None;
+            set_image(service, member.update.previous_image.clone());
+            service.update_status = (!service.spec.is_job()).then(|| UpdateStatus {
+                state: UpdateState::RollbackStarted,
+                started_at: Some(now),
+                completed_at: None,
+                message: format!("update rolled back: {error}"),
+                reason: Some(Reason::TaskFailed),
+            });
+        });
+    }
+    let Some(culprit) = members.get(culprit) else {
+        return;
+    };
+    let progress = operation.status.app.as_ref();
+    let failure = AppFailure {
+        digest: culprit.update.digest.clone(),
+        at: now,
+        error: record::shortened(error),
+        snapshots: progress.map(|one| one.snapshots.clone()).unwrap_or_default(),
+    };
+    record::edit(draft, &culprit.service.id, |updates| {
+        updates.failure = Some(failure)
+    });
+}
+
+/// Fails the operation once the rollback has ended. If the old image fails too, the service's own conditions say so.
+pub(super) fn await_rollback(
+    draft: &mut Draft<'_>,
+    operation: &Operation,
+    members: &[Member],
+) -> Result<Next, String> {
+    let services = || members.iter().map(|member| &member.service);
+    let rolling = services().filter(|service| {
+        service
+            .update_status
+            .as_ref()
+            .is_some_and(|status| status.state == UpdateState::RollbackStarted)
+    });
+    let deadlines =
+        rolling.filter_map(|service| draft.deadline(operation.meta.updated_at, patience(draft, service)));
+    if let Some(deadline) = deadlines.min() {
+        draft.wake(deadline);
+        return Ok(Next::Wait);
+    }
+    let failures = services().filter_map(|service| Some((service, record::failure(service)?)));
+    Err(match failures.max_by_key(|(_, failure)| failure.at) {
+        Some((_, failure)) if members.len() == 1 => format!("rolled back: {}", failure.error),
+        Some((service, failure)) => format!("rolled back for {}: {}", service.spec.name, failure.error),
+        None => "rolled back".to_owned(),
+    })
+}

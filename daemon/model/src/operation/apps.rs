@@ -1,0 +1,54 @@
+//! Operations on a whole app. Each consists of operations on volumes, its parts, which run one after another.
+
+use crate::{NodeId, OperationId, OperationSpec};
+use serde::{Deserialize, Serialize};
+use serde_with::skip_serializing_none;
+use std::collections::BTreeMap;
+
+/// The move of an app to a board or disk.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct MoveApp {
+    /// The app's name.
+    pub app: String,
+    /// The board that gets it.
+    pub to: NodeId,
+    /// As in [`crate::Move`].
+    pub disk: Option<String>,
+    /// As in [`crate::Move`].
+    pub same_folders: bool,
+}
+
+/// The replication of all volumes of an app.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct ProtectApp {
+    /// The app's name.
+    pub app: String,
+    /// [`crate::Replicate::size`], by the volumes' names.
+    pub sizes: BTreeMap<String, String>,
+}
+
+/// An app continues on another board, with the last backups of its lost volumes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RecoverApp {
+    /// The app's name.
+    pub app: String,
+    /// The board that gets the lost volumes.
+    pub to: NodeId,
+    /// [`crate::AppStatus::recovery_snapshots`]: the user's consent is for these backups.
+    pub snapshots: Vec<String>,
+}
+
+/// The parts of an operation that have not ended.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct OperationParts {
+    /// The part that is under way.
+    pub current: Option<OperationId>,
+    /// The parts that follow, in order.
+    pub remaining: Vec<OperationSpec>,
+}
