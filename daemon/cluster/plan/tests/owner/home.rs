@@ -1,0 +1,430 @@
+//! A simulated cluster with the app `shop`, a registry and a backup repository.
+//!
+//! `web` keeps `photos` and waits for `db`, which keeps `rows`; `mail` has no data. Each volume gets a record in each second in which its
+//! program runs, and the simulation stops if a program runs without records that were acknowledged.
+
+use crate::simulated::{SECOND, SimulatedCluster, disks, node_id, spec};
+use bramble_plan::StepReport;
+use controlapi::ClusterView;
+use model::*;
+use state::Transaction;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub const APP: &str = "shop";
+pub const SERVICES: [&str; 3] = ["shop_db", "shop_mail", "shop_web"];
+pub const VOLUMES: [&str; 2] = ["photos", "rows"];
+/// The seconds after which a wait has failed.
+const PATIENCE: u32 = 1500;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Snapshot {
+    records: u64,
+    is_migrated: bool,
+    /// The records of all of the app's volumes at its time.
+    pub moment: u64,
+}
+
+pub struct Home {
+    pub simulated: SimulatedCluster,
+    /// The release that each repository's tag names.
+    pub releases: BTreeMap<&'static str, u32>,
+    /// The release of `web` that migrates the app's data, and then crashes.
+    pub bad_release: Option<u32>,
+    /// The release of `web` that only crashes.
+    pub broken_release: Option<u32>,
+    /// The volumes that a bad release has changed.
+    pub migrated: BTreeSet<String>,
+    /// The snapshots that were restored, in order.
+    pub restored: Vec<Snapshot>,
+    /// The volume whose restore fails.
+    pub unreadable: Option<&'static str>,
+    snapshots: Vec<Snapshot>,
+}
+
+pub fn digest(release: u32) -> String {
+    format!("sha256:{release:064}")
+}
+
+impl Home {
+    /// Three boards with backups. `board`: the number of the board to which constraints bind the app.
+    pub fn new(seed: u64, board: Option<usize>) -> Self {
+        let mut simulated = SimulatedCluster::new(3, seed);
+        let mut cluster = (**simulated.view.cluster().unwrap()).clone();
+        let labels = cluster.spec.labels.get_or_insert_default();
+        labels.insert(TRUSTED_WORKERS.to_owned(), TrustedWorkers::All.to_string());
+        let mut secret = Secret::default();
+        backup_secret::NAME.clone_into(&mut secret.spec.name);
+        simulated.commit(Transaction::new().update(cluster).create(secret));
+        simulated.disks.acknowledged = VOLUMES.map(|name| (name.to_owned(), 0)).into();
+        let mut home = Self {
+            simulated,
+            releases: [("db", 1), ("web", 1)].into(),
+            bad_release: None,
+            broken_release: None,
+            migrated: BTreeSet::new(),
+            restored: Vec::new(),
+            unreadable: None,
+            snapshots: Vec::new(),
+        };
+        home.install(board.map(|number| format!("board-{number}")).as_deref());
+        home
+    }
+
+    /// `mail` has the image of `web`.
+    pub fn install(&mut self, board: Option<&str>) {
+        let own: [(&str, &[&str]); 3] = [
+            ("db", &["mount=rows"]),
+            ("web", &[]),
+            ("web", &["mount=photos", "label:bramble.depends_on=db"]),
+        ];
+        for (name, (repository, words)) in SERVICES.into_iter().zip(own) {
+            let image = format!("image={repository}:1@{}", digest(self.releases[repository]));
+            let constraint = board.map(|board| format!("constraint=node.hostname_==_{board}"));
+            let usual = [
+                &image,
+                "stack=shop",
+                "replicas=1",
+                "label:bramble.update=notify",
+                "label:bramble.update.healthy_time=20s",
+            ];
+            spec::create(
+                &mut self.simulated,
+                name,
+                &[&usual, words, constraint.as_deref().as_slice()].concat(),
+            );
+        }
+        self.until_running();
+    }
+
+    /// Lets one second pass.
+    fn tick(&mut self) {
+        let simulated = &mut self.simulated;
+        for service in simulated.view.services() {
+            let (image, at) = (service.spec.image().to_owned(), simulated.now);
+            let digest = self
+                .releases
+                .get(image.split(':').next().unwrap())
+                .map(|release| digest(*release));
+            simulated.reports.image_checks.insert(
+                service.id.clone(),
+                ImageCheck {
+                    image,
+                    at,
+                    digest,
+                    ..ImageCheck::default()
+                },
+            );
+        }
+        simulated.pass(SECOND);
+        for task in self.running("shop_web") {
+            let has = |release: Option<u32>| {
+                release.is_some_and(|release| image_of(&task).ends_with(&digest(release)))
+            };
+            if has(self.bad_release) {
+                self.migrated.extend(VOLUMES.map(str::to_owned));
+            }
+            if has(self.bad_release) || has(self.broken_release) {
+                self.simulated.fail(&task.id);
+            }
+        }
+        for operation in self.simulated.view.operations().cloned().collect::<Vec<_>>() {
+            self.answer(&operation);
+        }
+        self.simulated.settle();
+    }
+
+    fn answer(&mut self, operation: &Operation) {
+        let Some(Step {
+            node: Some(node),
+            action: Action::Backup(step),
+        }) = &operation.status.step
+        else {
+            return;
+        };
+        let mut output = StepOutput::default();
+        let event = match step {
+            BackupStep::Save { volumes, .. } => {
+                output.backup.volumes = volumes
+                    .iter()
+                    .filter_map(|name| Some((name.clone(), Some(self.save(node, name)?))))
+                    .collect();
+                StepEvent::Done(output)
+            }
+            BackupStep::Restore { restore, .. } if self.unreadable == Some(&restore.volume) => {
+                StepEvent::Failed("no room".to_owned())
+            }
+            BackupStep::Restore { restore, .. } => {
+                self.restore(restore);
+                StepEvent::Done(output)
+            }
+            other => panic!("{other:?}"),
+        };
+        let (number, steps) = (operation.status.step_number, &mut self.simulated.reports.steps);
+        steps.insert(operation.id.clone(), StepReport { number, event });
+    }
+
+    /// A board saves its volumes one after another, and programs write meanwhile.
+    fn save(&mut self, node: &NodeId, name: &str) -> Option<String> {
+        disks::step(&mut self.simulated);
+        let (view, disks) = (&self.simulated.view, &self.simulated.disks);
+        let is_open = view
+            .volumes()
+            .any(|volume| volume.spec.name == name && volume.writer.as_ref() == Some(node));
+        let records = disks
+            .rows
+            .get(&(node.clone(), name.to_owned()))
+            .copied()
+            .or(is_open.then_some(0))?;
+        self.snapshots.push(Snapshot {
+            records,
+            is_migrated: self.migrated.contains(name),
+            moment: disks.acknowledged.values().sum(),
+        });
+        Some(format!("{:064}", self.snapshots.len() - 1))
+    }
+
+    /// The owner has agreed to lose the later records.
+    fn restore(&mut self, restore: &Restore) {
+        let (snapshot, name) = (
+            self.snapshots[restore.snapshot.parse::<usize>().unwrap()],
+            &restore.volume,
+        );
+        if self
+            .simulated
+            .view
+            .volumes()
+            .all(|volume| volume.spec.name != *name)
+        {
+            let disks = &mut self.simulated.disks;
+            disks
+                .rows
+                .insert((restore.node.clone(), name.clone()), snapshot.records);
+            disks.acknowledged.insert(name.clone(), snapshot.records);
+        }
+        match snapshot.is_migrated {
+            true => self.migrated.insert(name.clone()),
+            false => self.migrated.remove(name),
+        };
+        self.restored.push(snapshot);
+    }
+
+    pub fn pass(&mut self, seconds: u32) {
+        (0..seconds).for_each(|_| self.tick());
+    }
+
+    #[track_caller]
+    pub fn until(&mut self, what: &str, condition: impl Fn(&Self) -> bool) {
+        for _ in 0..PATIENCE {
+            if condition(self) {
+                return;
+            }
+            self.tick();
+        }
+        let reasons: Vec<String> = self
+            .simulated
+            .reasons
+            .iter()
+            .rev()
+            .take(20)
+            .map(|(_, reason)| reason.to_string())
+            .collect();
+        panic!(
+            "waited in vain for {what}: {:#?}\n{reasons:#?}",
+            self.conditions()
+        );
+    }
+
+    /// Waits until all services run, and neither an operation nor an update is under way.
+    #[track_caller]
+    pub fn until_running(&mut self) {
+        let is_rolling = |service: &Arc<Service>| {
+            let state = service.update_status.as_ref().map(|status| status.state);
+            matches!(state, Some(UpdateState::Updating | UpdateState::RollbackStarted))
+        };
+        self.pass(2);
+        self.until("the app to run", |home| {
+            let view = &home.simulated.view;
+            SERVICES.iter().all(|name| home.running(name).len() == 1)
+                && view.operations().all(|one| one.status.state.has_ended())
+                && !view.services().any(is_rolling)
+        });
+        self.pass(2);
+    }
+
+    pub fn running(&self, service: &str) -> Vec<Task> {
+        let mut tasks = self.simulated.tasks(&service.into());
+        let is_up = |task: &Task| {
+            task.node_id
+                .as_ref()
+                .is_some_and(|node| self.simulated.is_up(node))
+        };
+        tasks.retain(|task| {
+            task.is_wanted() && is_up(task) && self.simulated.seen(task).state == TaskState::Running
+        });
+        tasks
+    }
+
+    /// The number of the board on which each service runs.
+    pub fn boards(&self) -> [usize; 3] {
+        SERVICES.map(|name| {
+            self.running(name)[0].node_id.as_ref().unwrap().as_str()[1..]
+                .parse()
+                .unwrap()
+        })
+    }
+
+    /// The release that each service runs.
+    pub fn running_releases(&self) -> [u32; 3] {
+        SERVICES.map(|name| {
+            image_of(&self.running(name)[0])
+                .rsplit(':')
+                .next()
+                .unwrap()
+                .parse()
+                .unwrap()
+        })
+    }
+
+    pub fn cluster(&self) -> ClusterView {
+        ClusterView {
+            view: self.simulated.view.clone(),
+            reports: Arc::new(self.simulated.reports.clone()),
+            now: self.simulated.now,
+            ..ClusterView::default()
+        }
+    }
+
+    pub fn status(&self) -> AppStatus {
+        self.cluster().apps(&|name| name == APP).pop().unwrap_or_default()
+    }
+
+    pub fn conditions(&self) -> Vec<String> {
+        let all = self.cluster().conditions().into_iter();
+        all.map(|one| format!("{}: {}", one.kind.as_str(), one.text()))
+            .collect()
+    }
+
+    pub fn is_told(&self, part: &str) -> bool {
+        self.conditions().iter().any(|text| text.contains(part))
+    }
+
+    pub fn wish(&mut self, wish: AppWish) -> Result<(), String> {
+        disks::request(&mut self.simulated, |one| {
+            controlapi::apps::wish(&one.view, APP, wish, one.now)
+        })
+    }
+
+    /// Starts an operation, and returns its id.
+    pub fn start(&mut self, spec: &OperationSpec) -> Result<OperationId, String> {
+        let before = self.simulated.view.clone();
+        disks::start(&mut self.simulated, spec)?;
+        let mut all = self.simulated.view.operations();
+        Ok(all
+            .find(|one| before.operation(&one.id).is_none())
+            .unwrap()
+            .id
+            .clone())
+    }
+
+    /// Waits for an operation's end.
+    #[track_caller]
+    pub fn follow(&mut self, id: &OperationId) -> Result<(), String> {
+        self.until("the operation", |home| {
+            home.simulated
+                .view
+                .operation(id)
+                .unwrap()
+                .status
+                .state
+                .has_ended()
+        });
+        let status = &self.simulated.view.operation(id).unwrap().status;
+        match status.state {
+            OperationState::Done => Ok(()),
+            state => Err(format!("{state}: {}", status.error.clone().unwrap_or_default())),
+        }
+    }
+
+    #[track_caller]
+    pub fn carry_out(&mut self, spec: &OperationSpec) -> Result<(), String> {
+        let id = self.start(spec)?;
+        self.follow(&id)
+    }
+
+    pub fn back_up(&mut self) {
+        let volumes = VOLUMES.map(str::to_owned).to_vec();
+        self.carry_out(&OperationSpec::Backup(Backup {
+            volumes,
+            ..Backup::default()
+        }))
+        .unwrap();
+    }
+
+    /// Moves the tags of these repositories, and returns the operation that updates the app.
+    pub fn publish(&mut self, repositories: &[&str]) -> OperationSpec {
+        for repository in repositories {
+            *self.releases.get_mut(*repository).unwrap() += 1;
+        }
+        self.pass(2);
+        OperationSpec::UpdateApp(UpdateApp {
+            service: "shop_web".into(),
+            digest: digest(self.releases["web"]),
+            is_of_whole_app: true,
+        })
+    }
+
+    /// The restore that a failed update offers.
+    pub fn offered_restore(&self) -> OperationSpec {
+        let mut services = self.simulated.view.services();
+        let (service, failure) = services
+            .find_map(|one| Some((one.id.clone(), one.updates.as_ref()?.failure.clone()?)))
+            .unwrap();
+        OperationSpec::RestoreApp(RestoreApp {
+            service,
+            volumes: failure.volumes(),
+            digest: failure.digest,
+        })
+    }
+
+    pub fn recovery(&self, board: usize) -> OperationSpec {
+        OperationSpec::RecoverApp(RecoverApp {
+            app: APP.to_owned(),
+            to: node_id(board),
+            snapshots: self.status().recovery_snapshots(),
+        })
+    }
+
+    pub fn remove(&mut self) {
+        for name in SERVICES {
+            let service = self.simulated.service(name).unwrap();
+            self.simulated.commit(Transaction::new().remove(service));
+        }
+        self.until("the tasks to go", |home| {
+            home.simulated.view.tasks().next().is_none()
+        });
+    }
+}
+
+pub fn move_to(board: usize) -> OperationSpec {
+    OperationSpec::MoveApp(MoveApp {
+        app: APP.to_owned(),
+        to: node_id(board),
+        ..MoveApp::default()
+    })
+}
+
+pub fn protection() -> OperationSpec {
+    OperationSpec::ProtectApp(ProtectApp {
+        app: APP.to_owned(),
+        ..ProtectApp::default()
+    })
+}
+
+fn image_of(task: &Task) -> &str {
+    task.spec
+        .container_spec
+        .as_ref()
+        .and_then(|spec| spec.image.as_deref())
+        .unwrap_or_default()
+}

@@ -1,0 +1,234 @@
+//! A seeded owner does to an app what owners do, in any order. After each step:
+//!
+//! - no program has run without its records, unless the owner agreed to a restore;
+//! - data that an update has restored is of one moment, and from before that update;
+//! - whatever was wrong had a condition, and its remedy has brought the app back.
+//!
+//! `OWNER_SEEDS=100..200` runs other seeds.
+
+pub mod home;
+
+use crate::simulated::{disks, node_id, spec};
+use home::{Home, move_to, protection};
+use model::*;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use state::Transaction;
+
+const STEPS_PER_SEED: usize = 10;
+
+type Step = fn(&mut Home, &mut StdRng);
+
+const STEPS: [(&str, Step); 13] = [
+    ("edit, and roll back", edit),
+    ("rename a volume", rename),
+    ("update", update),
+    ("update to a bad release", update_badly),
+    ("fix a crashing app", fix),
+    ("stop and start", stop_and_start),
+    ("move", move_app),
+    ("drain", drain),
+    ("remove, and install again", reinstall),
+    ("lose a board", lose_board),
+    ("lose a card", lose_card),
+    ("protect", protect),
+    ("change the leader", |home, _| home.simulated.new_leader()),
+];
+
+#[test]
+#[ignore = "long simulation"]
+fn an_owner_keeps_the_apps_data_whatever_the_order() {
+    let seeds = std::env::var("OWNER_SEEDS").unwrap_or_else(|_| "0..24".to_owned());
+    let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
+    for seed in first.parse::<u64>().unwrap()..end.parse().unwrap() {
+        let rng = &mut StdRng::seed_from_u64(seed);
+        let home = &mut Home::new(seed, (seed % 2 == 0).then_some(2));
+        for _ in 0..STEPS_PER_SEED {
+            let (name, step) = STEPS.choose(rng).unwrap();
+            println!("seed {seed}: {name}");
+            step(home, rng);
+            home.until_running();
+            assert!(
+                home.migrated.is_empty(),
+                "the app runs on the data of a failed release: {:?}",
+                home.migrated
+            );
+        }
+    }
+}
+
+fn other_board(home: &Home, rng: &mut StdRng, than: usize) -> usize {
+    let mut boards = home.simulated.boards();
+    boards.retain(|board| *board != than);
+    *boards.choose(rng).unwrap()
+}
+
+fn is_replicated(home: &Home) -> bool {
+    home.simulated.view.volumes().next().is_some()
+}
+
+fn edit(home: &mut Home, rng: &mut StdRng) {
+    let service = home::SERVICES.choose(rng).unwrap();
+    spec::change(&mut home.simulated, service, &["force"]);
+    home.pass(rng.random_range(0..15));
+    spec::roll_back(&mut home.simulated, service);
+}
+
+/// By the docker command, which can't ask.
+fn rename(home: &mut Home, _: &mut StdRng) {
+    let old = home.simulated.service("shop_db").unwrap();
+    let mut renamed = old.spec.clone();
+    let mounts = renamed
+        .task_template
+        .container_spec
+        .as_mut()
+        .unwrap()
+        .mounts
+        .as_mut()
+        .unwrap();
+    mounts[0].source = Some("renamed".to_owned());
+    let service =
+        controlapi::services::with_spec(&home.simulated.view, &old, renamed, None, home.simulated.now);
+    home.simulated.commit(Transaction::new().update(service));
+    home.until("the condition", |home| home.is_told("data-left-behind"));
+    spec::roll_back(&mut home.simulated, "shop_db");
+}
+
+fn update(home: &mut Home, rng: &mut StdRng) {
+    let update = home.publish(if rng.random() { &["web"] } else { &["db", "web"] });
+    home.carry_out(&update).unwrap();
+    let [db, web] = ["db", "web"].map(|repository| home.releases[repository]);
+    assert_eq!(home.running_releases(), [db, web, web]);
+}
+
+fn update_badly(home: &mut Home, _: &mut StdRng) {
+    let before = home.running_releases();
+    let update = home.publish(&["db", "web"]);
+    home.bad_release = Some(home.releases["web"]);
+    assert!(home.carry_out(&update).unwrap_err().contains("rolled back"));
+    home.until_running();
+    assert_eq!(home.running_releases(), before);
+    assert!(home.is_told("bramble app restore"));
+    home.restored.clear();
+    home.carry_out(&home.offered_restore()).unwrap();
+    assert!(
+        home.restored
+            .iter()
+            .all(|one| one.moment == home.restored[0].moment),
+        "{:?}",
+        home.restored
+    );
+    // The publisher withdraws the release.
+    (home.bad_release, home.releases) = (None, [("db", before[0]), ("web", before[2])].into());
+}
+
+fn fix(home: &mut Home, _: &mut StdRng) {
+    home.broken_release = Some(home.running_releases()[2]);
+    home.until("a crash loop", |home| {
+        home.simulated
+            .tasks(&"shop_web".into())
+            .iter()
+            .any(|task| task.is_wanted() && task.origin.failures >= 3)
+    });
+    assert!(home.is_told("tasks-failing"));
+    let update = home.publish(&["web"]);
+    home.carry_out(&update).unwrap();
+    home.broken_release = None;
+}
+
+fn stop_and_start(home: &mut Home, rng: &mut StdRng) {
+    home.wish(AppWish::Stop).unwrap();
+    home.pass(rng.random_range(0..10));
+    home.wish(AppWish::Start).unwrap();
+}
+
+fn move_app(home: &mut Home, rng: &mut StdRng) {
+    let to = other_board(home, rng, home.boards()[0]);
+    let id = home.start(&move_to(to)).unwrap();
+    home.pass(rng.random_range(0..8));
+    if rng.random_bool(0.3) {
+        let _ = disks::request(&mut home.simulated, |one| {
+            controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+        });
+    }
+    if home
+        .follow(&id)
+        .is_err_and(|error| error.starts_with("cancelled"))
+    {
+        return;
+    }
+    home.until_running();
+    let [db, _, web] = home.boards();
+    assert_eq!([db, web], [to, to], "{:?}", home.simulated.view.operation(&id));
+}
+
+fn drain(home: &mut Home, _: &mut StdRng) {
+    let (board, is_bound) = (home.boards()[0], home.status().app.board.is_some());
+    home.simulated
+        .edit_node(board, |node| node.spec.availability = Availability::Drain);
+    match is_bound {
+        true => home.until("the condition", |home| home.is_told("is drained")),
+        false => home.until("the move", |home| {
+            home.running("shop_db")
+                .iter()
+                .any(|task| task.node_id != Some(node_id(board)))
+        }),
+    }
+    home.simulated
+        .edit_node(board, |node| node.spec.availability = Availability::Active);
+}
+
+fn reinstall(home: &mut Home, _: &mut StdRng) {
+    let board = home.status().app.board;
+    home.remove();
+    home.install(board.as_deref());
+}
+
+/// The status must have told the truth: the app comes back by itself exactly if it had no risks.
+fn lose_board(home: &mut Home, rng: &mut StdRng) {
+    home.back_up();
+    if is_replicated(home) {
+        home.until("both copies", |home| home.status().risks.is_empty());
+    }
+    let (board, survives) = (home.boards()[0], home.status().risks.is_empty());
+    home.simulated.board_is(board, NodeState::Down);
+    if !survives {
+        home.until("the condition", |home| {
+            home.is_told("bramble app continue shop board-")
+        });
+        let to = other_board(home, rng, board);
+        home.carry_out(&home.recovery(to)).unwrap();
+    }
+    home.until_running();
+    home.simulated.replace(board);
+}
+
+fn lose_card(home: &mut Home, _: &mut StdRng) {
+    if is_replicated(home) {
+        return;
+    }
+    home.back_up();
+    let board = home.boards()[0];
+    home.simulated.board_is(board, NodeState::Down);
+    home.pass(5);
+    let disks = &mut home.simulated.disks;
+    disks.rows.retain(|(node, _), _| *node != node_id(board));
+    *disks.cards.entry(node_id(board)).or_default() += 1;
+    let tasks: Vec<_> = home
+        .simulated
+        .view
+        .tasks_of_node(&node_id(board))
+        .map(|task| task.id.clone())
+        .collect();
+    tasks.iter().for_each(|task| home.simulated.fail(task));
+    home.simulated.board_is(board, NodeState::Ready);
+    home.until("the condition", |home| home.is_told("which now has another card"));
+    home.carry_out(&home.recovery(board)).unwrap();
+}
+
+fn protect(home: &mut Home, _: &mut StdRng) {
+    home.carry_out(&protection())
+        .unwrap_or_else(|error| panic!("{error}: {:?}", disks::show(&home.simulated)));
+    assert_eq!(home.status().risks, [""; 0]);
+}

@@ -1,0 +1,279 @@
+//! Apps as objects, and the operations on a whole app. `owner` has their random orders.
+
+use crate::owner::home::{APP, Home, SERVICES, move_to, protection};
+use crate::simulated::{disks, node_id, spec};
+use model::*;
+use state::{Format, Transaction};
+
+fn store_version(home: &mut Home, number: u32) {
+    let mut config = Config {
+        id: format!("version-{number}").as_str().into(),
+        ..Config::default()
+    };
+    config.spec.name = config.id.to_string();
+    config.spec.labels = Some(
+        [
+            (APP_LABEL.to_owned(), APP.to_owned()),
+            (APP_VERSION_LABEL.to_owned(), number.to_string()),
+        ]
+        .into(),
+    );
+    home.simulated.commit(Transaction::new().create(config));
+    home.pass(1);
+}
+
+#[test]
+fn an_earlier_releases_app_gets_its_object_without_a_restart_once_the_standby_is_updated() {
+    let home = &mut Home::new(1, Some(2));
+    let tasks = SERVICES.map(|name| home.running(name)[0].id.clone());
+    home.simulated.edit_node(3, |node| {
+        (node.membership.standby_id, node.description.protocol) = (Some(7), Some(Protocol::V2))
+    });
+    [9, 10].into_iter().for_each(|number| store_version(home, number));
+    assert!(home.simulated.view.format() < Format::Apps);
+    assert!(home.wish(AppWish::Stop).unwrap_err().contains("older release"));
+    assert!(
+        home.start(&move_to(1))
+            .unwrap_err()
+            .contains("board-3 runs an older release")
+    );
+    assert_eq!(home.status().app.deployed.unwrap().number, 10);
+
+    home.simulated
+        .edit_node(3, |node| node.description.protocol = Some(Protocol::V3));
+    home.pass(1);
+    let app = home.simulated.view.app(APP).unwrap().clone();
+    assert_eq!(
+        (app.deployed.as_ref().unwrap().number, app.board.as_deref()),
+        (10, Some("board-2"))
+    );
+    assert_eq!(SERVICES.map(|name| home.running(name)[0].id.clone()), tasks);
+    let commits = home.simulated.commits;
+    home.pass(60);
+    assert_eq!(home.simulated.commits, commits, "an idle app writes");
+}
+
+#[test]
+fn a_stopped_app_has_no_tasks_and_no_conditions_and_its_job_does_not_run_again() {
+    let home = &mut Home::new(1, None);
+    spec::create(&mut home.simulated, "shop_all", &["stack=shop", "global"]);
+    spec::create(
+        &mut home.simulated,
+        "shop_once",
+        &["stack=shop", "job=1", "image=done:1"],
+    );
+    home.pass(15);
+    home.wish(AppWish::Stop).unwrap();
+    home.simulated.new_leader();
+    spec::change(&mut home.simulated, "shop_web", &["force"]);
+    home.pass(15);
+    let left: Vec<_> = home
+        .simulated
+        .view
+        .tasks()
+        .map(|task| (task.id.clone(), task.status.state))
+        .collect();
+    assert!(matches!(left[..], [(_, TaskState::Complete)]), "{left:?}");
+    assert!(
+        !home.is_told("tasks-failing") && !home.is_told("waits"),
+        "{:?}",
+        home.conditions()
+    );
+    home.carry_out(&move_to(3)).unwrap();
+
+    home.wish(AppWish::Start).unwrap();
+    home.until_running();
+    let [db, _, web] = home.boards();
+    assert_eq!((db, web, home.running("shop_all").len()), (3, 3, 3));
+    assert_eq!(home.simulated.tasks(&"shop_once".into())[0].id, left[0].0);
+    assert!(home.simulated.view.app(APP).is_none());
+}
+
+#[test]
+fn a_move_takes_the_constraints_along_and_survives_its_leaders() {
+    let home = &mut Home::new(1, Some(2));
+    assert!(
+        home.start(&move_to(2))
+            .unwrap_err()
+            .contains("already on board-2")
+    );
+    home.simulated.short_lived = true;
+    let id = home.start(&move_to(3)).unwrap();
+    assert!(home.start(&protection()).unwrap_err().contains("is under way"));
+    home.follow(&id).unwrap();
+    home.until_running();
+    assert_eq!(
+        (home.boards(), home.status().app.board),
+        ([3; 3], Some("board-3".to_owned()))
+    );
+}
+
+#[test]
+fn a_cancelled_or_failed_move_ends_with_its_part() {
+    let home = &mut Home::new(1, Some(2));
+    home.simulated.disks.stalled = Some(Phase::Syncing);
+    let id = home.start(&move_to(3)).unwrap();
+    home.pass(10);
+    assert_eq!(
+        home.simulated.view.operation(&id).unwrap().status.phase,
+        Phase::Syncing
+    );
+    let tasks = home.cluster().public().tasks_of_service(&"shop_db".into());
+    assert!(
+        tasks.iter().all(|task| task.status.state != TaskState::Running),
+        "a stopped program is shown as running"
+    );
+    disks::request(&mut home.simulated, |one| {
+        controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+    })
+    .unwrap();
+    assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));
+    assert!(home.simulated.disks.held.is_empty());
+    home.simulated.disks.full.insert(node_id(1));
+    assert!(
+        home.carry_out(&move_to(1))
+            .unwrap_err()
+            .contains("n1 has no room")
+    );
+    home.until_running();
+    assert_eq!(home.boards(), [2; 3]);
+}
+
+#[test]
+fn a_protected_app_outlives_its_board_and_warns_of_a_new_local_volume() {
+    let home = &mut Home::new(1, Some(2));
+    assert_eq!(
+        home.status().risks[..2],
+        ["only board-2 has rows, photos", "only board-2 can run shop_db"]
+    );
+    home.carry_out(&protection()).unwrap();
+    assert_eq!((home.status().risks, home.status().app.board), (vec![], None));
+    home.until_running();
+    home.simulated.board_is(2, NodeState::Down);
+    home.until_running();
+    home.simulated.board_is(2, NodeState::Ready);
+    spec::change(&mut home.simulated, "shop_mail", &["mount=spool"]);
+    home.until("the condition", |home| {
+        home.is_told("app-unprotected") && home.is_told("has spool")
+    });
+    home.wish(AppWish::Unprotect).unwrap();
+    assert!(!home.is_told("app-unprotected"));
+}
+
+#[test]
+fn an_app_continues_only_from_the_backups_that_its_owner_saw() {
+    let home = &mut Home::new(1, Some(2));
+    assert!(
+        home.start(&home.recovery(1))
+            .unwrap_err()
+            .contains("has lost no board")
+    );
+    home.simulated.board_is(2, NodeState::Down);
+    home.pass(5);
+    let unsaved = home.recovery(1);
+    assert!(home.start(&unsaved).unwrap_err().contains("has no backup"));
+    home.simulated.board_is(2, NodeState::Ready);
+    home.until_running();
+    home.back_up();
+    home.simulated.replace(2);
+    home.pass(5);
+    assert!(
+        home.start(&unsaved)
+            .unwrap_err()
+            .contains("have changed since you were asked")
+    );
+    assert_eq!(
+        home.status().recovery_loss(&|_| "then".to_owned())[0],
+        "All changes to photos since then are lost."
+    );
+    home.carry_out(&home.recovery(1)).unwrap();
+    home.until_running();
+    assert_eq!(home.boards(), [1; 3]);
+}
+
+#[test]
+fn an_automatic_update_takes_the_whole_app_and_loses_no_record() {
+    let home = &mut Home::new(1, None);
+    for name in SERVICES {
+        spec::change(&mut home.simulated, name, &["label:bramble.update=auto"]);
+    }
+    home.bad_release = Some(2);
+    home.publish(&["db", "web"]);
+    home.until("the switch", |home| {
+        home.simulated
+            .view
+            .operations()
+            .any(|one| one.status.phase == Phase::Watching)
+    });
+    let saved: u64 = home.simulated.disks.acknowledged.values().sum();
+    assert_eq!(home.simulated.view.format(), Format::Apps);
+    home.until_running();
+    assert_eq!(
+        (home.simulated.view.operations().count(), home.running_releases()),
+        (1, [1; 3])
+    );
+    home.carry_out(&home.offered_restore()).unwrap();
+    assert_eq!(
+        home.restored.iter().map(|one| one.moment).collect::<Vec<_>>(),
+        [saved; 2]
+    );
+}
+
+#[test]
+fn a_restore_that_ends_halfway_leaves_the_app_stopped() {
+    let home = &mut Home::new(1, Some(2));
+    home.bad_release = Some(2);
+    let update = home.publish(&["web"]);
+    home.carry_out(&update).unwrap_err();
+    home.unreadable = Some("photos");
+    home.carry_out(&home.offered_restore()).unwrap_err();
+    home.pass(15);
+    assert!(home.status().app.spec.is_stopped && home.running("shop_db").is_empty());
+    home.unreadable = None;
+    home.carry_out(&home.offered_restore()).unwrap();
+    home.wish(AppWish::Start).unwrap();
+    home.until_running();
+    assert!(home.migrated.is_empty());
+}
+
+#[test]
+fn a_guest_runs_beside_its_host_and_the_host_where_the_guests_data_is() {
+    let home = &mut Home::new(1, None);
+    spec::change(&mut home.simulated, "shop_db", &["label:bramble.network_of=mail"]);
+    let together = |home: &mut Home| {
+        home.pass(30);
+        home.until_running();
+        assert_eq!(
+            home.running("shop_db")[0].origin.network_of,
+            Some(home.running("shop_mail")[0].id.clone())
+        );
+        assert_eq!(home.boards()[0], home.boards()[1]);
+        home.boards()[0]
+    };
+    let first = together(home);
+    home.simulated.fail(&home.running("shop_mail")[0].id);
+    assert_eq!(together(home), first);
+    home.simulated
+        .edit_node(first, |node| node.spec.availability = Availability::Drain);
+    assert_ne!(together(home), first);
+    home.simulated
+        .edit_node(first, |node| node.spec.availability = Availability::Active);
+    home.carry_out(&move_to(first)).unwrap();
+    assert_eq!(together(home), first);
+    home.carry_out(&protection()).unwrap();
+    home.simulated.board_is(first, NodeState::Down);
+    assert_ne!(together(home), first);
+}
+
+#[test]
+fn a_service_on_port_80_is_told_of_the_routes_that_it_takes() {
+    let home = &mut Home::new(1, None);
+    spec::change(&mut home.simulated, "shop_mail", &["host-port=80"]);
+    assert!(!home.is_told("takes-routes"));
+    spec::change(
+        &mut home.simulated,
+        "shop_web",
+        &["label:bramble.route=shop.local"],
+    );
+    assert!(home.is_told("takes-routes: it publishes port 80, and so gets the requests for shop.local"));
+}
