@@ -95,7 +95,9 @@ impl<'a> Project<'a> {
     }
 
     pub fn write(&self, name: &str, text: &str) -> Result<()> {
-        Ok(fs::write(self.folder.join(name), text)?)
+        let path = self.folder.join(name);
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        Ok(fs::write(path, text)?)
     }
 
     /// The container of a service, and its board.

@@ -284,7 +284,26 @@ pub fn a_ready_app_is_found_and_installed(lab: &Lab) -> Result<()> {
     browser.sees("Write it down")?;
     page::audit(browser, "installed")?;
     contains(&docker(board, "service ls")?, "pi-hole_")?;
+    an_edited_app_takes_the_catalogs_file(lab, browser)?;
     page::go(browser, "/apps/pi-hole/settings")?;
     remove(browser, "pi-hole")?;
     page::has_no_complaints(browser)
+}
+
+fn an_edited_app_takes_the_catalogs_file(lab: &Lab, browser: &mut Browser) -> Result<()> {
+    let file = || bramble_e2e::bramble(lab.board(1), &["app", "show", "pi-hole", "--file"]).ok();
+    page::go(browser, "/apps/pi-hole/file")?;
+    browser.fill("#file", &format!("# my edit\n{}", file()?))?;
+    browser.click("#editor button[value=check]")?;
+    browser.click("#editor button[value=start]")?;
+    browser.sees("is applied")?;
+    page::go(browser, "/add/ready/pi-hole")?;
+    browser.click("#upgrade-form button[value=check]")?;
+    browser.sees("There is no backup of")?;
+    page::audit(browser, "upgrade")?;
+    contains(&file()?, "my edit")?;
+    browser.click("#upgrade-form button[value=start-unsaved]")?;
+    browser.sees("is installed")?;
+    anyhow::ensure!(!file()?.contains("my edit"), "the app has its edited file");
+    Ok(())
 }

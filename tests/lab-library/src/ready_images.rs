@@ -4,7 +4,7 @@
 
 use std::{fs, os::unix::fs::symlink, path::Path};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
 use crate::{Lab, images, packages, registry};
@@ -139,11 +139,26 @@ const RECIPES: [Recipe; 9] = [
 /// # Errors
 /// When a package cannot be had, or the registry does not take an image.
 pub fn install(lab: &Lab) -> Result<()> {
-    ensure!(
-        std::env::consts::ARCH == "x86_64",
-        "the images of ready apps are only made on amd64"
-    );
-    for recipe in &RECIPES {
+    RECIPES
+        .iter()
+        .try_for_each(|recipe| ReadyImage::install(lab, recipe.repository).map(drop))
+}
+
+/// One of the images, in a lab's registry.
+pub struct ReadyImage(images::Image);
+
+impl ReadyImage {
+    /// Puts the image of a repository such as `gitea/gitea` into the registry.
+    ///
+    /// # Errors
+    /// When a package cannot be had, or the registry does not take the image.
+    pub fn install(lab: &Lab, repository: &str) -> Result<Self> {
+        ensure!(
+            std::env::consts::ARCH == "x86_64",
+            "the images of ready apps are only made on amd64"
+        );
+        let recipe = RECIPES.iter().find(|recipe| recipe.repository == repository);
+        let recipe = recipe.with_context(|| format!("no ready image {repository}"))?;
         let files = packages::debian_with_libraries(recipe.debian)?;
         let program = recipe
             .conda
@@ -158,9 +173,17 @@ pub fn install(lab: &Lab) -> Result<()> {
         let image = images::with_layer(recipe.repository, recipe.tag, &defaults, |root| {
             fill(root, recipe, &files, program.as_deref())
         })?;
-        registry::add(lab.name(), &image)?;
+        registry::add(lab.name(), &image).map(|()| Self(image))
     }
-    Ok(())
+
+    /// Moves the image's tag to a release whose command is a shell script, and returns the tag's new digest.
+    ///
+    /// # Errors
+    /// When the registry does not take the image.
+    pub fn release(&self, lab: &Lab, script: &str) -> Result<String> {
+        let (image, digest) = images::with_command(&self.0, &["sh", "-ec", script])?;
+        registry::add_release(lab.name(), &image).map(|()| digest)
+    }
 }
 
 fn fill(root: &Path, recipe: &Recipe, files: &Path, program: Option<&Path>) -> Result<()> {

@@ -83,7 +83,14 @@ impl Upgrade {
         let (before, cards) = story.step("what the cluster has is noted", &log, || {
             Ok((Inventory::of(&lab)?, Cards::copy(&lab, &cards)?))
         })?;
-        board_by_board(&lab, &before, &mut story).context("after an update board by board")?;
+        match found::has_protocol_2(lab.board(1)) {
+            true => board_by_board(&lab, &before, &mut story).context("after an update board by board")?,
+            false => story.step(
+                "its boards can't work beside today's, and are updated together",
+                &log,
+                || all_together(&lab),
+            )?,
+        }
         story.step("image names are in the store", &log, || names.check(&lab))?;
         story.step("twins stay apart, and every backup restores", &log, || {
             data.check(&lab)
@@ -139,13 +146,12 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         lab.load(&web, Style::connecting())?,
     );
 
-    let is_protocol_1 = !found::has_protocol_2(lab.board(1));
     let first = leader(lab, lab.board(1))?;
     let (second, last) = (first % BOARDS + 1, (first + 1) % BOARDS + 1);
     story.step("a follower is updated; an old leader leads it", &log, || {
         update(lab, second)?;
         lead(lab, &[first, last])?;
-        image_names::move_between_versions(lab, is_protocol_1.then_some(second))?;
+        image_names::move_between_versions(lab)?;
         mixed::work(lab, "old-leads", 8091)
     })?;
     story.step(
@@ -154,7 +160,7 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         || {
             update(lab, first)?;
             lead(lab, &[first, second])?;
-            image_names::move_between_versions(lab, None)?;
+            image_names::move_between_versions(lab)?;
             mixed::work(lab, "new-leads", 8092)
         },
     )?;
@@ -170,6 +176,16 @@ fn board_by_board(lab: &Lab, before: &Inventory, story: &mut StepReport) -> Resu
         story.note(format!("{} requests, none lost", tally.answered));
     }
     Ok(())
+}
+
+fn all_together(lab: &Lab) -> Result<()> {
+    for board in lab.boards() {
+        board.stop()?;
+        board.install(&daemon_binary())?;
+    }
+    lab.start_all()?;
+    lab.ready()?;
+    found::works(lab)
 }
 
 /// Gives a board today's daemon.

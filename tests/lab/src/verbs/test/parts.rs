@@ -121,7 +121,7 @@ const RELEASE_BUILD: Part = Part {
 };
 
 /// The parts that `--all` adds, in their order.
-pub const SECOND_TIER: [&Part; 24] = [
+pub const SECOND_TIER: [&Part; 25] = [
     &Part {
         name: "clients",
         covers: "docker-py, Ansible, Compose, buildx and Prometheus",
@@ -182,20 +182,22 @@ pub const SECOND_TIER: [&Part; 24] = [
     },
     &Part {
         name: "apps",
-        covers: "Ready apps with their real programs",
+        covers: "Ready apps with their real programs; a failed migration of Gitea is undone",
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps",
+            "daemon/cluster/plan/src/operations/updates",
+            "tests/e2e/tests/gitea",
             "tests/e2e/tests/ready_apps",
             "tests/lab-library/programs/ready",
             "tests/lab-library/src/ready_images",
             "tests/ready-apps",
         ]],
-        work: Work::Clusters("test(/^ready_apps::/)"),
+        work: Work::Clusters("test(/^(ready_apps::|gitea::a_failed)/)"),
     },
     &Part {
         name: "upgrade",
-        covers: "Clusters of the last two releases get today's daemon, board by board",
+        covers: "Clusters of the last release get today's daemon board by board, and those of the release before it all at once",
         needs: &[&BUILD],
         paths: &[
             STORE,
@@ -277,6 +279,16 @@ pub const SECOND_TIER: [&Part; 24] = [
             "tests/vm/run failover --program postgres --only power --without-drain",
             "tests/vm/run failover --program overwrite --only all --without-drain --lose-both",
         ]),
+    },
+    &Part {
+        name: "failover-app",
+        covers: "Gitea with PostgreSQL is protected, and outlives a power cut",
+        needs: &[&BUILD],
+        paths: &[
+            REPLICATION,
+            &["daemon/cluster/plan/src/operations/apps", "tests/e2e/tests/gitea"],
+        ],
+        work: Work::OtherKernel(&["tests/vm/run protected-app"]),
     },
     &Part {
         name: "failover-moves",

@@ -51,14 +51,9 @@ impl ImageNames {
 }
 
 /// Moves a name from board to board in a cluster of two versions. A container on the next board gets the newest image each time.
-///
-/// The board `left_out` gets no container: a leader of 1af505fb doesn't let a board of another version copy an image for one.
-pub fn move_between_versions(lab: &Lab, left_out: Option<usize>) -> Result<()> {
+pub fn move_between_versions(lab: &Lab) -> Result<()> {
     for (number, next) in [(1, 2), (2, 3), (3, 1)] {
         let id = import(lab.board(number), "moving:1")?;
-        if left_out == Some(next) {
-            continue;
-        }
         let create = format!(
             "docker create --name moving -e constraint:node==board-{next} moving:1 /none >/dev/null && \
              docker inspect --format {{{{.Image}}}} moving && docker rm moving >/dev/null"
