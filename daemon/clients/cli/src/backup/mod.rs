@@ -181,7 +181,7 @@ async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
     let unsaved = without_backup(&replicated, &all);
     if !unsaved.is_empty() {
         println!(
-            "\nThere is no backup of {} yet. A replicated volume is only saved while a container uses it.",
+            "\nThere is no backup of {} yet. Run bramble backup to make one.",
             unsaved.join(", ")
         );
     }

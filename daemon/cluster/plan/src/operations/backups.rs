@@ -10,12 +10,13 @@
 //! The repository contains all keys of the cluster, so untrusted workers get no step. That only fails a backup that names their
 //! volumes, as a scheduled backup would otherwise fail every night. The condition `backup-left-out` reports them instead.
 
-use super::{Next, Outcome, add_note, backup_schedule, lock_holder, present};
+use super::{Next, Outcome, add_note, backup_schedule, lock_holder, opening, present};
 use crate::draft::Draft;
+use jiff::SignedDuration;
 use model::{
     Action, Backup, BackupOutput, BackupStatus, BackupStep, Contents, LocalCopy, LocalVolume, Node, NodeId,
-    NodeState, Operation, Phase, ReplicatedVolume, Step, VolumeBackup, backup_secret, first_names,
-    is_being_filled,
+    NodeState, Operation, OperationSpec, Phase, ReplicatedVolume, Step, VolumeBackup, backup_secret,
+    first_names, is_being_filled,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,6 +25,8 @@ use std::sync::Arc;
 const MAX_FAILURES: usize = 50;
 /// Volumes that a backup may name.
 const MAX_VOLUMES: usize = 256;
+/// For boards to open the replicated volumes that no task uses. The backup then goes on without those that stay closed.
+const OPEN_TIMEOUT: SignedDuration = SignedDuration::from_mins(1);
 
 pub(super) fn check_set_up(draft: &Draft<'_>) -> Result<(), String> {
     let none = "no backups are set up: run bramble backup init to choose their location and create their key";
@@ -124,7 +127,9 @@ pub(super) fn next(
         return Ok(on_leader(Phase::Checking, BackupStep::Check { share: true }));
     }
     if matches!(phase, Phase::Pending | Phase::Checking | Phase::Saving) {
-        if let Some(next) = save_volumes(draft, operation, spec) {
+        if let Some(next) =
+            await_open(draft, operation, spec).or_else(|| save_volumes(draft, operation, spec))
+        {
             return Ok(next);
         }
         report_unsaved(draft, operation, spec);
@@ -270,6 +275,42 @@ fn may_have(draft: &Draft<'_>, spec: &Backup, node: &NodeId) -> bool {
     spec.volumes.is_empty() || spec.volumes.iter().any(has)
 }
 
+/// True if the backup is to save a replicated volume. A volume that was never opened has no files.
+fn includes(spec: &Backup, volume: &ReplicatedVolume) -> bool {
+    let name = &volume.spec.name;
+    !volume.is_new && !is_being_filled(name) && (spec.volumes.is_empty() || spec.volumes.contains(name))
+}
+
+/// True if the operation is a backup that has yet to save the volume, such as that of a stopped app.
+pub(super) fn needs_open(operation: &Operation, volume: &ReplicatedVolume) -> bool {
+    let is_attempted = |status: &BackupStatus| status.attempted.contains(&volume.spec.name);
+    matches!(&operation.spec, OperationSpec::Backup(spec) if includes(spec, volume))
+        && operation.status.phase == Phase::Saving
+        && !operation.status.backup.as_ref().is_some_and(is_attempted)
+}
+
+/// Before the first board is asked, waits for the replicated volumes that a board can open.
+fn await_open(draft: &mut Draft<'_>, operation: &Operation, spec: &Backup) -> Option<Next> {
+    let has_begun = operation
+        .status
+        .backup
+        .as_ref()
+        .is_some_and(|status| !status.asked.is_empty());
+    let is_awaited = |volume: &Arc<ReplicatedVolume>| {
+        includes(spec, volume)
+            && opening::open_on(draft, volume).is_err()
+            && opening::able_board(draft, volume).is_some()
+    };
+    if has_begun || !draft.volumes().any(is_awaited) {
+        return None;
+    }
+    if operation.status.phase != Phase::Saving {
+        return Some(Next::Phase(Phase::Saving, None));
+    }
+    draft.wake(draft.deadline(operation.meta.updated_at, OPEN_TIMEOUT)?);
+    Some(Next::Wait)
+}
+
 /// The next step that saves volumes; none once all boards were asked.
 fn save_volumes(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) -> Option<Next> {
     let has_step = operation.status.step.is_some() || operation.status.phase != Phase::Saving;
@@ -397,9 +438,13 @@ fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
         .flat_map(|volume| &volume.copies);
     let has = |contents: Contents| copies.clone().any(|copy| copy.contents == contents);
     match home(draft, name) {
+        None if draft.volume_named(name).is_some_and(|volume| volume.is_new) => (
+            format!("{name} was not saved: no container has used it yet"),
+            false,
+        ),
         // A closed volume does not change, and failing would fail the backup every night.
         None if is_replicated => (
-            format!("{name} was not saved: a replicated volume is only open while a container uses it"),
+            format!("{name} was not saved: no board can open it (docker volume inspect {name})"),
             false,
         ),
         _ if has(Contents::Device) || has(Contents::Remote) => (

@@ -9,12 +9,14 @@ mod backup_schedule;
 mod backups;
 mod followers;
 mod moves;
+mod opening;
 mod replicate;
 mod replicated_moves;
 mod restores;
 mod updates;
 
 pub use backups::volumes_saved_by;
+pub(crate) use opening::opens;
 pub(crate) use updates::hold::holds;
 pub use updates::image_updates;
 
@@ -23,7 +25,7 @@ use crate::{Reason, Reports};
 use jiff::SignedDuration;
 use model::{
     Node, NodeId, NodeState, Operation, OperationSpec, OperationState, OperationStatus, Phase, Protocol,
-    ReplicatedVolume, Step, StepEvent, StepOutput, Task, TaskState, Timestamp,
+    Step, StepEvent, StepOutput, Task, TaskState, Timestamp,
 };
 use rand::Rng;
 use state::{Format, View};
@@ -148,16 +150,6 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     for (_, id) in ended.iter().rev().skip(HISTORY) {
         draft.remove_operation(id);
     }
-}
-
-/// The board on which an operation needs a replicated volume open, though no task uses the volume.
-pub(crate) fn opens(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Option<NodeId> {
-    let mut running = draft
-        .operations()
-        .filter(|one| one.status.state == OperationState::Running);
-    running.find_map(|operation| {
-        replicate::opens(operation, volume).or_else(|| updates::hold::opens(draft, operation, volume))
-    })
 }
 
 /// The operation that has locked one of these volumes, and that volume.

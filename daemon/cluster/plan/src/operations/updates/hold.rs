@@ -3,11 +3,8 @@
 //! The orchestrator stops such a task, and does not start its successor until the operation lets go.
 
 use crate::draft::Draft;
-use crate::operations::{followers, present};
-use crate::volumes;
-use model::{
-    AppStop, NodeId, Operation, OperationSpec, OperationState, Phase, ReplicatedVolume, Task, TaskState,
-};
+use crate::operations::followers;
+use model::{AppStop, Operation, OperationSpec, OperationState, Phase, ReplicatedVolume, Task, TaskState};
 
 /// The stop for the last pass of an update's backup.
 pub(super) fn stop_of(operation: &Operation) -> Option<&AppStop> {
@@ -63,25 +60,13 @@ pub(super) fn check_stopped(draft: &Draft<'_>, operation: &Operation) -> Result<
     })
 }
 
-/// The board that opens a replicated volume for the operation: a service that is held or keeps failing may have no task that keeps the volume open.
-pub(in crate::operations) fn opens(
+/// True if the operation needs a replicated volume open: a service that is held or keeps failing may have no task that keeps the volume open.
+pub(in crate::operations) fn needs_open(
     draft: &Draft<'_>,
     operation: &Operation,
     volume: &ReplicatedVolume,
-) -> Option<NodeId> {
-    if !volumes_of(operation).contains(&volume.spec.name) && !is_saving(draft, operation, volume) {
-        return None;
-    }
-    let is_usable = |node: &&NodeId| volume.is_in_step_on(node) && present(draft, node).is_ok();
-    match volume.writer.as_ref().or(volume.closing.as_ref()) {
-        Some(last) => Some(last).filter(is_usable).cloned(),
-        None => volume
-            .copies
-            .iter()
-            .map(|copy| &copy.node)
-            .find(is_usable)
-            .cloned(),
-    }
+) -> bool {
+    volumes_of(operation).contains(&volume.spec.name) || is_saving(draft, operation, volume)
 }
 
 /// True if an update is saving the app that mounts the volume.
@@ -95,18 +80,4 @@ fn is_saving(draft: &Draft<'_>, operation: &Operation, volume: &ReplicatedVolume
                 .iter()
                 .any(|member| member.spec.task_template.mounts_volume(&volume.spec.name))
         })
-}
-
-/// The board that has reported a replicated volume as open.
-pub(super) fn open_on(draft: &Draft<'_>, volume: &ReplicatedVolume) -> Result<NodeId, String> {
-    let is_open = |node: &NodeId| {
-        volumes::report(draft, volume, node).is_some_and(|report| report.open && report.epoch == volume.epoch)
-    };
-    let writer = volume.writer.clone().filter(is_open);
-    writer.ok_or_else(|| {
-        format!(
-            "no board has opened {0}: see docker volume inspect {0}",
-            volume.spec.name
-        )
-    })
 }

@@ -7,7 +7,7 @@
 
 use super::{hold, record, siblings};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome, add_note, apps, backups, check_managers, present};
+use crate::operations::{Next, Outcome, add_note, apps, backups, check_managers, opening, present};
 use crate::orchestrator::update::bump_version;
 use jiff::SignedDuration;
 use model::{
@@ -107,7 +107,7 @@ pub(in crate::operations) fn next(
 fn board_for(draft: &Draft<'_>, operation: &Operation, snapshot: &AppSnapshot) -> Result<NodeId, String> {
     hold::check_stopped(draft, operation)?;
     match draft.volume_named(&snapshot.volume) {
-        Some(volume) => hold::open_on(draft, volume),
+        Some(volume) => opening::open_on(draft, volume),
         None => Ok(home(draft, snapshot)),
     }
 }

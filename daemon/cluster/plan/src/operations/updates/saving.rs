@@ -10,7 +10,7 @@ use super::data::{self, Copies};
 use super::update::{Member, cancel, progress};
 use super::{hold, readiness};
 use crate::draft::Draft;
-use crate::operations::{Next, Outcome, add_note, backups};
+use crate::operations::{Next, Outcome, add_note, backups, opening};
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
 use model::{AppSnapshot, AppStop, Backup, Operation, OperationState, Phase, Service, short_digest};
@@ -123,7 +123,7 @@ fn check_quiet(draft: &Draft<'_>, operation: &Operation, stop: &AppStop) -> Resu
 
 fn check_open(draft: &Draft<'_>, volumes: &[String]) -> Result<(), String> {
     let mut replicated = volumes.iter().filter_map(|name| draft.volume_named(name));
-    replicated.try_for_each(|volume| hold::open_on(draft, volume).map(drop))
+    replicated.try_for_each(|volume| opening::open_on(draft, volume).map(drop))
 }
 
 /// The name of a service that a stop would hit, and whose several tasks are meant to keep it available through an update.
