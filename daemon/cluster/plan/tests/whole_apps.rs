@@ -161,6 +161,42 @@ fn a_protected_app_outlives_its_board_and_warns_of_a_new_local_volume() {
 }
 
 #[test]
+fn a_protected_app_needs_room_on_the_board_with_its_second_copies() {
+    let home = &mut Home::new(1, Some(2));
+    spec::change(&mut home.simulated, "shop_db", &["memory=600"]);
+    home.until_running();
+    home.carry_out(&protection()).unwrap();
+    home.until_running();
+    assert_eq!(home.status().risks, [""; 0]);
+    spec::create(&mut home.simulated, "other", &["replicas=2", "memory=600"]);
+    home.until("the condition", |home| {
+        home.is_told("no board has the free memory for shop_db")
+    });
+}
+
+#[test]
+fn a_backup_opens_the_replicated_volumes_of_a_stopped_app() {
+    let home = &mut Home::new(1, Some(2));
+    home.carry_out(&protection()).unwrap();
+    home.wish(AppWish::Stop).unwrap();
+    let is_closed = |home: &Home| {
+        home.simulated
+            .view
+            .volumes()
+            .all(|volume| volume.writer.is_none())
+    };
+    home.until("the volumes to close", is_closed);
+    home.back_up();
+    assert!(
+        home.status()
+            .volumes
+            .iter()
+            .all(|volume| volume.last_backup.is_some())
+    );
+    home.until("the volumes to close again", is_closed);
+}
+
+#[test]
 fn an_app_continues_only_from_the_backups_that_its_owner_saw() {
     let home = &mut Home::new(1, Some(2));
     assert!(

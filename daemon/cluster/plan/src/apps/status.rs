@@ -1,12 +1,16 @@
 //! The status of an app: where its data is, and whether it would survive the loss of a board.
 
 use super::data::{self, AppData, complete_copies, is_gone};
-use crate::constraint_enforcer::can_hold;
+use crate::constraint_enforcer::{can_hold, reserved};
 use crate::draft::{Draft, takes_tasks};
+use crate::scheduler::NodeSet;
 use crate::{Reports, board_constraints};
-use model::{AppStatus, AppVersion, AppVolume, Node, NodeRole, Service, TaskState, Timestamp, first_names};
+use model::{
+    AppStatus, AppVersion, AppVolume, Node, NodeId, NodeRole, Service, TaskState, Timestamp, first_names,
+};
 use rand::Rng;
 use state::View;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -60,6 +64,9 @@ pub(crate) fn status(
             "standalone containers stay on their board ({})",
             first_names(&containers)
         ));
+    }
+    if risks.is_empty() {
+        risks.extend(risk_of_memory(draft, &services, &data));
     }
     let tasks = services.iter().flat_map(|service| draft.tasks_of(&service.id));
     let managers = draft
@@ -121,25 +128,65 @@ fn risks_of_data(draft: &Draft<'_>, data: &AppData) -> Vec<String> {
         .collect()
 }
 
-/// A service needs a second board that it may run on, and that has its replicated volumes.
-fn risk_of_placement(draft: &Draft<'_>, service: &Service, data: &AppData) -> Option<String> {
-    let own = data
-        .replicated
-        .iter()
-        .filter(|volume| service.spec.task_template.mounts_volume(&volume.spec.name));
+/// True if the service may run on the board, and the board has its replicated volumes.
+fn is_usable(draft: &Draft<'_>, service: &Service, data: &AppData, node: &Node) -> bool {
     // A volume without a second copy is a risk of its own.
-    let own: Vec<_> = own.filter(|volume| volume.copies.len() > 1).collect();
-    let is_usable = |node: &&Arc<Node>| {
-        takes_tasks(node)
-            && can_hold(draft, service, node)
-            && own.iter().all(|volume| volume.copy_on(&node.id).is_some())
-    };
-    let (mut boards, name) = (draft.nodes().filter(is_usable), &service.spec.name);
+    let mut own = data.replicated.iter().filter(|volume| {
+        volume.copies.len() > 1 && service.spec.task_template.mounts_volume(&volume.spec.name)
+    });
+    takes_tasks(node)
+        && can_hold(draft, service, node)
+        && own.all(|volume| volume.copy_on(&node.id).is_some())
+}
+
+/// A service needs a second usable board.
+fn risk_of_placement(draft: &Draft<'_>, service: &Service, data: &AppData) -> Option<String> {
+    let mut boards = draft.nodes().filter(|node| is_usable(draft, service, data, node));
+    let name = &service.spec.name;
     match (boards.next(), boards.next()) {
         (None, _) => Some(format!("no board can run {name}")),
         (Some(only), None) => Some(format!("only {} can run {name}", only.description.hostname)),
         _ => None,
     }
+}
+
+/// The tasks of each board need room for their reservations on the other boards. The largest task is placed first.
+fn risk_of_memory(draft: &Draft<'_>, services: &[&Arc<Service>], data: &AppData) -> Option<String> {
+    let mut loads: BTreeMap<&NodeId, Vec<(i64, &Service)>> = BTreeMap::new();
+    for service in services.iter().filter(|service| !service.spec.is_global()) {
+        for task in draft.tasks_of(&service.id).filter(|task| task.is_wanted()) {
+            let (_, bytes) = reserved(task);
+            if let Some(node) = task
+                .node_id
+                .as_ref()
+                .filter(|_| bytes > 0 && !task.status.state.is_final())
+            {
+                loads.entry(node).or_default().push((bytes, service));
+            }
+        }
+    }
+    loads.into_iter().find_map(|(lost, mut tasks)| {
+        let others = NodeSet::collect(draft)
+            .list
+            .into_iter()
+            .filter(|other| other.node.id != *lost);
+        let mut free: Vec<_> = others.map(|other| (other.memory, other.node.clone())).collect();
+        tasks.sort_by_key(|(bytes, _)| Reverse(*bytes));
+        tasks.into_iter().find_map(|(bytes, service)| {
+            let usable = free
+                .iter_mut()
+                .filter(|(_, node)| is_usable(draft, service, data, node));
+            let (memory, _) = usable.max_by_key(|(memory, _)| *memory)?;
+            *memory = memory.saturating_sub(bytes);
+            (*memory < 0).then(|| {
+                format!(
+                    "without {}, no board has the free memory for {}",
+                    draft.node_name(lost),
+                    service.spec.name
+                )
+            })
+        })
+    })
 }
 
 /// The lost boards that have an app's local data, or that its services' constraints ask for.

@@ -16,7 +16,7 @@ mod volumes;
 pub(crate) use better_node::Rebalancer;
 pub use followers::move_obstacle;
 pub(crate) use followers::{check_fit, followers};
-pub(crate) use node_info::{NodeInfo, is_recent_failure};
+pub(crate) use node_info::{NodeInfo, NodeSet, is_recent_failure};
 
 use crate::allocator::addresses;
 use crate::draft::time::held_until;
@@ -27,7 +27,6 @@ use crate::{Reason, constraint_enforcer, dependencies, local_volumes};
 use filter::{Rejection, rejection};
 use model::errdefs;
 use model::{NodeId, ServiceId, Task, TaskState, TaskStatus, Version};
-use node_info::NodeSet;
 use rank::Ranking;
 use requirements::Requirements;
 use spec::LabelOptions;
