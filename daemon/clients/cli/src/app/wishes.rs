@@ -49,7 +49,7 @@ pub enum Command {
         /// The app.
         #[arg(value_parser = name)]
         app: String,
-        /// The size of a volume, such as shop_data=8g [default: 1.5 times its files, at least 1g].
+        /// Size of a volume, such as shop_data=8g [default: 1.5 times its files].
         #[arg(long = "size", value_name = "VOLUME=SIZE", value_parser = size)]
         sizes: Vec<(String, String)>,
         /// Stop warning while the app would not survive. Its volumes stay replicated.
@@ -90,18 +90,19 @@ pub(super) async fn run(command: Command, api: &ApiClient) -> anyhow::Result<()>
             disk,
             same_folders,
         } => {
-            status(api, &app).await?;
+            let before = status(api, &app).await?;
             let to = board_id(api, &board).await?;
-            run_operation(
-                api,
-                &OperationSpec::MoveApp(MoveApp {
-                    app,
-                    to,
-                    disk,
-                    same_folders,
-                }),
-            )
-            .await
+            let spec = MoveApp {
+                app,
+                to,
+                disk,
+                same_folders,
+            };
+            run_operation(api, &OperationSpec::MoveApp(spec)).await?;
+            match before.running_tasks {
+                0 => Ok(()),
+                _ => Box::pin(wait_until_running(api, &before.app.name)).await,
+            }
         }
         Command::Protect { app, off: true, .. } => {
             status(api, &app).await?;
