@@ -69,7 +69,7 @@ impl<'a> Site<'a> {
             .with_context(|| site.log())?;
         site.ask(
             "user/repos",
-            Some(r#"{"name":"notes","auto_init":true,"readme":"Default"}"#),
+            Some(r#"{"name":"notes","auto_init":true,"readme":"Default","license":"MIT"}"#),
         )
         .with_context(|| site.log())?;
         Ok(site)
@@ -117,7 +117,7 @@ impl<'a> Site<'a> {
             "{} of {issues} issues are left",
             listed.len()
         );
-        contains(&self.ask("repos/owner/notes/raw/README.md", None)?, "# notes")
+        contains(&self.ask("repos/owner/notes/raw/LICENSE", None)?, "MIT License")
     }
 
     fn images(&self) -> Result<String> {

@@ -304,7 +304,11 @@ async fn networks_that_can_not_be_read_end_no_session() {
 async fn assignments_of_a_leader_whose_protocol_is_too_far_away_are_not_taken() {
     let (_dir, _, worker) = open_new().await;
     assign(&worker, task("t", TaskState::Running), true).await;
-    for (protocol, says) in [(0, "too new for the cluster"), (4, "too old for the cluster")] {
+    let model::Protocol(own) = model::Protocol::CURRENT;
+    for (protocol, says) in [
+        (own - 2, "too new for the cluster"),
+        (own + 2, "too old for the cluster"),
+    ] {
         let welcome = from_leader::Message::Welcome(Welcome {
             heartbeat_ms: 1_000,
             protocol,

@@ -110,7 +110,7 @@ fn while_a_manager_runs_the_release_before_there_are_no_volumes() {
     let old = edited(&view, "n1", |node| node.description.protocol = Some(Protocol::V0));
     let refused = made(&old, &reports, spec("db", "")).unwrap_err();
     assert!(
-        refused.starts_with("board board-1 is a manager and runs an older release"),
+        refused.starts_with("board board-1 keeps the store and runs an older release"),
         "{refused}"
     );
     // It may be a worker.
