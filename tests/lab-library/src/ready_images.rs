@@ -106,7 +106,7 @@ const RECIPES: [Recipe; 9] = [
     Recipe {
         repository: "gitea/gitea",
         tag: "1-rootless",
-        debian: &["git"],
+        debian: &["git", "bash"],
         conda: Some("gitea"),
         script: include_str!("../programs/ready/gitea.sh"),
         user: "git",
@@ -116,6 +116,8 @@ const RECIPES: [Recipe; 9] = [
             "HOME=/var/lib/gitea/git",
         ],
         folders: &["var/lib/gitea", "etc/gitea"],
+        // For the hooks of its repositories.
+        links: &[("usr/bin/env", "/bin/busybox")],
         ..PLAIN
     },
     Recipe {
