@@ -95,16 +95,23 @@ fn rename(home: &mut Home, _: &mut StdRng) {
     spec::roll_back(&mut home.simulated, "shop_db");
 }
 
+fn publish_some(home: &mut Home, rng: &mut StdRng) -> OperationSpec {
+    home.publish(if rng.random() { &["web"] } else { &["db", "web"] })
+}
+
 fn update(home: &mut Home, rng: &mut StdRng) {
-    let update = home.publish(if rng.random() { &["web"] } else { &["db", "web"] });
+    let update = publish_some(home, rng);
+    if rng.random() {
+        spec::change(&mut home.simulated, "shop_mail", &["force"]);
+    }
     home.carry_out(&update).unwrap();
     let [db, web] = ["db", "web"].map(|repository| home.releases[repository]);
     assert_eq!(home.running_releases(), [db, web, web]);
 }
 
-fn update_badly(home: &mut Home, _: &mut StdRng) {
+fn update_badly(home: &mut Home, rng: &mut StdRng) {
     let before = home.running_releases();
-    let update = home.publish(&["db", "web"]);
+    let update = publish_some(home, rng);
     home.bad_release = Some(home.releases["web"]);
     assert!(home.carry_out(&update).unwrap_err().contains("rolled back"));
     home.until_running();

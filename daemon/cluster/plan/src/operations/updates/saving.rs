@@ -112,7 +112,12 @@ fn services(members: &[Member]) -> impl Iterator<Item = &Service> {
 }
 
 fn check_steady(draft: &Draft<'_>, members: &[Member]) -> Result<(), String> {
-    services(members).try_for_each(|service| readiness::check_steady(draft, service))
+    services(members).try_for_each(|service| {
+        readiness::check_steady(draft, service).map_err(|reason| match members.len() {
+            1 => reason,
+            _ => format!("{}: {reason}", service.spec.name),
+        })
+    })
 }
 
 /// Checks that nothing writes to the volumes, and that a board can read each.

@@ -171,11 +171,8 @@ fn add_siblings(draft: &Draft<'_>, operation: &mut Operation, first: &Service, m
             .find(|member| member.update.previous_image == other.spec.image());
         let same = same.map(|member| member.update.digest.clone());
         let updates = record::current(draft, &other);
-        let is_possible = || {
-            readiness::check_pinned(&other)
-                .and_then(|()| readiness::check_steady(draft, &other))
-                .is_ok()
-        };
+        // A service that is just restarting joins too, and the update waits for it: otherwise only a part of the app would be updated.
+        let is_possible = || readiness::check_pinned(&other).is_ok() && other.spec.replicas() != Some(0);
         let digest = match (draft.label_options(&other.id).update.mode, operation.is_automatic) {
             // A job can't have the label, and may be the app's migration.
             _ if other.spec.is_job() => same,
