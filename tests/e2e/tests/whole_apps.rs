@@ -2,7 +2,7 @@
 
 use crate::compose_apps::Project;
 use anyhow::{Result, ensure};
-use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, page, until};
+use bramble_e2e::{TIMEOUT, bramble, contains, docker, notice_soon, page, script, until};
 use lab::{Lab, Repository};
 
 const FILE: &str = r#"
@@ -84,6 +84,7 @@ fn an_app_is_stopped_moved_and_continued_as_a_whole() -> Result<()> {
         )?;
         contains(&project.app("protect shop").fails()?, "kernel module drbd")
     })?;
+    lab.part("a move during a start", || move_while_starting(project))?;
     lab.part("continue", || continue_after_a_loss(project))?;
     lab.part("a changed file", || {
         project.write("compose.yaml", &FILE.replace("board-2", "board-1"))?;
@@ -109,6 +110,25 @@ fn stop_and_start(project: &Project<'_>) -> Result<()> {
     contains(&project.app("start shop").ok()?, "shop is running")?;
     contains(&project.app("start nothing").fails()?, "app nothing not found")?;
     has_data(project, "1")
+}
+
+/// The program only becomes healthy on its new board.
+fn move_while_starting(project: &Project<'_>) -> Result<()> {
+    script(
+        project.board,
+        "docker service create -d --name slow --constraint node.hostname==board-2 --hostname '{{.Node.Hostname}}' --stop-signal SIGKILL \
+         --health-cmd 'hostname | grep board-1' --health-interval 1s --health-start-period 10m --mount source=slow,target=/data \
+         busybox sh -c 'hostname >>/data/boards; exec sleep 100000'",
+    )?;
+    until(project.lab, project.board, "service ps slow", |tasks| {
+        tasks.contains("Starting")
+    })?;
+    project.lab.wait_for("the file", TIMEOUT, || {
+        project.inside("slow", "cat /data/boards").map(Some)
+    })?;
+    project.app("move slow board-1").ok()?;
+    contains(&project.inside("slow", "cat /data/boards")?, "board-2\nboard-1")?;
+    docker(project.board, "service rm slow").map(drop)
 }
 
 fn continue_after_a_loss(project: &Project<'_>) -> Result<()> {

@@ -128,6 +128,7 @@ impl Controller for Container {
                 return outcome;
             }
             self.start_again().await?;
+            self.wait_healthy().await?;
         }
     }
 

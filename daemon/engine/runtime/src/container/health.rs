@@ -96,14 +96,21 @@ impl Container {
         if Check::find(self.folder()).await?.is_none() {
             return Ok(());
         }
-        tokio::select! {
-            ended = self.record_exit() => result(&ended?).and(Err(Error::Fatal(
-                "the container exited before it became healthy".to_owned(),
-            ))),
-            outcome = self.check(false) => match outcome {
-                Error::Cancelled => Ok(()),
-                unhealthy => self.stop_unhealthy(unhealthy).await,
-            },
+        loop {
+            let ended = tokio::select! {
+                ended = self.record_exit() => ended?,
+                outcome = self.check(false) => return match outcome {
+                    Error::Cancelled => Ok(()),
+                    unhealthy => self.stop_unhealthy(unhealthy).await,
+                },
+            };
+            // A volume may move while its program is still starting.
+            if !self.engine.holds.wait(&self.id).await {
+                return result(&ended).and(Err(Error::Fatal(
+                    "the container exited before it became healthy".to_owned(),
+                )));
+            }
+            Box::pin(self.start_again()).await?;
         }
     }
 

@@ -49,7 +49,7 @@ impl Container {
         // Only now: the hold and its marker make a failed start be retried.
         self.engine.holds.forget(&self.id);
         self.forget_hold().await;
-        self.wait_healthy().await
+        Ok(())
     }
 
     /// Starts its process, which must not be there. What it needs for that was made before.
