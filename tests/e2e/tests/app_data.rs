@@ -174,7 +174,7 @@ fn only_an_image_for_the_boards_is_new(project: &Project<'_>) -> Result<()> {
     project
         .lab
         .add_image_for("several", &["amd64", "arm64", "s390x"])?;
-    contains(&project.app("update notes").ok()?, "notes_db is up to date")?;
+    contains(&project.app("update notes").ok()?, "notes is up to date")?;
     project.lab.add_image_for("several", &["386", "s390x"])?;
     contains(&project.app("check notes").ok()?, "is available")?;
     remove(project, "--forget")

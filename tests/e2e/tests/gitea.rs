@@ -53,26 +53,33 @@ struct Site<'a> {
 }
 
 impl<'a> Site<'a> {
-    /// The app on board-2, with a repository that has a file.
-    fn start(lab: &'a Lab) -> Result<Self> {
+    fn new(lab: &'a Lab) -> Result<Self> {
         let site = Self {
             project: Project::new(lab, lab.board(1))?,
             web: ReadyImage::install(lab, "gitea/gitea")?,
             db: ReadyImage::install(lab, "library/postgres")?,
         };
         site.web.release(lab, GOOD_RELEASE)?;
-        site.project.write("compose.yaml", FILE)?;
-        site.project
+        Ok(site)
+    }
+
+    /// Runs the app on board-2, and gives it a repository that has a file.
+    fn start(&self, file: &str) -> Result<()> {
+        let project = &self.project;
+        project.write("compose.yaml", file)?;
+        project
             .app("deploy --detach --env DATABASE_PASSWORD=battery-staple")
             .ok()?;
-        lab.wait_for("Gitea", TIMEOUT * 2, || site.ask("version", None).map(Some))
-            .with_context(|| site.log())?;
-        site.ask(
+        project
+            .lab
+            .wait_for("Gitea", TIMEOUT * 2, || self.ask("version", None).map(Some))
+            .with_context(|| self.log())?;
+        self.ask(
             "user/repos",
             Some(r#"{"name":"notes","auto_init":true,"readme":"Default","license":"MIT"}"#),
         )
-        .with_context(|| site.log())?;
-        Ok(site)
+        .with_context(|| self.log())
+        .map(drop)
     }
 
     fn log(&self) -> String {
@@ -132,7 +139,8 @@ impl<'a> Site<'a> {
 #[ignore = "takes minutes: cargo lab test --only apps"]
 fn a_failed_migration_is_undone_with_every_row_and_file() -> Result<()> {
     let lab = &Lab::up("gitea", 2)?;
-    let site = &Site::start(lab)?;
+    let site = &Site::new(lab)?;
+    site.start(FILE)?;
     let repository = Repository::init(lab, lab.board(1))?;
     site.add_issues(5)?;
     let before = site.images()?;
@@ -163,6 +171,19 @@ fn a_failed_migration_is_undone_with_every_row_and_file() -> Result<()> {
     repository.check()
 }
 
+/// A pull takes an emulated board minutes, so both boards pull at the same time.
+fn pull_on_machines(lab: &Lab) -> Result<()> {
+    let pull = |number| {
+        ["postgres:17", "gitea/gitea:1-rootless"]
+            .iter()
+            .try_for_each(|image| docker(lab.board(number), &format!("pull -q {image}")).map(drop))
+    };
+    std::thread::scope(|scope| {
+        let other = scope.spawn(|| pull(3));
+        pull(2).and(other.join().expect("the pull on board-3"))
+    })
+}
+
 #[test]
 #[ignore = "needs boards that are machines: tests/vm/run protected-app"]
 fn on_machines_a_protected_app_outlives_a_power_cut() -> Result<()> {
@@ -170,7 +191,13 @@ fn on_machines_a_protected_app_outlives_a_power_cut() -> Result<()> {
     let lab = &Lab::up("gitea-machines", 3)?;
     // Its kernel has no DRBD.
     docker(lab.board(1), "node update --availability pause board-1")?;
-    let site = &Site::start(lab)?;
+    let site = &Site::new(lab)?;
+    pull_on_machines(lab)?;
+    // Each check takes an emulated processor seconds.
+    site.start(&FILE.replace(
+        "interval: 5s, start_interval: 1s",
+        "interval: 60s, start_interval: 10s",
+    ))?;
     site.add_issues(2)?;
     contains(&site.project.app("show git").ok()?, "would not survive")?;
     contains(
