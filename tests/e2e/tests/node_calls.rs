@@ -17,7 +17,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Request, Status};
 
 /// The protocol version of the callers.
-const PROTOCOL: u32 = 2;
+const PROTOCOL: u32 = 3;
 
 /// Calls boards from the lab's switch.
 struct Client(Runtime);
@@ -232,7 +232,10 @@ pub fn calls_are_answered_as_the_table_says(lab: &Lab, leader: &Board, worker: &
 
 fn distant_releases_get_an_explanation(client: &Client, leader: &Board, member: &Identity) -> Result<()> {
     let status = |error: Option<anyhow::Error>| error.context("it was admitted")?.downcast::<Status>();
-    for (protocol, says) in [(0, "too old for the cluster"), (4, "too new for the cluster")] {
+    for (protocol, says) in [
+        (PROTOCOL - 2, "too old for the cluster"),
+        (PROTOCOL + 2, "too new for the cluster"),
+    ] {
         let refusal = status(client.join(leader, "distant", Some("worker"), protocol).err())?;
         contains(refusal.message(), says)?;
         let refusal = status(client.session(leader, CALLERS[2], member, protocol).err())?;
