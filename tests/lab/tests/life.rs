@@ -407,3 +407,32 @@ fn child_owner() {
     stage.start(1);
     let _ = std::io::stdin().read_line(&mut String::new());
 }
+
+#[test]
+fn a_card_that_breaks_keeps_every_write_that_was_synced() {
+    let stage = TestLab::new("t-synced", 1);
+    let board = stage.lab().board(1);
+    board.insert_card(16).unwrap();
+    stage.start(1);
+    let state = board.state_dir();
+    let on_card = |script: &str| board.sh(&["sh", "-c", script, "sh", state.to_str().unwrap()]);
+    let size = || {
+        let size = on_card(r#"stat --format %s "$1/file""#).ok();
+        size.map(|size| size.parse::<u64>().unwrap())
+    };
+    let writer = r#"dd if=/dev/zero of="$1/file" bs=1 oflag=dsync 2>&1 | sed -n 's/+0 records out//p'"#;
+    // Only a write that overlaps the moment is at risk, hence many rounds.
+    for _ in 0..24 {
+        let synced = std::thread::scope(|scope| {
+            let writing = scope.spawn(|| on_card(writer).ok().unwrap());
+            wait_for("the first write", TIMEOUT, || Ok(size().ok())).unwrap();
+            board.break_card().unwrap();
+            writing.join().unwrap()
+        });
+        board.power_off().unwrap();
+        stage.start(1);
+        let (synced, kept) = (synced.parse::<u64>().unwrap(), size().unwrap_or(0));
+        assert!(kept >= synced, "the card has {kept} of {synced} synced bytes");
+        on_card(r#"rm -f "$1/file""#).ok().unwrap();
+    }
+}

@@ -4,6 +4,7 @@ use std::{fs, path::Path, process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 
+use super::hang;
 use crate::{Board, clock::wait_for, command::run};
 
 /// The card's name in the board's folder.
@@ -22,6 +23,9 @@ done
 cat /dev/zero >rest 2>/dev/null
 sync -f .
 ";
+
+/// `mount` reports the abort that it has caused as a failure.
+const ABORT: &str = r#"mountpoint -q "$1" && { mount -o remount,abort "$1" || :; }"#;
 
 /// Waits until a card is no longer mounted anywhere. The kernel unmounts it a moment after the last process has ended: mounted again before,
 /// it would be the same file system still, read-only if it was.
@@ -86,7 +90,15 @@ impl Board {
     /// # Errors
     /// When the board is off.
     pub fn break_card(&self) -> Result<()> {
-        self.on_card("mount -o remount,abort . || :")
+        let root = self.root().with_context(|| format!("{} is off", self.name()))?;
+        let mut abort = Command::new("nsenter");
+        abort.arg(format!("--mount={}", root.with_file_name("ns/mnt").display()));
+        abort.args(["sh", "-c", ABORT, "sh"]).arg(self.state_dir());
+        // ext4 can acknowledge an fsync that overlaps the abort, and drop its data. A frozen process is in no fsync.
+        hang::begin(self)?;
+        let aborted = run(&mut abort).ok();
+        hang::end(self);
+        aborted.map(drop)
     }
 
     /// Lets all writes to the card wait for so many seconds, as SD cards do; returns when they are over.
