@@ -314,7 +314,7 @@ pub enum Phase {
     Pruning,
     /// A board writes the files of a backup.
     Restoring,
-    /// An app's update waits for its turn.
+    /// An app's update waits for its turn, or a part waits for the other parts.
     Queued,
     /// An app's tasks are replaced, and have to keep running.
     Watching,

@@ -161,6 +161,43 @@ fn a_protected_app_outlives_its_board_and_warns_of_a_new_local_volume() {
 }
 
 #[test]
+fn an_app_runs_while_its_volumes_are_copied_and_stops_once_for_all_of_them() {
+    let home = &mut Home::new(1, Some(2));
+    let running = |home: &Home| SERVICES.map(|name| home.running(name).len());
+    let in_phase = |home: &Home, phase| {
+        let parts = home
+            .simulated
+            .view
+            .operations()
+            .filter(|one| one.parent.is_some());
+        let open = parts.filter(|part| part.status.state == OperationState::Running);
+        open.filter(|part| part.status.phase == phase).count()
+    };
+    home.simulated.disks.stalled = Some(Phase::Copying);
+    let id = home.start(&protection()).unwrap();
+    home.pass(20);
+    assert_eq!((in_phase(home, Phase::Copying), running(home)), (1, [1; 3]));
+    home.simulated.disks.stalled = Some(Phase::Syncing);
+    home.pass(20);
+    assert_eq!((in_phase(home, Phase::Syncing), running(home)), (2, [0; 3]));
+    disks::request(&mut home.simulated, |one| {
+        controlapi::operations::cancel(&one.view, &one.reports, &id, one.now)
+    })
+    .unwrap();
+    assert!(home.follow(&id).unwrap_err().starts_with("cancelled"));
+    home.until_running();
+    assert!(home.simulated.disks.held.is_empty() && home.simulated.view.volumes().next().is_none());
+
+    home.simulated.disks.stalled = None;
+    home.simulated.short_lived = true;
+    let tasks = |home: &Home| SERVICES.map(|name| home.simulated.tasks(&name.into()).len());
+    let before = tasks(home);
+    home.carry_out(&protection()).unwrap();
+    home.until_running();
+    assert_eq!(tasks(home), before.map(|count| count + 1));
+}
+
+#[test]
 fn a_protected_app_needs_room_on_the_board_with_its_second_copies() {
     let home = &mut Home::new(1, Some(2));
     spec::change(&mut home.simulated, "shop_db", &["memory=600"]);

@@ -133,6 +133,7 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
         // Steps wait for all kinds of things.
         draft.retry(Subject::Volumes);
+        apps::switch::mark_tasks(draft, &old);
         let mut operation = (*old).clone();
         advance(draft, &mut operation);
         if let Some(message) = news(&old.status, &operation.status) {

@@ -4,8 +4,9 @@
 //!  measuring → creating → opening → copying → stopping → syncing → closing → commit → settle
 //! ```
 //! The new volume has the operation's ID and a temporary name, and is opened on the local volume's board. The commit gives it the local
-//! volume's name, and the containers continue on the same board.
+//! volume's name, and the containers continue on the same board. As a part of an app's protection, the operation is queued after copying.
 
+use super::apps::switch;
 use super::{Next, Outcome, capable, followers, present};
 use crate::draft::Draft;
 use crate::volumes;
@@ -85,7 +86,7 @@ pub(super) fn opens(operation: &Operation, volume: &ReplicatedVolume) -> Option<
     };
     let is_filled = matches!(
         operation.status.phase,
-        Phase::Opening | Phase::Copying | Phase::Stopping | Phase::Syncing
+        Phase::Opening | Phase::Copying | Phase::Queued | Phase::Stopping | Phase::Syncing
     );
     (is_filled && volume.id == volume_id(operation) && volume.is_in_step_on(&spec.node))
         .then(|| spec.node.clone())
@@ -114,6 +115,12 @@ pub(super) fn next(
             false => Next::Wait,
         },
         (Phase::Closing, _) => commit(draft, operation, spec)?,
+        (Phase::Copying, Some(_)) if operation.parent.is_some() => Next::Phase(Phase::Queued, None),
+        (Phase::Queued, _) if !switch::may_continue(draft, operation) => Next::Wait,
+        (Phase::Copying, Some(_)) | (Phase::Queued, _) => {
+            check(draft, spec)?;
+            Next::Phase(Phase::Stopping, here(Action::Stop(transfer)))
+        }
         (_, None) => Next::Wait,
         (Phase::Measuring, Some(output)) => {
             operation.status.bytes = output.bytes;
@@ -123,10 +130,6 @@ pub(super) fn next(
             Next::Phase(Phase::Creating, Some(Step::on_leader(create)))
         }
         (Phase::Creating, Some(_)) => Next::Phase(Phase::Opening, None),
-        (Phase::Copying, Some(_)) => {
-            check(draft, spec)?;
-            Next::Phase(Phase::Stopping, here(Action::Stop(transfer)))
-        }
         (Phase::Stopping, Some(_)) => Next::Phase(Phase::Syncing, here(Action::Sync(transfer))),
         (_, Some(_)) => Next::Phase(Phase::Closing, None),
     })

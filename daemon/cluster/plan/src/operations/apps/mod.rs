@@ -1,4 +1,4 @@
-//! Operations on a whole app. Each consists of operations on volumes, which run one after another.
+//! Operations on a whole app. Each consists of operations on volumes, which begin one after another.
 //!
 //! ```text
 //!  pending: the parts are listed → each part, as an operation of its own → commit: the services' constraints follow
@@ -8,6 +8,7 @@
 mod moving;
 mod protect;
 mod recover;
+pub(super) mod switch;
 
 use super::{Next, add_note, check_spec};
 use crate::apps::data::{self, AppData};
@@ -108,29 +109,45 @@ fn enter(operation: &Operation, phase: Phase) -> Next {
     }
 }
 
-/// Follows the current part, and begins the next. Returns the part's phase; none once all parts are done.
-fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<Phase>, String> {
-    if let Some(id) = operation.current_part() {
-        let part = draft
-            .operation(id)
-            .ok_or("the record of its last part is gone: repeat the command")?;
-        if !part.status.state.has_ended() {
-            return Ok(Some(part.status.phase));
-        }
-        for note in &part.status.notes {
-            add_note(&mut operation.status, note.clone());
-        }
-        match (part.status.state, &part.status.error) {
-            (_, Some(error)) => return Err(format!("{}: {error}", part.title)),
-            (OperationState::Done, None) => add_note(&mut operation.status, format!("{}: done", part.title)),
-            (_, None) => return Err(format!("{} was cancelled", part.title)),
-        }
-        operation.status.bytes = operation.status.bytes.saturating_add(part.status.bytes);
+fn parts_of<'d>(draft: &'d Draft<'_>, operation: &'d Operation) -> impl Iterator<Item = &'d Arc<Operation>> {
+    let is_part = |part: &&Arc<Operation>| part.parent.as_ref() == Some(&operation.id);
+    draft.operations().filter(is_part)
+}
+
+/// Takes over the result of a part that has ended.
+fn collect(operation: &mut Operation, part: &Operation) -> Result<(), String> {
+    for note in &part.status.notes {
+        add_note(&mut operation.status, note.clone());
     }
+    match (part.status.state, &part.status.error) {
+        (_, Some(error)) => return Err(format!("{}: {error}", part.title)),
+        (OperationState::Done, None) => add_note(&mut operation.status, format!("{}: done", part.title)),
+        (_, None) => return Err(format!("{} was cancelled", part.title)),
+    }
+    Ok(())
+}
+
+/// Follows the parts, and begins the next once the others have ended or wait for it. Returns their phase; none once all parts are done.
+fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<Phase>, String> {
+    if operation
+        .current_part()
+        .is_some_and(|id| draft.operation(id).is_none())
+    {
+        return Err("the record of its last part is gone: repeat the command".to_owned());
+    }
+    let begun: Vec<Arc<Operation>> = parts_of(draft, operation).cloned().collect();
+    let (ended, open): (Vec<_>, Vec<_>) = begun.iter().partition(|part| part.status.state.has_ended());
+    ended.iter().try_for_each(|part| collect(operation, part))?;
+    let bytes = ended.iter().map(|part| part.status.bytes);
+    operation.status.bytes = bytes.fold(0, u64::saturating_add).max(operation.status.bytes);
     let parts = operation.status.parts.get_or_insert_default();
-    parts.current = None;
+    let active = open.iter().find(|part| !switch::is_waiting(part));
+    parts.current = active.map(|part| part.id.clone());
+    if let Some(part) = active {
+        return Ok(Some(part.status.phase));
+    }
     if parts.remaining.is_empty() {
-        return Ok(None);
+        return Ok((!open.is_empty()).then_some(Phase::Stopping));
     }
     let spec = parts.remaining.remove(0);
     let title = check_spec(draft, &spec)?;
@@ -150,8 +167,7 @@ pub(super) fn is_abandoned(draft: &Draft<'_>, part: &Operation) -> bool {
     part.parent.as_ref().is_some_and(|parent| !is_running(parent))
 }
 
-/// True while an operation's part has not ended.
+/// True while one of an operation's parts has not ended.
 pub(super) fn has_open_part(draft: &Draft<'_>, operation: &Operation) -> bool {
-    let part = operation.current_part().and_then(|id| draft.operation(id));
-    part.is_some_and(|part| !part.status.state.has_ended())
+    parts_of(draft, operation).any(|part| !part.status.state.has_ended())
 }

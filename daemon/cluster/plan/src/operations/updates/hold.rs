@@ -1,8 +1,9 @@
-//! Tasks that an operation keeps from running, while it saves or restores the volumes of an app.
+//! Tasks that an operation keeps from running, while it saves, restores or replicates the volumes of an app.
 //!
 //! The orchestrator stops such a task, and does not start its successor until the operation lets go.
 
 use crate::draft::Draft;
+use crate::operations::apps::switch;
 use crate::operations::followers;
 use model::{AppStop, Operation, OperationSpec, OperationState, Phase, ReplicatedVolume, Task, TaskState};
 
@@ -46,7 +47,9 @@ fn is_held_by(operation: &Operation, task: &Task) -> bool {
 
 /// True if an operation keeps the task from running.
 pub(crate) fn holds(draft: &Draft<'_>, task: &Task) -> bool {
-    draft.operations().any(|operation| is_held_by(operation, task))
+    draft
+        .operations()
+        .any(|operation| is_held_by(operation, task) || switch::holds(draft, operation, task))
 }
 
 /// Checks that no task that the operation holds can still be running.
