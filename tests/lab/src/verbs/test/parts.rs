@@ -182,18 +182,19 @@ pub const SECOND_TIER: [&Part; 25] = [
     },
     &Part {
         name: "apps",
-        covers: "Ready apps with their real programs; a failed migration of Gitea is undone",
+        covers: "Ready apps with their real programs; failed updates of Gitea and PostgreSQL are undone",
         needs: &[&BUILD],
         paths: &[&[
             "daemon/clients/apps",
             "daemon/cluster/plan/src/operations/updates",
+            "tests/e2e/tests/app_updates",
             "tests/e2e/tests/gitea",
             "tests/e2e/tests/ready_apps",
             "tests/lab-library/programs/ready",
             "tests/lab-library/src/ready_images",
             "tests/ready-apps",
         ]],
-        work: Work::Clusters("test(/^(ready_apps::|gitea::a_failed)/)"),
+        work: Work::Clusters("test(/^(ready_apps::|gitea::a_failed|app_updates::postgresql)/)"),
     },
     &Part {
         name: "upgrade",
