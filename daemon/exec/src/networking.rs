@@ -86,6 +86,10 @@ pub struct SandboxOptions {
     pub mac: Option<[u8; 6]>,
     /// Its places on the LAN.
     pub lans: Vec<LanEndpoint>,
+    /// Its first network is on the LAN.
+    pub lan_is_first: bool,
+    /// Its container has no process yet, so its links may still be renamed.
+    pub is_unstarted: bool,
     /// Its name inside, which stands for its own address.
     pub hostname: String,
     /// Resolvers of names that are not the cluster's; the board's own if there are none.

@@ -107,6 +107,17 @@ impl Task {
         is_alone || networks.iter().any(|network| network.target() == BRIDGE)
     }
 
+    /// The hardware address that its user chose in `bridge`, if that is its first network. Only the request has it.
+    pub fn mac_in_bridge(&self) -> Option<&str> {
+        let first = self.spec.networks.iter().flatten().next();
+        let request = self.origin.standalone.as_ref()?.request.as_ref()?;
+        let endpoints = request.networking_config.endpoints_config.values().flatten();
+        let mut asked =
+            std::iter::once(&request.mac_address).chain(endpoints.map(|endpoint| &endpoint.mac_address));
+        let chosen = asked.find(|mac| !mac.is_empty()).map(String::as_str);
+        chosen.filter(|_| first.is_none_or(|first| first.target() == BRIDGE))
+    }
+
     /// True of a standalone container in `bridge`: such containers reach each other on all boards.
     pub fn is_in_default_network(&self) -> bool {
         self.is_standalone() && self.is_in_bridge()

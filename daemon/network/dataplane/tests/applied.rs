@@ -52,7 +52,7 @@ fn a_restarted_daemon_mends_all_that_was_broken() {
                 "ip link add bramble-00beef type bridge; ip link add b00beef0a000001 type veth peer name x; ip link set b{APP:06x}0a00010b nomaster"
             ),
             format!(
-                "nsenter --net={} sh -ec \"nft delete table ip bramble; ip rule flush; ip rule add lookup main priority 32766; ip rule add lookup default priority 32767; ip link set eth2 mtu 1400; ip addr del 10.0.1.11/24 dev eth1\"",
+                "nsenter --net={} sh -ec \"nft delete table ip bramble; ip rule flush; ip rule add lookup main priority 32766; ip rule add lookup default priority 32767; ip link set eth2 mtu 1400; ip addr del 10.0.1.11/24 dev eth0\"",
                 task.namespace.display()
             ),
             format!(

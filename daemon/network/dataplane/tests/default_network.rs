@@ -152,7 +152,7 @@ fn a_link_local_address_does_not_lead_into_an_isolated_task() {
         boards.apply().await;
         let (task, container) = (boards.attach("a").await, boards.container("caller", 0).await);
         // The kernel's own link-local addresses are tentative for a second.
-        within(&task.namespace, "ip addr add fe80::a/64 dev eth0 nodad");
+        within(&task.namespace, "ip addr add fe80::a/64 dev eth1 nodad");
         within(&container.namespace, "ip addr add fe80::b/64 dev eth0 nodad");
         place::serve_at(Some(&task.namespace), "[::]:90".parse().unwrap(), "a").await;
         let connects = || {

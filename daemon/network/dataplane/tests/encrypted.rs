@@ -149,7 +149,7 @@ fn nothing_of_an_encrypted_network_is_to_be_read_on_the_lan() {
         assert!(heard.iter().any(|frame| udp_port(frame) == Some(4790)));
         assert!(!heard.iter().any(|frame| says(frame, "password")));
         // The largest packet of a task is one as large as the LAN carries: 1,500 bytes and Ethernet's 14.
-        let inner = within(&tasks[0].namespace, "ip -o link show eth1");
+        let inner = within(&tasks[0].namespace, "ip -o link show eth0");
         assert!(inner.contains("mtu 1370"), "{inner}");
         capture.frames();
         send(&tasks[0], (at(APP, 12), 9).into(), &[0; 1370 - 28]).await;

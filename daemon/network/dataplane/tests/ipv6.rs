@@ -48,7 +48,7 @@ fn tasks_of_all_boards_are_neighbours() {
                 assert_eq!(call_udp(here, task(to), PORT).await.unwrap(), said);
             }
         }
-        let inner = within(&tasks[0].namespace, "ip -6 -o addr show dev eth1");
+        let inner = within(&tasks[0].namespace, "ip -6 -o addr show dev eth0");
         assert!(
             inner.contains("fd00:1::b/64") && !inner.contains("tentative"),
             "{inner}"
@@ -206,7 +206,7 @@ fn a_restarted_daemon_mends_all_that_was_broken() {
         for breakage in [
             format!("ip -6 neigh flush nud permanent dev bramble-{APP:06x}"),
             format!("ip -6 neigh add fd00:1::63 lladdr 02:42:0a:00:01:63 dev bramble-{APP:06x}"),
-            inside("ip -6 addr del fd00:1::b/64 dev eth1"),
+            inside("ip -6 addr del fd00:1::b/64 dev eth0"),
             inside("nft delete table ip6 bramble"),
             format!(
                 "ip link del bramble-{APP:06x}; rm {}/network.json",

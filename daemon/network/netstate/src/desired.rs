@@ -13,19 +13,21 @@ use model::{PortProtocol, TaskId};
 use crate::{BridgeSubnet, Error, Mac, mesh_ipv6::BoardIpv6};
 
 mod addresses;
+mod link_names;
 mod local_endpoints;
 mod published;
 mod scope;
 
 pub use addresses::NextHop;
-pub use local_endpoints::{LocalEndpoint, link_name};
+pub use link_names::LinkNames;
+pub use local_endpoints::LocalEndpoint;
 pub use published::{UdpBackends, UdpPorts, redirected};
 pub use scope::Scope;
 
 /// One attached task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attachment {
-    /// The address of its `eth0`.
+    /// Its address on the board's bridge.
     pub address: Ipv4Addr,
     /// Its address in the board's block of the default network, if the first one is outside. A running container keeps the first one:
     /// its sockets may be bound to that.
@@ -42,10 +44,12 @@ pub struct Attachment {
     pub in_bridge: bool,
     /// It has no way out: all its networks are internal.
     pub internal_only: bool,
-    /// The hardware address of its `eth0`, if that does not follow from its address.
+    /// Its hardware address on the board's bridge, if that does not follow from its address.
     pub mac: Option<Mac>,
     /// Its places on the LAN.
     pub lans: Vec<LanEndpoint>,
+    /// The names of its links.
+    pub links: LinkNames,
 }
 
 /// The name of the board's end of a task's veth pair. It follows from the address, so no two tasks share it.
@@ -182,6 +186,8 @@ impl DesiredState {
             Some(attachment) => attachment.address,
             None => self.free_address(options)?,
         };
+        let ingress = self.ingress().map(|mesh| mesh.vni);
+        let links = LinkNames::choose(options, &local_endpoints, ingress, before.as_ref());
         let mut host_ports = options.host_ports.clone();
         host_ports.sort_unstable();
         host_ports.dedup();
@@ -198,6 +204,7 @@ impl DesiredState {
                 internal_only,
                 mac: options.mac.map(Mac),
                 lans: options.lans.clone(),
+                links,
             },
         );
         if let Some(network) = self.default_network() {

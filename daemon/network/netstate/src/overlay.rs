@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   task's namespace                    board's namespace
-//!   eth1 10.0.1.7 ──veth── b0010010a000107 ┐
+//!   eth0 10.0.1.7 ──veth── b0010010a000107 ┐
 //!                                          ├─ bramble-001001 10.0.1.2
 //!                         bramblex-001001 ┘   VXLAN 0x1001 ── UDP 4789 ── the other boards
 //! ```

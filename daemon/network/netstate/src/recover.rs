@@ -12,7 +12,7 @@ use model::{PortProtocol, TaskId};
 use serde::{Deserialize, Serialize};
 
 use crate::Mac;
-use crate::desired::{Attachment, DesiredState, LocalEndpoint};
+use crate::desired::{Attachment, DesiredState, LinkNames, LocalEndpoint};
 
 /// The state on disk. Daemons of other releases read it, so names in the file stay.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,17 +52,21 @@ struct SavedAttachment {
     mac: Option<[u8; 6]>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     lans: Vec<LanEndpoint>,
+    #[serde(default)]
+    links: Option<LinkNames>,
 }
 
 /// A task as the kernel shows it, if its saved state was lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// The address of its `eth0`.
+    /// Its address on the board's bridge.
     pub address: Ipv4Addr,
     /// Its places in overlay networks, in the order of its links.
     pub local_endpoints: Vec<LocalEndpoint>,
     /// It has no default route.
     pub internal_only: bool,
+    /// The names of its links.
+    pub links: LinkNames,
 }
 
 impl From<Found> for Attachment {
@@ -79,6 +83,7 @@ impl From<Found> for Attachment {
             internal_only: found.internal_only,
             mac: None,
             lans: Vec::new(),
+            links: found.links,
         }
     }
 }
@@ -104,6 +109,7 @@ impl From<&Attachment> for SavedAttachment {
             internal_only: attachment.internal_only,
             mac: attachment.mac.map(|mac| mac.0),
             lans: attachment.lans.clone(),
+            links: Some(attachment.links.clone()),
         }
     }
 }
@@ -136,6 +142,9 @@ impl From<&SavedAttachment> for Attachment {
             internal_only: saved.internal_only,
             mac: saved.mac.map(Mac),
             lans: saved.lans.clone(),
+            links: saved.links.clone().unwrap_or_else(|| {
+                LinkNames::of_earlier_release(saved.local_endpoints.len(), saved.lans.len())
+            }),
         }
     }
 }
@@ -219,6 +228,7 @@ mod tests {
             internal_only: false,
             mac: None,
             lans: Vec::new(),
+            links: LinkNames::of_earlier_release(1, 0),
         }
     }
 
@@ -237,6 +247,7 @@ mod tests {
             address: attachment.address,
             local_endpoints: attachment.local_endpoints,
             internal_only: false,
+            links: attachment.links,
         }))
     }
 
@@ -340,5 +351,34 @@ mod tests {
         let text = saved_state.text();
         assert_eq!(SavedState::parse(&text), Some(saved_state));
         assert_eq!(SavedState::parse(&text[..text.len() / 2]), None);
+    }
+
+    #[test]
+    fn a_task_of_an_earlier_release_keeps_the_names_of_its_links() {
+        let text = br#"{"members":{"a":{"address":"172.30.0.5","seats":[{"vni":4097,"address":"10.0.1.5","prefix":24}]}}}"#;
+        let mut desired = DesiredState::new("bramble0", BridgeSubnet::LOCAL);
+        recover(
+            &mut desired,
+            &SavedState::parse(text).unwrap(),
+            &[("a".into(), Some(None))].into(),
+        );
+        let place = exec::OverlayEndpoint {
+            network: "n".into(),
+            address: Ipv4Addr::new(10, 0, 1, 5),
+            prefix: 24,
+        };
+        let mut names = |is_unstarted| {
+            let options = SandboxOptions {
+                task: "a".into(),
+                places: vec![place.clone()],
+                is_unstarted,
+                ..SandboxOptions::default()
+            };
+            desired.add_task(&options).unwrap();
+            let links = &desired.attachments()["a"].links;
+            format!("{} {}", links.endpoints[0], links.bridge)
+        };
+        assert_eq!(names(false), "eth1 eth0");
+        assert_eq!(names(true), "eth0 eth1", "after a restart");
     }
 }

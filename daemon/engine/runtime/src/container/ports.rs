@@ -57,6 +57,13 @@ impl Container {
         attachments.filter_map(place).collect()
     }
 
+    fn lan_is_first(&self) -> bool {
+        let attachments = self.task.networks_attachments.iter().flatten();
+        let mut networks = attachments.map(|attachment| &attachment.network);
+        let first = networks.find(|network| !network.is_ingress());
+        first.is_some_and(|network| network.lan().is_some())
+    }
+
     /// The hardware address that its user chose in a network.
     fn mac(&self, network: &str) -> Option<[u8; 6]> {
         let mut configs = self.task.spec.networks.iter().flatten();
@@ -70,11 +77,7 @@ impl Container {
         if let Some(first) = first.filter(|first| first.target() != "bridge") {
             return self.mac(first.target());
         }
-        // That of the board's own network is in the request alone.
-        let request = self.task.origin.standalone.as_ref()?.request.as_ref()?;
-        let endpoints = request.networking_config.endpoints_config.values().flatten();
-        let mut asked = endpoints.map(|endpoint| &endpoint.mac_address);
-        octets(&request.mac_address).or_else(|| asked.find_map(|mac| octets(mac)))
+        octets(self.task.mac_in_bridge()?)
     }
 
     /// Names that it alone has for others.
@@ -154,7 +157,7 @@ impl Container {
     pub async fn attach(&self) -> Result<Option<exec::Sandbox>, Error> {
         let lans = self.lans();
         let mac = self.first_mac().filter(|_| lans.is_empty());
-        self.attach_with(self.host_ports(), lans, mac).await
+        self.attach_with(self.host_ports(), Some(lans), mac).await
     }
 
     /// The same before it is started. Until then another container may have its address on the LAN, or its hardware address: so
@@ -164,13 +167,14 @@ impl Container {
         if let Some(handover) = &self.task.origin.handover {
             host_ports.retain(|port| !handover.host_ports.contains(&port.published));
         }
-        self.attach_with(host_ports, Vec::new(), None).await
+        self.attach_with(host_ports, None, None).await
     }
 
+    /// `lans`: none before the start.
     async fn attach_with(
         &self,
         host_ports: Vec<HostPort>,
-        lans: Vec<LanEndpoint>,
+        lans: Option<Vec<LanEndpoint>>,
         mac: Option<[u8; 6]>,
     ) -> Result<Option<exec::Sandbox>, Error> {
         if self.task.is_on_host() || !matches!(self.joined().await?, Joined::Usual) {
@@ -189,7 +193,9 @@ impl Container {
             resolvers: oci::resolvers(container)?,
             links: self.links(),
             mac,
-            lans,
+            lan_is_first: self.lan_is_first(),
+            is_unstarted: lans.is_none(),
+            lans: lans.unwrap_or_default(),
         };
         let attached = self.engine.network.attach(&options).await?;
         container_files::save_network(&self.run_folder(), &attached);

@@ -8,7 +8,7 @@ use std::{
 
 use netstate::{
     BridgeSubnet, Mac,
-    desired::{Attachment, LocalEndpoint, bridge_link_name, link_name},
+    desired::{Attachment, LinkNames, LocalEndpoint, address_of_bridge_link, bridge_link_name},
     mesh_ipv6::{twin, twin_prefix},
     overlay::{OverlayLinks, endpoint_link_name, endpoint_of_link},
     recover::Found,
@@ -23,8 +23,6 @@ use super::{
 };
 use crate::Error;
 
-/// The name of the link to the board's bridge in the task's namespace.
-const INSIDE: &str = "eth0";
 /// The loopback link is the first in every namespace.
 const LOOPBACK: u32 = 1;
 
@@ -53,7 +51,7 @@ pub async fn ensure(board: &Links, desired_links: &DesiredLinks<'_>) -> Result<(
     let (attachment, subnet) = (desired_links.attachment, desired_links.subnet);
     let pair = Pair {
         port: bridge_link_name(attachment.address),
-        inside: inside_name(attachment),
+        inside: attachment.links.bridge.clone(),
         bridge: desired_links.bridge,
         address: attachment.address,
         prefix: subnet.prefix(),
@@ -72,11 +70,12 @@ pub async fn ensure(board: &Links, desired_links: &DesiredLinks<'_>) -> Result<(
             .iter()
             .filter_map(|local_endpoint| desired_links.overlays_on_board.get(&local_endpoint.vni))
             .any(|overlay_links| overlay_links.dual_stack.is_some());
-        nftables::netns::inside(desired_links.netns, move || set_sysctls(ipv6)).await?;
+        let bridge = attachment.links.bridge.clone();
+        nftables::netns::inside(desired_links.netns, move || set_sysctls(&bridge, ipv6)).await?;
     }
-    for (n, local_endpoint) in attachment.local_endpoints.iter().enumerate() {
+    for (local_endpoint, name) in attachment.named_endpoints() {
         if let Some(overlay_links) = desired_links.overlays_on_board.get(&local_endpoint.vni) {
-            ensure_endpoint(board, &task, link_name(n), local_endpoint, overlay_links).await?;
+            ensure_endpoint(board, &task, name.to_owned(), local_endpoint, overlay_links).await?;
         }
     }
     let by_lan = lan_links::ensure(board, &task, attachment).await?;
@@ -134,14 +133,6 @@ async fn ensure_endpoint(
     Ok(())
 }
 
-/// The name of a task's link to the board's bridge. Programs take the first link for that to the LAN, if there is one.
-fn inside_name(attachment: &Attachment) -> String {
-    match attachment.local_endpoints.is_empty() {
-        true => format!("eth{}", attachment.lans.len()),
-        false => INSIDE.to_owned(),
-    }
-}
-
 /// Makes the policy routes of a task's answers.
 ///
 /// # Errors
@@ -174,11 +165,12 @@ pub async fn set_twin_routes(netns: &Path, twin_routes: &PolicyRoutes) {
 /// Sets the sysctls of the calling thread's namespace: connections that arrive on another link than the default route's are answered,
 /// and carry their mark from the first packet. IPv6 links get their addresses from here, without duplicate address detection or router
 /// advertisements.
-fn set_sysctls(ipv6: bool) -> Result<(), Error> {
+fn set_sysctls(bridge_link: &str, ipv6: bool) -> Result<(), Error> {
+    let of_bridge_link = format!("ipv4/conf/{bridge_link}/rp_filter");
     let ipv4 = [
         ("ipv4/conf/all/rp_filter", "0"),
         ("ipv4/conf/default/rp_filter", "0"),
-        ("ipv4/conf/eth0/rp_filter", "0"),
+        (of_bridge_link.as_str(), "0"),
         ("ipv4/tcp_fwmark_accept", "1"),
     ];
     // Before the links are made, which take them over.
@@ -280,37 +272,41 @@ pub async fn remove(board: &Links, leftovers: Vec<Leftovers>) -> Vec<Vec<Error>>
 /// [`Error::Kernel`] if the namespace cannot be entered.
 pub async fn found(board: &Links, netns: &Path) -> Result<Option<Found>, Error> {
     let task = Namespace::open(netns).await?;
-    let Some(link) = task.links.find(INSIDE).await? else {
-        return Ok(None);
-    };
-    let Some((address, _)) = task.links.addresses(link.index).await?.first().copied() else {
-        return Ok(None);
-    };
     let ports = board.all().await?;
-    let mut local_endpoints = Vec::new();
-    while let Some(link) = task.links.find(&link_name(local_endpoints.len())).await? {
+    let (mut bridge, mut local_endpoints, mut endpoints) = (None, Vec::new(), Vec::new());
+    for link in task.links.all().await? {
         // Link indexes are per namespace, so the peer must refer back to this link's index too.
-        let port = ports
-            .iter()
-            .find(|port| Some(port.index) == link.peer && port.peer == Some(link.index));
-        let Some((vni, address)) = port.and_then(|port| endpoint_of_link(&port.name)) else {
-            break;
+        let is_peer = |port: &&Link| Some(port.index) == link.peer && port.peer == Some(link.index);
+        let Some(port) = ports.iter().find(is_peer) else {
+            continue;
         };
         let addresses = task.links.addresses(link.index).await?;
-        let Some((_, prefix)) = addresses.iter().find(|(found, _)| *found == address) else {
-            break;
-        };
-        local_endpoints.push(LocalEndpoint {
-            vni,
-            address,
-            prefix: *prefix,
-        });
+        let prefix_of = |address| Some(addresses.iter().find(|(found, _)| *found == address)?.1);
+        if let Some(address) =
+            address_of_bridge_link(&port.name).filter(|address| prefix_of(*address).is_some())
+        {
+            bridge = Some((address, link.name));
+        } else if let Some((vni, address)) = endpoint_of_link(&port.name)
+            && let Some(prefix) = prefix_of(address)
+        {
+            local_endpoints.push(LocalEndpoint { vni, address, prefix });
+            endpoints.push(link.name);
+        }
     }
+    let Some((address, bridge)) = bridge else {
+        return Ok(None);
+    };
     let internal_only = !local_endpoints.is_empty() && task.links.default_gateways().await?.is_empty();
     Ok(Some(Found {
         address,
         local_endpoints,
         internal_only,
+        links: LinkNames {
+            bridge,
+            endpoints,
+            lans: Vec::new(),
+            are_provisional: false,
+        },
     }))
 }
 

@@ -8,14 +8,6 @@ use netstate::{Mac, desired::Attachment};
 use super::{Link, Links, links::refused, namespace::Namespace};
 use crate::Error;
 
-/// The name of a task's link to the LAN: behind those to the cluster's networks, which may become more.
-fn name_of(attachment: &Attachment, lan: usize) -> String {
-    match attachment.local_endpoints.is_empty() {
-        true => format!("eth{lan}"),
-        false => format!("lan{lan}"),
-    }
-}
-
 /// Checks that the board has the interfaces by which a task is to be on the LAN. One that the task was on `before` may be unplugged.
 ///
 /// # Errors
@@ -46,12 +38,9 @@ pub(super) async fn ensure(
     attachment: &Attachment,
 ) -> Result<Option<(Option<u32>, Ipv4Addr)>, Error> {
     let mut way_out = None;
-    for (n, lan) in attachment.lans.iter().enumerate() {
+    for (lan, name) in attachment.named_lans() {
         let link = match board.find(&lan.link.parent).await? {
-            Some(parent) => {
-                let name = name_of(attachment, n);
-                Some(ensure_link(board, task, &name, &parent, lan).await?)
-            }
+            Some(parent) => Some(ensure_link(board, task, name, &parent, lan).await?),
             None => None,
         };
         way_out = way_out.or(lan.gateway.map(|gateway| (link, gateway)));
@@ -116,18 +105,14 @@ async fn make_link(
 /// # Errors
 /// [`Error::Kernel`] with the step that failed.
 pub async fn remove_old(netns: &Path, before: &Attachment, attachment: &Attachment) -> Result<(), Error> {
-    let links = |of: &Attachment| -> Vec<(String, LanEndpoint)> {
-        let lans = of.lans.iter().cloned().enumerate();
-        lans.map(|(n, lan)| (name_of(of, n), lan)).collect()
-    };
-    let (mut old, now) = (links(before), links(attachment));
-    old.retain(|link| !now.contains(link));
+    let is_old = |link: &(&LanEndpoint, &str)| attachment.named_lans().all(|kept| kept != *link);
+    let old: Vec<&str> = before.named_lans().filter(is_old).map(|(_, name)| name).collect();
     if old.is_empty() {
         return Ok(());
     }
     let task = Namespace::open(netns).await?;
-    for (name, _) in old {
-        task.links.remove(&name).await?;
+    for name in old {
+        task.links.remove(name).await?;
     }
     Ok(())
 }
@@ -139,12 +124,11 @@ pub async fn remove_old(netns: &Path, before: &Attachment, attachment: &Attachme
 /// [`Error::Kernel`] if the namespace cannot be entered.
 pub async fn lacks_link(board: &Links, netns: &Path, attachment: &Attachment) -> Result<bool, Error> {
     let own = Namespace::open(netns).await?.links.all().await?;
-    for (n, lan) in attachment.lans.iter().enumerate() {
+    for (lan, name) in attachment.named_lans() {
         let Some(parent) = board.find(&lan.link.parent).await? else {
             continue;
         };
         // A container may have renamed the link, and a link created on a macvlan is attached to that macvlan's parent.
-        let name = name_of(attachment, n);
         let is_there = |link: &Link| link.peer == Some(parent.index) || link.name == name;
         if !own.iter().any(is_there) {
             return Ok(true);

@@ -28,11 +28,6 @@ impl LocalEndpoint {
     }
 }
 
-/// The name of an endpoint's link in the task's namespace: `eth0` is the way out, the endpoints follow in order.
-pub fn link_name(local_endpoint: usize) -> String {
-    format!("eth{}", local_endpoint + 1)
-}
-
 impl Attachment {
     /// The names of the board's ends of its endpoints' links.
     pub fn endpoint_links(&self) -> impl Iterator<Item = String> {

@@ -13,7 +13,7 @@ use std::{
 use model::network_map::Overlay;
 use model::{PortProtocol, PortSpan};
 
-use crate::desired::{Attachment, DesiredState, link_name};
+use crate::desired::{Attachment, DesiredState};
 
 /// The main table, by its number.
 pub const MAIN_TABLE: Ipv4Addr = Ipv4Addr::new(0, 0, 0, 254);
@@ -59,7 +59,7 @@ impl PolicyRoutes {
     /// The policy routes of an attachment.
     pub fn of(desired: &DesiredState, attachment: &Attachment) -> Self {
         let mut policy_routes = PolicyRoutes::default();
-        for (n, local_endpoint) in attachment.local_endpoints.iter().enumerate() {
+        for (local_endpoint, link) in attachment.named_endpoints() {
             let Some(mesh) = desired
                 .overlay(local_endpoint.vni)
                 .filter(|overlay| overlay.ingress)
@@ -68,13 +68,18 @@ impl PolicyRoutes {
             };
             let others = mesh.peers.iter().map(|peer| peer.address);
             for board in others.chain([mesh.board]) {
-                policy_routes.add_ingress_node(board, link_name(n));
+                policy_routes.add_ingress_node(board, link.to_owned());
             }
-            policy_routes.answers(desired, attachment, mesh, (local_endpoint.address, link_name(n)));
+            policy_routes.answers(
+                desired,
+                attachment,
+                mesh,
+                (local_endpoint.address, link.to_owned()),
+            );
         }
         if attachment.internal_only && !attachment.host_ports.is_empty() {
             let gateway = desired.subnet.gateway();
-            policy_routes.add_ingress_node(gateway, "eth0".to_owned());
+            policy_routes.add_ingress_node(gateway, attachment.links.bridge.clone());
             let ports = attachment.host_ports.iter();
             for port in ports.filter(|port| port.protocol != PortProtocol::Tcp) {
                 policy_routes.add_ports(PortSpan::new(port.protocol, port.target, port.following), gateway);
@@ -112,11 +117,9 @@ impl PolicyRoutes {
         })
     }
 
-    /// True if something may leave by `eth0` with another link's address.
+    /// True if something may leave by the board's bridge with another link's address.
     pub fn has_foreign_source(&self) -> bool {
-        self.routes
-            .values()
-            .any(|route| route.source.is_some() && route.link == "eth0")
+        self.routes.values().any(|route| route.source.is_some())
     }
 
     fn add_ingress_node(&mut self, board: Ipv4Addr, link: String) {
@@ -159,7 +162,11 @@ impl PolicyRoutes {
             let (gateway, link, source) = if attachment.internal_only {
                 (mesh.board, link.clone(), None)
             } else {
-                (desired.subnet.gateway(), "eth0".to_owned(), Some(address))
+                (
+                    desired.subnet.gateway(),
+                    attachment.links.bridge.clone(),
+                    Some(address),
+                )
             };
             let route = Route {
                 gateway,

@@ -10,7 +10,7 @@ use nftables::{Balance, Family, Rule, Set, Table, TableId, Type, Value};
 
 use super::{NO_TRIES, PolicyRoutes, add_prompting};
 use crate::Mac;
-use crate::desired::{Attachment, DesiredState, link_name};
+use crate::desired::{Attachment, DesiredState};
 
 const IPV4: TableId = TableId {
     family: Family::Ip,
@@ -49,10 +49,10 @@ pub fn task_rules(desired: &DesiredState, attachment: &Attachment) -> Option<Tas
         .collect();
     let (mut ipv6, mut twin_routes) = (ipv6(attachment, &overlays), PolicyRoutes::default());
     let ingress = desired.ingress().filter(|_| desired.ipv6.has_twins);
-    for (n, local_endpoint) in attachment.local_endpoints.iter().enumerate() {
+    for (local_endpoint, link) in attachment.named_endpoints() {
         if let Some(mesh) = ingress.filter(|mesh| mesh.vni == local_endpoint.vni) {
-            twin_routes = PolicyRoutes::of_twin(desired, mesh, local_endpoint.address, &link_name(n));
-            add_twin(&mut ipv6, &twin_routes, &link_name(n));
+            twin_routes = PolicyRoutes::of_twin(desired, mesh, local_endpoint.address, link);
+            add_twin(&mut ipv6, &twin_routes, link);
         }
     }
     Some(TaskRules {
@@ -69,7 +69,7 @@ fn ipv4(
     overlays: &[&Overlay],
     policy_routes: &PolicyRoutes,
 ) -> Table {
-    let mut table = Table::new(IPV4);
+    let (mut table, bridge) = (Table::new(IPV4), &attachment.links.bridge);
     add_virtual_addresses(&mut table, overlays, &[Type::Ipv4], |_, address| Some(address));
     let there = there(attachment, overlays);
     let there = there.into_iter().map(|address| vec![address.into()]);
@@ -98,18 +98,18 @@ fn ipv4(
         ))
     }));
     if attachment.internal_only {
-        leaving.push("oifname \"eth0\" ct direction original reject".into());
+        leaving.push(format!("oifname \"{bridge}\" ct direction original reject").into());
     } else if attachment.is_isolated() {
         // Containers of the default network have no filter that would keep this task's datagrams out.
         let (local, gateway) = (desired.subnet, desired.subnet.gateway());
         leaving.push(
-            format!("oifname \"eth0\" ct mark 0 ip daddr {local} ip daddr != {gateway} jump gone").into(),
+            format!("oifname \"{bridge}\" ct mark 0 ip daddr {local} ip daddr != {gateway} jump gone").into(),
         );
     }
     table.base_chain("leaving", "filter hook output priority filter", leaving);
     if policy_routes.has_foreign_source() {
         // Calls from such a port, which are no answers, leave as others do.
-        let masquerade = format!("oifname \"eth0\" ip saddr != {} masquerade", desired.subnet);
+        let masquerade = format!("oifname \"{bridge}\" ip saddr != {} masquerade", desired.subnet);
         table.base_chain(
             "posting",
             "nat hook postrouting priority srcnat",
@@ -142,7 +142,7 @@ fn ipv6(attachment: &Attachment, overlays: &[&Overlay]) -> Table {
     table.base_chain(
         "arriving",
         "filter hook prerouting priority raw",
-        ["iifname \"eth0\" drop".into()],
+        [format!("iifname \"{}\" drop", attachment.links.bridge).into()],
     );
     let both: Vec<DualStack> = overlays.iter().filter_map(|overlay| overlay.dual_stack).collect();
     if both.is_empty() {
@@ -252,7 +252,8 @@ fn add_zones(table: &mut Table, policy_routes: &PolicyRoutes) {
 fn add_isolation(table: &mut Table, desired: &DesiredState, attachment: &Attachment) {
     let (local, gateway) = (desired.subnet, desired.subnet.gateway());
     let from_bridge = Rule::from(format!(
-        "iifname \"eth0\" ip saddr {local} ip saddr != {gateway} drop"
+        "iifname \"{}\" ip saddr {local} ip saddr != {gateway} drop",
+        attachment.links.bridge
     ));
     table.base_chain(
         "arriving",
@@ -284,12 +285,12 @@ fn add_calls_of_boards(table: &mut Table, arriving: &'static str, policy_routes:
 
 /// Everything that publishes a port is in the ingress network, so other tasks reach only the published ports there.
 fn add_calls_of_tasks(table: &mut Table, desired: &DesiredState, attachment: &Attachment) {
-    let mut local_endpoints = attachment.local_endpoints.iter().enumerate();
-    let Some((link, targets)) = local_endpoints.find_map(|(n, local_endpoint)| {
+    let mut local_endpoints = attachment.named_endpoints();
+    let Some((link, targets)) = local_endpoints.find_map(|(local_endpoint, link)| {
         let mesh = desired
             .overlay(local_endpoint.vni)
             .filter(|overlay| overlay.ingress)?;
-        Some((link_name(n), desired.targets(mesh, local_endpoint.address)))
+        Some((link, desired.targets(mesh, local_endpoint.address)))
     }) else {
         return;
     };

@@ -129,7 +129,7 @@ fn lost(before: &Value, after: &Value, at: &str) -> Vec<String> {
     }
 }
 
-/// Containers that run: their ids, with process and time of start.
+/// Containers that run: their ids, with process, time of start and interfaces.
 pub struct Running(BTreeMap<String, String>);
 
 /// All containers of all boards.
@@ -142,8 +142,16 @@ pub fn running(lab: &Lab) -> Result<Running> {
             ids.replace('\n', " ")
         );
         let said = docker(board, &line)?;
-        let pairs = said.lines().filter_map(|line| line.split_once('='));
-        all.extend(pairs.map(|(id, start)| (id.to_owned(), start.to_owned())));
+        for (id, start) in said.lines().filter_map(|line| line.split_once('=')) {
+            let pid = start.split('/').next().unwrap_or_default();
+            // With their indexes: an interface that is made anew has another one.
+            let list =
+                format!("nsenter -t {pid} -n ip -o link | grep -oE '^[0-9]+: (eth|lan)[0-9]+' | xargs");
+            all.insert(
+                id.to_owned(),
+                format!("{start} {}", board.sh(&["sh", "-c", &list]).ok()?),
+            );
+        }
     }
     Ok(Running(all))
 }
@@ -160,7 +168,7 @@ impl Running {
             .collect();
         ensure!(
             changed.is_empty(),
-            "containers were restarted:\n  {}",
+            "containers were restarted, or have other interfaces:\n  {}",
             changed.join("\n  ")
         );
         Ok(())

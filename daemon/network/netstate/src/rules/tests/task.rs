@@ -145,7 +145,7 @@ fn a_task_of_internal_networks_is_closed() {
     assert!(lines(&board_script(&desired)).contains(&"172.30.0.2"));
     let task = task_rules(&desired, &desired.attachments()["a"]).unwrap();
     let text = task.ipv4.to_string();
-    assert!(text.contains("oifname \"eth0\" ct direction original reject"));
+    assert!(text.contains("oifname \"eth1\" ct direction original reject"));
     // A network that is not in the map any more stays as it was while a task is in it.
     desired.apply(&NetworkMap::default());
     assert!(desired.attachments()["a"].internal_only);
