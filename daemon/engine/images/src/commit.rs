@@ -67,6 +67,16 @@ impl Images {
     ) -> Result<String, errdefs::Error> {
         let names: Result<Vec<Reference>, String> = names.iter().map(|name| Reference::parse(name)).collect();
         let names = names.map_err(errdefs::Error::Invalid)?;
+        if let Some((os, _)) = platform
+            .as_ref()
+            .map(Platform::normal)
+            .filter(|(os, _)| os != "linux")
+        {
+            return Err(errdefs::Error::Invalid(format!(
+                "operating system is not supported: boards run linux, not {os}"
+            )));
+        }
+        let platform = platform.filter(|platform| platform.architecture.is_some());
         let platform = platform.unwrap_or_else(|| self.platform.clone());
         let (os, architecture) = platform.normal();
         config["os"] = os.into();
@@ -97,6 +107,9 @@ impl Images {
 pub fn parse_tag(name: &str) -> Result<Reference, errdefs::Error> {
     let reference = Reference::parse(name).map_err(errdefs::Error::Invalid)?;
     match reference.digest {
+        None if reference.familiar_name() == "sha256" => Err(errdefs::Error::Invalid(
+            "refusing to create an ambiguous tag using digest algorithm as name".to_owned(),
+        )),
         None => Ok(reference),
         Some(_) => Err(errdefs::Error::Invalid(
             "refusing to create a tag with a digest reference".to_owned(),

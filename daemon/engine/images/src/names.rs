@@ -123,7 +123,7 @@ impl Images {
         let stored = match self.names.exchange(Some(change)).await {
             Ok(stored) => stored,
             Err(error) => {
-                keep_by_id(client, id, target, "").await?;
+                records::keep_by_id(client, id, target, "", records::users_labels(None)).await?;
                 return Err(not_named(id, &first.familiar(), &error));
             }
         };
@@ -149,7 +149,7 @@ impl Images {
         };
         let has_other_names = name != image.id && image.marked_tags.iter().any(|other| other != name);
         if has_other_names && let Some(record) = records::get(&self.client, &full).await? {
-            keep_image_of(&self.client, &record).await?;
+            records::keep_image_of(&self.client, &record, records::users_labels(None)).await?;
         }
         records::remove(&self.client, &full).await?;
         self.publish(action, &image.id, name);
@@ -240,7 +240,7 @@ impl Images {
         // As with Docker, an image outlives a move of its name, but not the removal of its last name.
         let is_moved = names.names.contains_key(&own.name);
         if is_moved || names.names.values().any(|other| other.image == own.image) {
-            keep_image_of(&self.client, record).await?;
+            records::keep_image_of(&self.client, record, records::users_labels(None)).await?;
         }
         records::remove(&self.client, &record.name).await?;
         tracing::info!(
@@ -259,33 +259,6 @@ fn labels_in(names: &ImageNames, name: &str, id: &str) -> Option<HashMap<String,
     let mut labels = records::users_labels(Some(stored.given_at));
     labels.insert(MARK_LABEL.to_owned(), names.mark());
     Some(labels)
-}
-
-/// Keeps the image of a record that is about to be removed.
-async fn keep_image_of(client: &Client, record: &Record) -> Result<(), Error> {
-    let id = records::id_of(client, record).await?;
-    keep_by_id(
-        client,
-        &id,
-        &record.target.clone().unwrap_or_default(),
-        &record.name,
-    )
-    .await
-}
-
-/// Records an image by its id, unless a record other than `except` keeps it from containerd's garbage collector.
-async fn keep_by_id(client: &Client, id: &str, target: &Descriptor, except: &str) -> Result<(), Error> {
-    let all = records::list(client).await?;
-    let keeps = |record: &Record| {
-        record
-            .target
-            .as_ref()
-            .is_some_and(|kept| kept.digest == target.digest)
-    };
-    match all.iter().any(|record| record.name != except && keeps(record)) {
-        true => Ok(()),
-        false => records::put(client, id, target.clone(), records::users_labels(None)).await,
-    }
 }
 
 fn not_named(id: &str, name: &str, error: &errdefs::Error) -> Error {

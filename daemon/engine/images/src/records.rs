@@ -119,8 +119,78 @@ pub(crate) fn was_pushed_as(record: &Record, digest: &str) -> bool {
         .is_some_and(|pushed| pushed == digest)
 }
 
-/// Creates or replaces a record.
+/// Keeps the image of a record that is about to be removed or replaced.
+pub(crate) async fn keep_image_of(
+    client: &Client,
+    record: &Record,
+    labels: HashMap<String, String>,
+) -> Result<(), Error> {
+    let id = id_of(client, record).await?;
+    keep_by_id(
+        client,
+        &id,
+        &record.target.clone().unwrap_or_default(),
+        &record.name,
+        labels,
+    )
+    .await
+}
+
+/// Records an image by its id, unless a record other than `except` keeps it from containerd's garbage collector.
+pub(crate) async fn keep_by_id(
+    client: &Client,
+    id: &str,
+    target: &Descriptor,
+    except: &str,
+    labels: HashMap<String, String>,
+) -> Result<(), Error> {
+    let all = list(client).await?;
+    let keeps = |record: &Record| {
+        record
+            .target
+            .as_ref()
+            .is_some_and(|kept| kept.digest == target.digest)
+    };
+    match all.iter().any(|record| record.name != except && keeps(record)) {
+        true => Ok(()),
+        false => write(client, id, target.clone(), labels).await,
+    }
+}
+
+/// Creates or replaces a record. As with Docker, the image that had the name stays without it.
 pub(crate) async fn put(
+    client: &Client,
+    name: &str,
+    target: Descriptor,
+    labels: HashMap<String, String>,
+) -> Result<(), Error> {
+    let is_of_another = |old: &Record| old.target.as_ref().is_some_and(|old| old.digest != target.digest);
+    if let Some(old) = get(client, name)
+        .await?
+        .filter(|old| is_of_another(old) && !model::is_digest(name))
+    {
+        match keep_image_of(client, &old, labels_without_name(&old)).await {
+            // A damaged or incomplete image is what a pull repairs.
+            Ok(()) | Err(Error::NotFound(_) | Error::Fatal(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    write(client, name, target, labels).await
+}
+
+/// A pulled image stays a registry's, which the cleanup of a full card may remove.
+fn labels_without_name(record: &Record) -> HashMap<String, String> {
+    if is_users(record) {
+        return users_labels(None);
+    }
+    let mut labels = record.labels.clone();
+    labels.retain(|label, _| {
+        [DIGEST_LABEL, PLATFORMS_LABEL, PLATFORM_LABEL, PRIVATE_LABEL].contains(&label.as_str())
+    });
+    labels
+}
+
+async fn write(
     client: &Client,
     name: &str,
     target: Descriptor,
