@@ -144,7 +144,7 @@ pub trait ContainerFiles {
 #[async_trait]
 pub trait Execs {
     /// Registers a command to run in a container, and returns its id.
-    fn create_exec(&self, container: &LocalContainer, exec: LocalExec) -> Result<String, Error>;
+    async fn create_exec(&self, container: &LocalContainer, exec: LocalExec) -> Result<String, Error>;
     /// Starts a command; `size` is its terminal's rows and columns. The command outlives the session. [`Error::Invalid`] if the program does not
     /// exist.
     async fn start_exec(&self, id: &str, size: Option<(u32, u32)>) -> Result<Session, Error>;

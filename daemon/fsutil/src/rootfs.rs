@@ -15,7 +15,7 @@ use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::{Path, PathBuf};
 
 /// The kernel's limit on mount options: one page minus the terminating byte.
-const MAX_OPTIONS: usize = 4095;
+pub(crate) const MAX_OPTIONS: usize = 4095;
 
 /// Layers of a root file system, and mounts in it.
 #[derive(Clone, Debug, Default)]

@@ -4,6 +4,7 @@
 //! race, the kernel resolves the path once, confined to the volume. The result is held open and bind-mounted at a path that only the
 //! board controls, and runc mounts it from there.
 
+use crate::rootfs::MAX_OPTIONS;
 use exec::Error;
 use nix::errno::Errno;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
@@ -61,7 +62,7 @@ impl Subpath {
             match openat2(&data, self.path.as_str(), how) {
                 Ok(found) => return Ok(found),
                 Err(Errno::EAGAIN) => {}
-                Err(Errno::EXDEV) => return Err(fail(&"it leads out of the volume")),
+                Err(Errno::EXDEV) => return Err(fail(&"path concatenation escapes the base directory")),
                 Err(error) => return Err(fail(&error.desc().to_lowercase())),
             }
         }
@@ -111,6 +112,42 @@ pub fn mount_all(wanted: &[Subpath]) -> Result<Mounted, Error> {
     Ok(mounted)
 }
 
+/// Mounts the layers of an image read-only at a subpath's `data`, and the subpath at its place. `layers`: the highest first.
+///
+/// # Errors
+/// [`Error::Fatal`] for a path that is not there or outside the image, or for more layers than the kernel takes.
+pub fn mount_of_image(layers: &[String], part: &Subpath) -> Result<Mounted, Error> {
+    let whole = Mounted(vec![part.data.clone()]);
+    let mounted = || -> io::Result<()> {
+        clear(&part.data)?;
+        std::fs::create_dir_all(&part.data)?;
+        let (nothing, options) = (None::<&str>, format!("lowerdir={}", layers.join(":")));
+        Ok(match layers {
+            // An overlay needs two.
+            [only] => mount(
+                Some(only.as_str()),
+                &part.data,
+                nothing,
+                MsFlags::MS_BIND,
+                nothing,
+            ),
+            _ if options.len() > MAX_OPTIONS => Err(Errno::E2BIG),
+            _ => mount(
+                Some("overlay"),
+                &part.data,
+                Some("overlay"),
+                MsFlags::MS_RDONLY,
+                Some(options.as_str()),
+            ),
+        }?)
+    };
+    mounted()
+        .map_err(|error| Error::Fatal(format!("mounting an image of {} layers: {error}", layers.len())))?;
+    let mounted = mount_all(std::slice::from_ref(part));
+    drop(whole);
+    mounted
+}
+
 /// Unmounts what a killed daemon left mounted. Only removes an empty mount point, never recursively: a volume's files may be below it.
 fn clear(place: &Path) -> io::Result<()> {
     while umount2(place, MntFlags::MNT_DETACH | MntFlags::UMOUNT_NOFOLLOW).is_ok() {}
@@ -158,7 +195,7 @@ mod tests {
         }
         for path in ["out", "out/file", "absolute", "absolute/file"] {
             let refused = subpath(path).open().unwrap_err().to_string();
-            assert!(refused.contains("it leads out of the volume"), "{refused}");
+            assert!(refused.contains("escapes the base directory"), "{refused}");
         }
         let refused = subpath("none").open().unwrap_err().to_string();
         assert!(refused.contains("no such file or directory"), "{refused}");

@@ -70,6 +70,20 @@ pub struct ContainerSpec {
     pub oom_score_adj: Option<i64>,
 }
 
+impl ContainerSpec {
+    /// Its mounts of images.
+    pub fn image_mounts(&self) -> impl Iterator<Item = &Mount> {
+        let mounts = self.mounts.iter().flatten();
+        mounts.filter(|mount| mount.kind.as_deref() == Some("image"))
+    }
+
+    /// The names of the images that it runs and mounts.
+    pub fn images(&self) -> impl Iterator<Item = &str> {
+        let mounted = self.image_mounts().filter_map(|mount| mount.source.as_deref());
+        self.image.as_deref().into_iter().chain(mounted)
+    }
+}
+
 /// Credentials, SELinux, seccomp, AppArmor.
 #[skip_serializing_none]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

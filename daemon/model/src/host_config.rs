@@ -204,7 +204,10 @@ impl HostConfig {
     pub fn writable_cgroups(&self) -> Option<bool> {
         let options = self.security_opt.iter().flatten();
         let mut said = options.filter_map(|option| option.strip_prefix("writable-cgroups"));
-        parse_bool(said.next_back()?.strip_prefix(['=', ':'])?)
+        match said.next_back()?.trim_start_matches(['=', ':']) {
+            "" => Some(true),
+            word => parse_bool(word),
+        }
     }
 
     /// The same with all that `change` says; fields at their default say nothing.
@@ -259,6 +262,7 @@ mod tests {
     fn control_groups_can_be_made_writable() {
         for (option, said) in [
             ("writable-cgroups=true", Some(true)),
+            ("writable-cgroups", Some(true)),
             ("writable-cgroups:0", Some(false)),
             ("no-new-privileges=true", None),
         ] {

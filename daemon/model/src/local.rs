@@ -134,11 +134,11 @@ pub struct LocalProbe {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct LocalMount {
-    /// `bind`, `volume` or `tmpfs`.
+    /// `bind`, `volume`, `image` or `tmpfs`.
     pub kind: String,
-    /// A volume's name.
+    /// The name of a volume or an image.
     pub name: String,
-    /// The path on the board.
+    /// The path on the board, or an image's id.
     pub source: String,
     /// The path in the container.
     pub target: String,

@@ -105,6 +105,11 @@ impl Network {
         self.spec.ingress == Some(true)
     }
 
+    /// True if this is its name or its id.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.id.as_str() == name || self.spec.name == name
+    }
+
     /// True if it only has settings for other networks: it gets no addresses, and no container can be in it.
     pub fn is_config_only(&self) -> bool {
         self.spec.config_only == Some(true)

@@ -4,7 +4,7 @@ use crate::Platform;
 use std::fmt;
 
 /// Operating systems that may stand alone, with this board's architecture.
-const SYSTEMS: [&str; 4] = ["linux", "windows", "darwin", "freebsd"];
+const SYSTEMS: [&str; 5] = ["linux", "windows", "darwin", "macos", "freebsd"];
 /// Architectures that may stand alone, in Go's words and others'.
 const ARCHITECTURES: [&str; 16] = [
     "386", "i386", "amd64", "x86_64", "x86-64", "arm", "armhf", "armel", "arm64", "aarch64", "loong64",
@@ -25,8 +25,13 @@ impl Platform {
                     .all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
         };
         if let Some(wrong) = parts.iter().find(|part| !fits(part)) {
+            let kind = if Some(wrong) == parts.first() {
+                "OS component"
+            } else {
+                "component"
+            };
             return Err(format!(
-                "\"{wrong}\" is an invalid component of \"{text}\": platform specifier component must match \
+                "\"{wrong}\" is an invalid {kind} of \"{text}\": platform specifier component must match \
                  \"^[A-Za-z0-9_.-]+$\": invalid argument"
             ));
         }

@@ -1,4 +1,4 @@
-//! The parts of a spec that a board of an earlier release would run wrongly, without an error.
+//! The parts of a spec that a board of an earlier release would run wrongly, or not at all.
 
 use crate::{HostOptions, LabelOptions, template};
 use model::{Labels, Node, Protocol, TaskSpec};
@@ -31,6 +31,8 @@ pub enum Feature {
     SecretPlaceholders,
     /// An earlier release would give the task a network of its own, past the other service's VPN.
     SharedNetwork,
+    /// An earlier release would reject the task.
+    ImageMounts,
 }
 
 impl Feature {
@@ -38,6 +40,13 @@ impl Feature {
     pub fn of(spec: &TaskSpec, labels: &Labels) -> Option<Self> {
         if labels.contains_key("bramble.network_of") {
             return Some(Self::SharedNetwork);
+        }
+        if spec
+            .container_spec
+            .iter()
+            .any(|container| container.image_mounts().next().is_some())
+        {
+            return Some(Self::ImageMounts);
         }
         let mut options = labels.keys().filter_map(|label| label.strip_prefix("bramble."));
         if options.any(|name| !V1_LABELS.contains(&name))
@@ -52,7 +61,7 @@ impl Feature {
     /// True if the node's release has it.
     pub fn is_known_to(self, node: &Node) -> bool {
         node.protocol()
-            >= if self == Self::SharedNetwork {
+            >= if matches!(self, Self::SharedNetwork | Self::ImageMounts) {
                 Protocol::V3
             } else {
                 Protocol::V2
@@ -67,6 +76,7 @@ impl fmt::Display for Feature {
             Self::NewerLabels => "this combination of bramble labels",
             Self::SecretPlaceholders => "secrets in variables",
             Self::SharedNetwork => "the network of another service",
+            Self::ImageMounts => "mounts of images",
         })
     }
 }

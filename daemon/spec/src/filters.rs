@@ -111,16 +111,22 @@ impl Filters {
     /// # Errors
     /// 400 if it has another, or if there are more.
     pub fn time(&self, key: &str, now: &ZonedDateTime) -> Result<Option<Timestamp>, Error> {
-        let mut values = self.values(key);
-        let Some(text) = values.next() else {
-            return Ok(None);
-        };
-        if values.next().is_some() {
+        if self.values(key).nth(1).is_some() {
             return Err(Error::Invalid(format!("more than one {key} filter specified")));
         }
-        let time = timestamp(text, now);
-        time.map(Some)
-            .ok_or_else(|| Error::Invalid(format!("invalid filter '{key}={text}'")))
+        self.earliest_time(key, now)
+    }
+
+    /// The earliest time of a filter that may be repeated.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a value that is no time.
+    pub fn earliest_time(&self, key: &str, now: &ZonedDateTime) -> Result<Option<Timestamp>, Error> {
+        let read = |text| {
+            timestamp(text, now).ok_or_else(|| Error::Invalid(format!("invalid filter '{key}={text}'")))
+        };
+        let times: Vec<Timestamp> = self.values(key).map(read).collect::<Result<_, _>>()?;
+        Ok(times.into_iter().min())
     }
 
     /// The values of a filter.

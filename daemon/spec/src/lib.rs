@@ -33,6 +33,7 @@ mod filters;
 mod host_options;
 mod image_change;
 mod label_options;
+pub mod network_options;
 mod placement;
 mod references;
 mod replicated_volume;

@@ -32,8 +32,8 @@ impl ServiceReferences {
             }
             for spec in std::iter::once(&service.spec).chain(&service.previous_spec) {
                 let container = spec.task_template.container_spec.as_ref();
-                let image = container.and_then(|container| container.image.clone());
-                references.images.extend(image);
+                let images = container.into_iter().flat_map(model::ContainerSpec::images);
+                references.images.extend(images.map(str::to_owned));
                 for source in spec.task_template.volumes() {
                     references.add_volume(service, spec, source, nodes);
                 }

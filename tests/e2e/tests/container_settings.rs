@@ -62,7 +62,7 @@ fn in_force(board: &Board) -> Result<()> {
         board,
         "run --rm --hostname web --domainname home.example busybox cat /proc/sys/kernel/hostname /proc/sys/kernel/domainname",
     )?;
-    assert_eq!(said, "web.home.example\nhome.example");
+    assert_eq!(said, "web\nhome.example");
     let said = docker(
         board,
         "run --rm --cpuset-cpus 0 busybox grep Cpus_allowed_list /proc/self/status",
@@ -105,10 +105,12 @@ fn shared_with_others(board: &Board) -> Result<()> {
         contains(&said, word)?;
     }
     docker(board, "stop -t 0 giver")?;
-    contains(
-        &refused(board, "run --rm --pid container:giver busybox true")?,
-        "is not running",
-    )?;
+    for (option, says) in [("--pid", "is not running"), ("--network", "running")] {
+        contains(
+            &refused(board, &format!("run --rm {option} container:giver busybox true"))?,
+            says,
+        )?;
+    }
     // A volume that nobody named goes with the last container that has it.
     let volume = docker(board, "inspect --format {{range.Mounts}}{{.Name}}{{end}} giver")?;
     docker(board, "create --name taker --volumes-from giver busybox true")?;

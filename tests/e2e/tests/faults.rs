@@ -93,7 +93,10 @@ fn a_container_outlives_the_leader_that_began_it(lab: &Lab) -> Result<()> {
     let said = run.stop();
     ensure!(code == 0, "{said}");
     let listed = "ps -a --no-trunc --filter name=begun --format {{.ID}}";
-    until(lab, ask, listed, |listed| listed.trim() == said.trim())?;
+    // The id follows the lines of a pull.
+    until(lab, ask, listed, |listed| {
+        said.lines().last() == Some(listed.trim())
+    })?;
     docker(ask, "rm -f begun")?;
     lab.board(first).start()?;
     lab.ready()

@@ -29,6 +29,7 @@ mod devices;
 mod discovery;
 mod discovery_stores;
 mod disks;
+mod docker_engine;
 mod doctor;
 mod encrypted;
 mod faults;

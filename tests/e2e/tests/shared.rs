@@ -2,9 +2,10 @@
 
 use crate::{
     any_board, bad_input, clocks, container_networks, container_settings, containers,
-    containers_of_all_boards, devices, disks, handover, hardware, large_objects, leftovers, logs, names,
-    networks, orchestration, page_address, page_addresses, page_lost, page_roles, page_shell, page_size,
-    page_slow, page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks, standalone,
+    containers_of_all_boards, devices, disks, docker_engine, handover, hardware, large_objects, leftovers,
+    logs, names, networks, orchestration, page_address, page_addresses, page_lost, page_roles, page_shell,
+    page_size, page_slow, page_stacks, prune, quickstart, reasons, registry, secrets_configs, shims, stacks,
+    standalone,
 };
 use anyhow::Result;
 use bramble_e2e::{manager_and_worker, script, until};
@@ -114,6 +115,8 @@ fn two_boards_answer_alike() -> Result<()> {
     lab.part("containers", || {
         containers_of_all_boards::containers_are_shown_alike_on_all_boards(lab)
     })?;
+    clear(lab)?;
+    docker_engine::the_engine_behaves_as_clients_expect(lab)?;
     clear(lab)?;
     lab.part("reasons of errors", || reasons::reasons_survive_forwarding(lab))?;
     clear(lab)?;

@@ -168,8 +168,8 @@ fn a_part_of_a_volume_is_never_outside_of_it(lab: &Lab, board: &Board) -> Result
     for (path, says) in [
         ("sub", "inside"),
         ("link", "inside"),
-        ("root", "it leads out of the volume"),
-        ("root/etc", "it leads out of the volume"),
+        ("root", "escapes the base directory"),
+        ("root/etc", "escapes the base directory"),
         ("none", "no such file or directory"),
     ] {
         let mount = format!("type=volume,source=shared,target=/part,volume-subpath={path}");

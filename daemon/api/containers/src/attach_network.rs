@@ -37,7 +37,7 @@ impl Containers {
     }
 
     /// Attaches a container to one more network: one of the cluster by its id, or a predefined one by its name. As with Docker, one that does
-    /// not run may be in it already.
+    /// not run may be in it already, and then gets the new settings.
     ///
     /// # Errors
     /// 400 for wrong settings, 403 if the container can't be in it.
@@ -47,11 +47,14 @@ impl Containers {
         network: &str,
         endpoint: EndpointSettings,
     ) -> Result<(), Error> {
-        let attachment = attachment(network, endpoint, &mut Vec::new())?;
-        if networks_of(container).contains(&network) && self.is_stopped(container).await {
+        let attachment = Box::new(attachment(network, endpoint, &mut Vec::new())?);
+        if !(networks_of(container).contains(&network) && self.is_stopped(container).await) {
+            return self.change(container, ContainerChange::Connect(attachment)).await;
+        }
+        if PREDEFINED.contains(&network) || (attachment.aliases.is_none() && attachment.endpoint.is_none()) {
             return Ok(());
         }
-        self.change(container, ContainerChange::Connect(Box::new(attachment)))
+        self.change(container, ContainerChange::Reconnect(attachment))
             .await
     }
 

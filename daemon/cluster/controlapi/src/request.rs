@@ -115,6 +115,8 @@ pub enum ContainerChange {
     Settings(Box<StandaloneChange>),
     /// Connects it to a network.
     Connect(Box<NetworkAttachmentConfig>),
+    /// Replaces its settings in a network that it is in.
+    Reconnect(Box<NetworkAttachmentConfig>),
     /// Disconnects it from a network.
     Disconnect(NetworkId),
 }
@@ -174,6 +176,7 @@ impl Request {
                 ContainerChange::Name(name) => standalone::rename(view, &id, &name, now),
                 ContainerChange::Settings(change) => standalone::change(view, &id, &change, now),
                 ContainerChange::Connect(network) => standalone::connect(view, &id, *network, now),
+                ContainerChange::Reconnect(network) => standalone::reconnect(view, &id, *network, now),
                 ContainerChange::Disconnect(network) => {
                     standalone::disconnect(view, &id, network.as_str(), now)
                 }

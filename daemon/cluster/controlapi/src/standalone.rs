@@ -3,7 +3,7 @@
 
 mod networks;
 
-pub use networks::{connect, disconnect};
+pub use networks::{connect, disconnect, reconnect};
 
 pub(super) use networks::{attachable, lose_network};
 

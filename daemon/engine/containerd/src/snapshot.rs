@@ -2,7 +2,8 @@
 
 use crate::{Client, SNAPSHOTTER, ignore_not_found, status_error};
 use containerd_client::services::v1::snapshots::{
-    MountsRequest, RemoveSnapshotRequest, StatSnapshotRequest, ViewSnapshotRequest,
+    Info, MountsRequest, RemoveSnapshotRequest, StatSnapshotRequest, UpdateSnapshotRequest,
+    ViewSnapshotRequest,
 };
 use containerd_client::types::Mount;
 use exec::Error;
@@ -13,12 +14,47 @@ use std::collections::HashMap;
 /// # Errors
 /// If containerd can't be asked.
 pub async fn parent_of(client: &Client, key: &str) -> Result<Option<String>, Error> {
+    Ok(info(client, key).await?.map(|info| info.parent))
+}
+
+/// A snapshot's labels; empty if there is no such snapshot.
+///
+/// # Errors
+/// If containerd can't be asked.
+pub async fn labels(client: &Client, key: &str) -> Result<HashMap<String, String>, Error> {
+    Ok(info(client, key).await?.unwrap_or_default().labels)
+}
+
+/// Adds labels to a snapshot.
+///
+/// # Errors
+/// If there is no such snapshot, or containerd can't be asked.
+pub async fn label(client: &Client, key: &str, labels: HashMap<String, String>) -> Result<(), Error> {
+    let paths = labels.keys().map(|label| format!("labels.{label}")).collect();
+    let request = UpdateSnapshotRequest {
+        snapshotter: SNAPSHOTTER.to_owned(),
+        update_mask: Some(prost_types::FieldMask { paths }),
+        info: Some(Info {
+            name: key.to_owned(),
+            labels,
+            ..Info::default()
+        }),
+    };
+    client
+        .snapshots()
+        .update(request)
+        .await
+        .map(drop)
+        .map_err(status_error("snapshot"))
+}
+
+async fn info(client: &Client, key: &str) -> Result<Option<Info>, Error> {
     let request = StatSnapshotRequest {
         snapshotter: SNAPSHOTTER.to_owned(),
         key: key.to_owned(),
     };
     let found = ignore_not_found(client.snapshots().stat(request).await).map_err(status_error("snapshot"))?;
-    Ok(found.map(|answer| answer.into_inner().info.unwrap_or_default().parent))
+    Ok(found.map(|answer| answer.into_inner().info.unwrap_or_default()))
 }
 
 /// Holds a snapshot by the client's lease; false if there is no such snapshot.

@@ -42,6 +42,7 @@ pub(super) fn mount(mount: &Mount) -> Result<(), Error> {
             .as_ref()
             .map_or(Ok(()), |options| bind(mount, options)),
         "volume" => volume(mount, source, templated(source)),
+        "image" => image(mount, source),
         "tmpfs" if !source.is_empty() => Err(invalid_container(
             "invalid tmpfs source, source must be empty",
         )),
@@ -51,7 +52,7 @@ pub(super) fn mount(mount: &Mount) -> Result<(), Error> {
                 .to_owned(),
         )),
         kind => Err(Error::Unimplemented(format!(
-            "mount type '{kind}' is not supported: use bind, volume or tmpfs"
+            "mount type '{kind}' is not supported: use bind, volume, image or tmpfs"
         ))),
     }
 }
@@ -87,6 +88,26 @@ fn bind(mount: &Mount, options: &BindOptions) -> Result<(), Error> {
     Ok(())
 }
 
+fn check_subpath(path: &str) -> Result<(), Error> {
+    match path.starts_with('/') || path.split('/').any(|part| part == "..") {
+        true => Err(invalid_container(
+            "subpath must be a relative path within the volume",
+        )),
+        false => Ok(()),
+    }
+}
+
+fn image(mount: &Mount, source: &str) -> Result<(), Error> {
+    if !model::is_digest(source) {
+        model::Reference::parse(source).map_err(invalid_container)?;
+    }
+    let subpath = mount
+        .image_options
+        .as_ref()
+        .and_then(|options| options.subpath.as_deref());
+    check_subpath(subpath.unwrap_or_default())
+}
+
 fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Error> {
     if source.starts_with('/') {
         return Err(invalid_container(format!(
@@ -98,11 +119,7 @@ fn volume(mount: &Mount, source: &str, templated: bool) -> Result<(), Error> {
     }
     let options = mount.volume_options.clone().unwrap_or_default();
     let subpath = options.subpath.unwrap_or_default();
-    if subpath.starts_with('/') || subpath.split('/').any(|part| part == "..") {
-        return Err(invalid_container(
-            "subpath must be a relative path within the volume",
-        ));
-    }
+    check_subpath(&subpath)?;
     if source.is_empty() && !subpath.is_empty() {
         return Err(invalid_container(
             "must not set Subpath when using anonymous volumes",

@@ -8,7 +8,8 @@ use fsutil::rootfs::RootFs;
 use fsutil::subpath::{self, Mounted, Subpath};
 use fsutil::threads::run_blocking;
 use model::Volume;
-use std::path::Path;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex as AsyncMutex;
@@ -222,6 +223,9 @@ impl Volumes {
 
     fn fill(&self, used: &Use, image: &RootFs) -> std::io::Result<()> {
         let (mut metadata, data) = (self.known_metadata(&used.name), self.data(&used.name));
+        if let Some(path) = used.subpath.as_ref().filter(|_| !used.no_copy) {
+            return fill_subpath(data, path, &used.target, image);
+        }
         let give_to_owner = || {
             let owner = used.owner;
             owner.map_or(Ok(()), |(user, group)| {
@@ -283,4 +287,23 @@ impl Volumes {
 
 fn unknown_uses(error: std::io::Error) -> Error {
     Error::Temporary(format!("reading a container's volume list: {error}"))
+}
+
+/// Fills an empty folder of a volume. The container's start reports a folder that is missing, or outside the volume.
+fn fill_subpath(data: PathBuf, path: &str, target: &str, image: &RootFs) -> std::io::Result<()> {
+    let subpath = Subpath {
+        data,
+        path: path.to_owned(),
+        place: PathBuf::new(),
+    };
+    let Ok(found) = subpath.open() else {
+        return Ok(());
+    };
+    // By its descriptor: a container that shares the volume could replace the folder with a link.
+    let folder = PathBuf::from(format!("/proc/self/fd/{}/.", found.as_raw_fd()));
+    if !folder.is_dir() || !is_empty(&folder) {
+        return Ok(());
+    }
+    fill::copy(&image.open()?, target, &folder)?;
+    Ok(nix::unistd::syncfs(std::fs::File::open(&folder)?)?)
 }

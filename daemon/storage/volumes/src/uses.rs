@@ -24,6 +24,9 @@ pub struct Use {
     pub anonymous: bool,
     /// True if the image's files are not copied in.
     pub no_copy: bool,
+    /// The part of the volume that is mounted, if not all of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subpath: Option<String>,
     /// The user and group that the volume is given to while it is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<(u32, u32)>,

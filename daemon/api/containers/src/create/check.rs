@@ -7,7 +7,7 @@ use model::{CONTAINER_MODE, CreateRequest, HostConfig, LogDriver, REPLICATED, cp
 /// Checks what a request asks for.
 ///
 /// # Errors
-/// 400
+/// 400; 404 for an unknown volume driver.
 pub(super) fn request(request: &CreateRequest) -> Result<(), Error> {
     let host = &request.host_config;
     if host.uts_mode == "host" && !request.hostname.is_empty() {
@@ -15,6 +15,9 @@ pub(super) fn request(request: &CreateRequest) -> Result<(), Error> {
     }
     modes(host)?;
     usage(host)?;
+    if host.annotations.iter().any(|all| all.contains_key("")) {
+        return invalid("invalid Annotations: the empty string is not permitted as an annotation key");
+    }
     for port in request.exposed_ports.iter().flat_map(|ports| ports.keys()) {
         numbers(port.split('/').next().unwrap_or_default())?;
     }
@@ -36,13 +39,19 @@ pub(super) fn request(request: &CreateRequest) -> Result<(), Error> {
     let named = |bind: &String| !bind.starts_with('/');
     let makes_volumes =
         request.volumes.as_ref().is_some_and(|all| !all.is_empty()) || host.binds.iter().flatten().any(named);
-    if makes_volumes && !matches!(host.volume_driver.as_str(), "" | "local" | REPLICATED) {
-        let name = &host.volume_driver;
-        return invalid(&format!(
+    let options = host
+        .mounts
+        .iter()
+        .flatten()
+        .filter_map(|mount| mount.volume_options.as_ref());
+    let of_mounts = options.filter_map(|options| options.driver_config.as_ref()?.name.as_deref());
+    let mut drivers = of_mounts.chain(makes_volumes.then_some(host.volume_driver.as_str()));
+    match drivers.find(|name| !matches!(*name, "" | "local" | REPLICATED)) {
+        Some(name) => Err(Error::NotFound(format!(
             "error looking up volume plugin {name}: plugin \"{name}\" not found"
-        ));
+        ))),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 fn invalid(text: &str) -> Result<(), Error> {
@@ -181,7 +190,8 @@ mod tests {
             let body: CreateRequest = serde_json::from_value(json!({ "HostConfig": config })).unwrap();
             let refused = request(&body).unwrap_err();
             assert!(
-                matches!(&refused, Error::Invalid(text) if text.contains(says)),
+                refused.to_string().contains(says)
+                    && refused.status() == if says.contains("plugin") { 404 } else { 400 },
                 "{refused}"
             );
         }

@@ -186,7 +186,7 @@ fn privileges(options: &[String]) -> Result<Option<Privileges>, Error> {
                 privileges.no_new_privileges = model::parse_bool(word);
             }
             // Its board reads it from what was asked for.
-            ("writable-cgroups", word) if model::parse_bool(word).is_some() => {}
+            ("writable-cgroups", word) if word.is_empty() || model::parse_bool(word).is_some() => {}
             ("seccomp", "unconfined") => {
                 privileges.seccomp = Some(SeccompOptions {
                     mode: unconfined(),

@@ -8,7 +8,7 @@ use super::new_container::NewContainer;
 use super::ports::publish_all;
 use crate::{BoardImage, Containers, Error};
 use futures::future::join_all;
-use model::{Hidden, NodeState, Platform, familiar};
+use model::{Hidden, Node, NodeState, Platform, familiar};
 use std::time::Duration;
 
 /// For a board to report an image. It applies to the leader too, whose hanging containerd would block every creation.
@@ -18,7 +18,7 @@ impl Containers {
     /// Chooses the image, and keeps the container to boards that it runs on.
     ///
     /// # Errors
-    /// 404 if neither a board nor the registry has it: the docker command then pulls the image and shows why that fails.
+    /// 400 for an invalid name. 404 if no board has the image, and the client is to pull it or the registry lacks it.
     pub(super) async fn choose_image(
         &self,
         new: &mut NewContainer,
@@ -30,7 +30,12 @@ impl Containers {
         if self.choose_known_image(new, name, known).await? {
             return Ok(());
         }
+        let missing = || Error::NotFound(format!("No such image: {}", familiar(name)));
+        if !model::is_digest(name) {
+            model::Reference::parse(name).map_err(Error::Invalid)?;
+        }
         match self.boards.registry_platforms(name, auth).await {
+            Ok(platforms) if self.is_for_client(asked, new, &platforms).await? => Err(missing()),
             Ok(platforms) => {
                 let runs = platforms.into_iter().filter(|one| *one != Platform::default());
                 let wanted = new.standalone.platform.clone();
@@ -41,9 +46,32 @@ impl Containers {
             }
             Err(error) => {
                 tracing::debug!(image = name, %error, "no registry has the image of a new container");
-                Err(Error::NotFound(format!("No such image: {}", familiar(name))))
+                Err(missing())
             }
         }
+    }
+
+    /// True if the pull of an image with these platforms is left to the client. Its board can't pull an image that only other boards run.
+    async fn is_for_client(
+        &self,
+        asked: Option<&AskedBoard>,
+        new: &NewContainer,
+        platforms: &[Platform],
+    ) -> Result<bool, Error> {
+        let Some(asked) = asked.filter(|asked| asked.client_pulls) else {
+            return Ok(false);
+        };
+        let nodes = self.cluster.members().await?;
+        let runs = |node: &Node| {
+            let own = &node.description.platform;
+            let architectures = platforms.iter().map(|platform| platform.normal().1);
+            architectures
+                .into_iter()
+                .any(|one| one == own.normal().1 || own.compat_architecture() == Some(&one))
+        };
+        let (here, others): (Vec<&Node>, Vec<&Node>) =
+            nodes.iter().partition(|node| node.id.as_str() == asked.node);
+        Ok(new.standalone.platform.is_some() || here.into_iter().any(runs) || !others.into_iter().any(runs))
     }
 
     /// Chooses an image that a board has; false if none has it.

@@ -11,6 +11,7 @@ mod join_network;
 mod link_network;
 mod links;
 mod mounts;
+mod network_settings;
 mod networks;
 mod new_container;
 mod ports;
@@ -60,6 +61,8 @@ pub struct AskedBoard {
     pub node: String,
     /// The image that it has by the name in the request.
     pub image: Option<BoardImage>,
+    /// True if its client pulls a missing image by its own policy, and shows the progress.
+    pub client_pulls: bool,
 }
 
 /// A container that was created.
@@ -97,7 +100,13 @@ impl Containers {
         let image = config.image.clone();
         let shared = Box::pin(self.shared(&mut config)).await?;
         let warnings = warnings::of(&config, &self.boards.cgroup_version().await);
-        let mut new = NewContainer::read(config, name)?;
+        let client_pulls = create.asked.as_ref().is_some_and(|asked| asked.client_pulls);
+        let not_of_image = |error| match error {
+            // The client would pull, and so take the name from the user's image.
+            Error::NotFound(text) if client_pulls => Error::Invalid(text),
+            other => other,
+        };
+        let mut new = NewContainer::read(config, name).map_err(not_of_image)?;
         new.warnings.extend(warnings);
         shared.mount(new.spec.task_template.container_spec.get_or_insert_default());
 
@@ -116,13 +125,15 @@ impl Containers {
             new.constrain(format!("node.id==~{asked}"));
         }
 
-        self.leave_out_ports_on_lan(&mut new).await?;
+        let networks = self.networks_of_new(&new).await?;
+        ports::leave_out_on_lan(&mut new, &networks);
         self.choose_ports(&mut new).await?;
         self.link(&mut new).await?;
         self.warn_of_shared_routes(&mut new).await?;
         new.standalone.platform = create.platform;
         self.choose_image(&mut new, &image, create.asked.as_ref(), auth)
             .await?;
+        network_settings::apply(&mut new, &networks);
         let begin = || {
             self.cluster.create_container(ServiceRequest {
                 id: service.clone(),
@@ -141,7 +152,8 @@ impl Containers {
         let task = created.map_err(|error| match &home {
             Some(home) => home.explain(error),
             None => error,
-        })?;
+        });
+        let task = task.map_err(not_of_image)?;
         let status = task.status.container_status;
         Ok(CreatedContainer {
             id: status.and_then(|status| status.container_id).unwrap_or_default(),
@@ -150,10 +162,14 @@ impl Containers {
     }
 
     /// This board, whose node id is `node`, as the one that was asked for a container of an image.
-    pub async fn asked_board(&self, node: String, image: &str) -> AskedBoard {
+    pub async fn asked_board(&self, node: String, image: &str, client_pulls: bool) -> AskedBoard {
         let image = tokio::time::timeout(OWN_IMAGE_TIMEOUT, self.boards.own().image(image)).await;
         let image = image.ok().and_then(Result::ok);
-        AskedBoard { node, image }
+        AskedBoard {
+            node,
+            image,
+            client_pulls,
+        }
     }
 }
 

@@ -45,6 +45,9 @@ impl NewContainer {
     /// 400 for an invalid value, 501 for an unsupported option.
     pub fn read(mut asked: CreateRequest, name: &str) -> Result<Self, Error> {
         check::request(&asked)?;
+        if asked.working_dir.starts_with('/') {
+            asked.working_dir = cleaned(&asked.working_dir);
+        }
         let request = request(&asked);
         let mut host = ParsedHostConfig::read(&asked.host_config)?;
         let constraints = constraints(asked.env.as_mut())?;

@@ -3,7 +3,7 @@
 use super::new_container::NewContainer;
 use super::published_ports::{self, exposed};
 use crate::{Containers, Error};
-use model::{EndpointMode, Network, NetworkAttachmentConfig, PortConfig, PortSpan};
+use model::{EndpointMode, Network, PortConfig, PortSpan};
 use std::collections::BTreeSet;
 
 /// Bounds the work for ranges that overlap: every port of the three protocols, by the request and by the image.
@@ -32,34 +32,20 @@ impl Containers {
         let endpoint = new.spec.endpoint_spec.get_or_insert_default();
         published_ports::choose(endpoint.ports.get_or_insert_default(), &new.ranges, taken)
     }
+}
 
-    /// Leaves out published ports of a container that is on the LAN alone, as Docker does: it answers there at all ports.
-    ///
-    /// # Errors
-    /// If the networks can't be read.
-    pub(super) async fn leave_out_ports_on_lan(&self, new: &mut NewContainer) -> Result<(), Error> {
-        let endpoint = new.spec.endpoint_spec.as_mut();
-        let Some(endpoint) = endpoint.filter(|spec| spec.ports.is_some()) else {
-            return Ok(());
-        };
-        let networks = self.cluster.view().await?.networks();
-        let on_lan = |asked: &NetworkAttachmentConfig| {
-            let meant =
-                |network: &&Network| [network.id.as_str(), &network.spec.name].contains(&asked.target());
-            networks
-                .iter()
-                .find(meant)
-                .is_some_and(|network| network.lan().is_some())
-        };
-        let mut asked = new.spec.task_template.networks.iter().flatten().peekable();
-        if asked.peek().is_some() && asked.all(on_lan) {
-            endpoint.ports = None;
-            endpoint.mode = Some(EndpointMode::Dnsrr);
-            let warning =
-                "the container has its own address on the LAN: its ports are not published on the boards";
-            new.warnings.push(warning.to_owned());
-        }
-        Ok(())
+/// Leaves out published ports of a container that is on the LAN alone, as Docker does: it answers there at all ports. `networks`: those of the
+/// cluster that it is in.
+pub(super) fn leave_out_on_lan(new: &mut NewContainer, networks: &[Network]) {
+    let on_lan = networks.iter().filter(|network| network.lan().is_some()).count();
+    let is_on_lan_alone = on_lan > 0 && on_lan == new.spec.networks().len();
+    let endpoint = new.spec.endpoint_spec.as_mut();
+    if let Some(endpoint) = endpoint.filter(|spec| spec.ports.is_some() && is_on_lan_alone) {
+        endpoint.ports = None;
+        endpoint.mode = Some(EndpointMode::Dnsrr);
+        let warning =
+            "the container has its own address on the LAN: its ports are not published on the boards";
+        new.warnings.push(warning.to_owned());
     }
 }
 

@@ -171,7 +171,9 @@ fn filled_in(container: &LocalContainer, asked: &HostConfig, groups: &str) -> Ho
         None | Some(false) => Some(false).filter(|_| !has_no_oom_control),
         set => set,
     };
-    host.pids_limit = host.pids_limit.filter(|limit| *limit != 0);
+    host.pids_limit = host
+        .pids_limit
+        .filter(|limit| *limit != 0 || was_lifted(container));
     if host.privileged {
         let options = host.security_opt.get_or_insert_default();
         if options.is_empty() {
@@ -183,6 +185,17 @@ fn filled_in(container: &LocalContainer, asked: &HostConfig, groups: &str) -> Ho
         host.readonly_paths.get_or_insert_with(|| list(&READONLY_PATHS));
     }
     host
+}
+
+/// True if `docker update` has lifted the limit of processes.
+fn was_lifted(container: &LocalContainer) -> bool {
+    let limits = container
+        .task
+        .spec
+        .resources
+        .as_ref()
+        .and_then(|resources| resources.limits.as_ref());
+    limits.is_some_and(|limits| limits.pids == Some(-1))
 }
 
 #[cfg(test)]

@@ -119,8 +119,10 @@ fn mount(mount: &LocalMount) -> Value {
         "RW": mount.writable,
         "Propagation": mount.propagation,
     });
-    if mount.kind == "volume" {
+    if !mount.name.is_empty() {
         shown["Name"] = mount.name.as_str().into();
+    }
+    if mount.kind == "volume" {
         shown["Driver"] = "local".into();
         shown["Mode"] = "z".into();
     }
@@ -129,7 +131,8 @@ fn mount(mount: &LocalMount) -> Value {
 
 /// A line of `docker ps`.
 pub fn summary(container: &LocalContainer, now: Timestamp) -> Value {
-    json!({
+    let health = container.health.as_ref();
+    let mut shown = json!({
         "Id": container.id,
         "Names": [format!("/{}", container.task.name())],
         "Image": display::image(container),
@@ -147,10 +150,22 @@ pub fn summary(container: &LocalContainer, now: Timestamp) -> Value {
             "ExitCode": container.exit_code,
             "Health": container.health.as_ref().map(|health| health.status),
         },
+        "Health": {
+            "Status": health.map_or(json!("none"), |health| json!(health.status)),
+            "FailingStreak": health.map_or(0, |health| health.failing),
+        },
         "HostConfig": { "NetworkMode": network::mode(container) },
         "NetworkSettings": { "Networks": network::networks(container) },
         "Mounts": mounts(container),
-    })
+    });
+    if let Some(annotations) = container
+        .task
+        .host_config()
+        .and_then(|host| host.annotations.as_ref())
+    {
+        shown["HostConfig"]["Annotations"] = json!(annotations);
+    }
+    shown
 }
 
 /// A port of the board is one of its IPv4 addresses: tasks have no others.

@@ -132,7 +132,12 @@ pub fn networks(container: &LocalContainer) -> Map<String, Value> {
             task.is_standalone()
                 .then(|| endpoint(container, "bridge", "", 0, ""))
         };
-        all.extend(shown.or_else(stopped).map(|shown| ("bridge".to_owned(), shown)));
+        if let Some(mut shown) = shown.or_else(stopped) {
+            if let Some(mac) = task.mac_in_bridge() {
+                shown["MacAddress"] = mac.into();
+            }
+            all.insert("bridge".to_owned(), shown);
+        }
     }
     let places = task.networks_attachments.iter().flatten();
     for place in places.filter(|place| !task.is_standalone() || !place.network.is_ingress()) {
@@ -224,7 +229,7 @@ pub(super) fn settings(container: &LocalContainer) -> Value {
         "IPAddress": address,
         "IPPrefixLen": place.map_or(0, |place| place.prefix),
         "IPv6Gateway": "",
-        "MacAddress": mac(&address),
+        "MacAddress": place.and(container.task.mac_in_bridge()).map_or_else(|| mac(&address), str::to_owned),
         "Networks": networks(container),
     })
 }

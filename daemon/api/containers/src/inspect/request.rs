@@ -31,7 +31,10 @@ pub(super) fn of(container: &LocalContainer) -> CreateRequest {
         request.host_config.restart_policy = standalone.restart;
         request.host_config.auto_remove = standalone.auto_remove;
     }
-    request.over_image(&container.image_config)
+    let mut request = request.over_image(&container.image_config);
+    // `--entrypoint ""` only removes the image's.
+    request.entrypoint.take_if(|words| words.0 == [""]);
+    request
 }
 
 /// The configuration of an image that is made of the container: the same, where the client that makes the image says nothing.
@@ -42,6 +45,7 @@ pub fn of_its_image(container: &LocalContainer, said: CreateRequest) -> CreateRe
         labels.retain(|name, _| !name.starts_with("com.docker.swarm."));
     }
     let mut all = said.over_image(&own);
+    all.entrypoint.take_if(|words| words.0 == [""]);
     if let Some(env) = &mut all.env {
         // A name without a value removed a variable of the container's image.
         env.retain(|line| line.contains('='));

@@ -3,10 +3,11 @@
 use crate::Error;
 use crate::backend::{Facts, KernelLimits};
 use crate::roles::Client;
+use crate::routes::version::ClientVersion;
 use crate::routes::version::{ENGINE_VERSION, RELEASE};
 use crate::state::ApiState;
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use ipnet::IpNet;
 use model::{AccessRole, Condition, LocalState};
 use serde_json::{Value, json};
@@ -18,7 +19,11 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(3);
 const INDEX_SERVER: &str = "https://index.docker.io/v1/";
 
 /// `GET /info`
-pub(crate) async fn info(State(state): State<ApiState>, client: Client) -> Json<Value> {
+pub(crate) async fn info(
+    State(state): State<ApiState>,
+    client: Client,
+    Extension(client_version): Extension<ClientVersion>,
+) -> Json<Value> {
     let backend = &state.backend;
     let (mut facts, conditions, counts) =
         futures::join!(backend.facts(), backend.conditions(), counts(&state));
@@ -40,6 +45,11 @@ pub(crate) async fn info(State(state): State<ApiState>, client: Client) -> Json<
     for part in [machine(&facts), engine(&facts), abilities(facts.limits), counts] {
         if let Value::Object(fields) = part {
             all.extend(fields);
+        }
+    }
+    if client_version < ClientVersion((1, 49)) {
+        for (_, commit) in all.iter_mut().filter(|(field, _)| field.ends_with("Commit")) {
+            commit["Expected"] = commit["ID"].clone();
         }
     }
     for (field, value) in &facts.proxy {
@@ -128,8 +138,8 @@ fn engine(facts: &Facts) -> Value {
         },
         "Runtimes": { "runc": { "path": "runc" } },
         "DefaultRuntime": "runc",
-        "ContainerdCommit": { "ID": facts.containerd.0, "Expected": facts.containerd.0 },
-        "RuncCommit": { "ID": facts.runc, "Expected": facts.runc },
+        "ContainerdCommit": { "ID": facts.containerd.0 },
+        "RuncCommit": { "ID": facts.runc },
         "SecurityOptions": ["name=seccomp,profile=builtin"],
         "IndexServerAddress": INDEX_SERVER,
         "RegistryConfig": registries(facts),

@@ -153,8 +153,7 @@ async fn strip(
     mut request: Request,
     next: Next,
 ) -> Result<Response, HttpError> {
-    let client_version = version::ClientVersion::of(request.uri().path());
-    request.extensions_mut().insert(client_version);
+    version::ClientVersion::note(&mut request);
     let stripped = version::strip(request.uri().path());
     if stripped.is_err() {
         // After a refused ping, docker 29 asks with its own version. The refusal is the cause that its user has to see.

@@ -1,8 +1,11 @@
 //! `GET /system/df`: what images, containers and volumes of all boards take.
 
+mod totals;
+
 use crate::peers::{Forwarded, calls};
 use crate::routes::container_sizes::add_sizes;
-use crate::routes::{images, volumes};
+use crate::routes::version::ClientVersion;
+use crate::routes::{container, images, volumes};
 use crate::state::ApiState;
 use axum::extract::State;
 use axum::{Extension, Json};
@@ -20,6 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) async fn disk_usage(
     State(state): State<ApiState>,
     forwarded: Option<Extension<Forwarded>>,
+    Extension(client_version): Extension<ClientVersion>,
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
     let kinds: Vec<&str> = query.values("type").collect();
@@ -70,6 +74,11 @@ pub(crate) async fn disk_usage(
                 add_containers(&mut shown, &other);
             }
         }
+    }
+    let lines = shown["Containers"].as_array_mut().into_iter().flatten();
+    lines.for_each(|line| container::for_version(line, client_version));
+    if client_version >= ClientVersion::ENGINE_29 && forwarded.is_none() {
+        totals::add(&mut shown, query.flag("verbose"));
     }
     Ok(Json(shown))
 }

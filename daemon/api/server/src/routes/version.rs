@@ -1,20 +1,27 @@
 //! `/v1.NN/…`: which versions of the API are spoken, and of which Docker Engine they are.
 
 use crate::Error;
-use axum::http::Uri;
+use crate::peers::Forwarded;
+use axum::extract::Request;
+use axum::http::{HeaderValue, Uri};
 use httpd::parse_uri;
 
 /// The newest version spoken.
-pub const API_VERSION: (u32, u32) = (1, 51);
+pub const API_VERSION: (u32, u32) = (1, 52);
 /// The oldest.
 pub const MIN_API_VERSION: (u32, u32) = (1, 24);
 
 /// The first release of Docker Engine that spoke [`API_VERSION`]: what clients are told as the engine's version. Some want a minimum, and
 /// would refuse Bramble's own: Testcontainers for Java 1.6, cAdvisor 1.0, Home Assistant's supervisor 24.
-pub(crate) const ENGINE_VERSION: &str = "28.3.0";
+pub(crate) const ENGINE_VERSION: &str = "29.0.0";
 
 /// Bramble's own release. Fields that clients read as the engine's version have [`ENGINE_VERSION`].
 pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
+
+/// The newest version that boards of 97078229 accept in a path.
+const OF_PREVIOUS_RELEASE: (u32, u32) = (1, 51);
+/// Takes the client's version to the board that answers. Boards of 97078229 ignore it, where they would refuse a newer path.
+const HEADER: &str = "bramble-api-version";
 
 /// A version as text.
 pub(crate) fn text(version: (u32, u32)) -> String {
@@ -50,9 +57,12 @@ pub(crate) fn strip(path: &str) -> Result<&str, Error> {
 /// The version in front of a path, and the rest of the path.
 fn split(path: &str) -> Option<((u32, u32), &str)> {
     let first = path.strip_prefix("/v")?.split('/').next()?;
-    let (major, minor) = first.split_once('.')?;
-    let version = (major.parse().ok()?, minor.parse().ok()?);
-    Some((version, &path["/v".len() + first.len()..]))
+    Some((parse(first)?, &path["/v".len() + first.len()..]))
+}
+
+fn parse(text: &str) -> Option<(u32, u32)> {
+    let (major, minor) = text.split_once('.')?;
+    Some((major.parse().ok()?, minor.parse().ok()?))
 }
 
 /// The path without empty parts: clients put a container's name into it as `inspect` shows it, with a slash before it. Docker redirects
@@ -72,18 +82,28 @@ pub(crate) fn without_empty_parts(path: &str) -> String {
 pub(crate) struct ClientVersion(pub (u32, u32));
 
 impl ClientVersion {
-    /// Of a path that still has its prefix; without one it is the newest.
-    pub fn of(path: &str) -> Self {
-        Self(split(path).map_or(API_VERSION, |(version, _)| version))
+    /// The first version of Docker Engine 29.
+    pub const ENGINE_29: Self = Self((1, 52));
+
+    /// Notes the version in a request whose path still has its prefix. Without a prefix it is the newest.
+    pub fn note(request: &mut Request) {
+        let passed_on = request.headers().get(HEADER).filter(|_| Forwarded::is(request));
+        let passed_on = passed_on.and_then(|value| parse(value.to_str().ok()?));
+        let in_path = split(request.uri().path()).map(|(version, _)| version);
+        let version = passed_on.or(in_path).unwrap_or(API_VERSION);
+        if let Ok(value) = HeaderValue::try_from(text(version)) {
+            request.headers_mut().insert(HEADER, value);
+        }
+        request.extensions_mut().insert(Self(version));
     }
 
-    /// A path with the version before it, as the client sent it.
+    /// A path with the version before it, for a board that may not know [`HEADER`].
     ///
     /// # Errors
     /// 400 if that can't be read.
     pub fn in_path(self, uri: &Uri) -> Result<Uri, Error> {
         let path = uri.path_and_query().map_or("/", |path| path.as_str());
-        parse_uri(&format!("/v{}{path}", text(self.0)))
+        parse_uri(&format!("/v{}{path}", text(self.0.min(OF_PREVIOUS_RELEASE))))
     }
 }
 
@@ -99,6 +119,8 @@ mod tests {
         assert_eq!(strip("/v1.x/info").unwrap(), "/v1.x/info");
         let uri = ClientVersion((1, 41)).in_path(&Uri::from_static("/info?a=1"));
         assert_eq!(uri.unwrap(), "/v1.41/info?a=1");
+        let uri = ClientVersion(API_VERSION).in_path(&Uri::from_static("/info"));
+        assert_eq!(uri.unwrap(), "/v1.51/info");
     }
 
     #[test]
@@ -117,7 +139,7 @@ mod tests {
             strip("/v1.99/info")
                 .unwrap_err()
                 .to_string()
-                .contains("too new. Maximum supported API version is 1.51")
+                .contains("too new. Maximum supported API version is 1.52")
         );
         assert!(strip("/v1.12/info").unwrap_err().to_string().contains("too old"));
     }

@@ -170,7 +170,7 @@ impl ContainerFiles for MockRuntime {
 
 #[async_trait]
 impl Execs for MockRuntime {
-    fn create_exec(&self, _: &LocalContainer, exec: LocalExec) -> Result<String, Error> {
+    async fn create_exec(&self, _: &LocalContainer, exec: LocalExec) -> Result<String, Error> {
         let id = exec.console_size.map_or("e1234", |_| "sized");
         Ok(id.into())
     }

@@ -27,7 +27,7 @@ use std::time::Duration;
 async fn ping_says_what_the_docker_command_looks_for() {
     for method in ["HEAD", "GET"] {
         let (status, headers, body) = ask_as("admin", Arc::default(), method, "/_ping", "").await;
-        assert_eq!((status, headers["api-version"].to_str().unwrap()), (200, "1.51"));
+        assert_eq!((status, headers["api-version"].to_str().unwrap()), (200, "1.52"));
         assert_eq!(headers["swarm"], "active/manager");
         assert_eq!(body, if method == "HEAD" { "" } else { "OK" });
     }

@@ -45,7 +45,9 @@ pub fn connect(
                 .to_owned(),
         ));
     }
-    if service.spec.networks().iter().any(|own| own.target() == "none") {
+    let own = service.spec.networks();
+    let has_network = !own.is_empty() || standalone.is_in_bridge(own);
+    if own.iter().any(|own| own.target() == "none") || (config.target() == "none" && has_network) {
         return Err(Error::Forbidden(
             "container cannot be connected to multiple networks with one of the networks in private (none) mode"
                 .to_owned(),
@@ -79,6 +81,26 @@ pub fn connect(
         standalone.lost_networks.retain(|lost| *lost != name);
     }
     all.extend(config);
+    Ok(changed(service, standalone, now))
+}
+
+/// Other settings in a network, which `config` names by its id.
+///
+/// # Errors
+/// [`Error`] for invalid settings, or if it is not in that network.
+pub fn reconnect(
+    view: &View,
+    id: &ServiceId,
+    config: NetworkAttachmentConfig,
+    now: Timestamp,
+) -> Result<Transaction, Error> {
+    let (mut service, standalone) = find(view, id)?;
+    let name = network_name(view, config.target());
+    let mut all = service.spec.task_template.networks.iter_mut().flatten();
+    let own = all.find(|own| own.target() == config.target());
+    *own.ok_or_else(|| Error::Forbidden(format!("the container is not connected to network {name}")))? =
+        config;
+    resolve(view, &mut service.spec)?;
     Ok(changed(service, standalone, now))
 }
 

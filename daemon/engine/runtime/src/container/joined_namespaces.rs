@@ -68,7 +68,7 @@ impl Container {
         for (kind, id) in self.shared_namespaces() {
             let refuse = |why: &str| {
                 Err(Error::Fatal(format!(
-                    "can't join {kind} of container {id}: {why}"
+                    "failed to join {kind} namespace of container {id}: {why}"
                 )))
             };
             if self.process_of(id).await?.is_none() {

@@ -63,6 +63,7 @@ impl Container {
         Box::pin(self.acquire_volumes(uses.clone(), layers)).await?;
         let (mounted, copies) = self.secrets_and_configs(container);
         give_to(&user, copies).await?;
+        let mounted_images = Box::pin(self.hold_mounted_images(container)).await?;
         let files = self.run_folder();
         let parts = Parts {
             task: &task,
@@ -77,6 +78,7 @@ impl Container {
             devices: &oci::devices_of(&self.options)?,
             secrets: &mounted,
             uses: &uses,
+            mounted_images: &mounted_images,
             places: &self.engine.places(&self.id),
             init: INITS.iter().map(Path::new).find(|path| path.is_file()),
             sysinfo: self.engine.sysinfo,
@@ -158,7 +160,8 @@ impl Container {
         volumes
             .acquire_except(&self.id, uses, root(layers), &later)
             .await?;
-        if !later.is_empty() {
+        // Another container may create a standalone container's folder before the start.
+        if !later.is_empty() || self.task.is_standalone() {
             return Ok(());
         }
         let subpaths = volumes.mount_subpaths(self.subpaths()?).await?;

@@ -6,6 +6,7 @@ mod health;
 mod joined;
 mod joined_namespaces;
 mod make;
+mod mounted_images;
 mod ports;
 mod process;
 mod remove;

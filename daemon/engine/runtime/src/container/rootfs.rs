@@ -88,7 +88,7 @@ impl Container {
     }
 
     /// The service's credentials, if they are for the registry of this image.
-    async fn credentials(&self, image: &str) -> Result<Option<Credentials>, Error> {
+    pub(super) async fn credentials(&self, image: &str) -> Result<Option<Credentials>, Error> {
         if !self.task.origin.registry_auth {
             return Ok(None);
         }

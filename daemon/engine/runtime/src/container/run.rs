@@ -61,7 +61,8 @@ impl Container {
         Box::pin(self.copy_configs()).await?;
         self.attach().await?;
         // Until the OCI runtime has mounted them: it takes paths only, no open files.
-        let subpaths = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;
+        let of_volumes = self.engine.volumes.mount_subpaths(self.subpaths()?).await?;
+        let subpaths = (of_volumes, Box::pin(self.mount_images()).await?);
         self.attach_logs()?;
         crate::oom::forget(&self.run_folder());
         let pipe = |source| fifo(&self.run_folder(), source).display().to_string();

@@ -6,7 +6,7 @@ use crate::oci::{self, User};
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use model::errdefs::Error;
-use model::{ContainerSpec, LocalLayers};
+use model::{ContainerSpec, LocalContainer, LocalLayers};
 use oci_spec::runtime::Process;
 use prost_types::Any;
 use serde::Deserialize;
@@ -35,12 +35,7 @@ pub(super) async fn process(local: &Local, exec: &Exec, size: Option<(u32, u32)>
     let (id, wanted) = (&exec.container.id, &exec.wanted);
     let mut process = own_process(local, id).await?;
     let mut env = process.env().clone().unwrap_or_default();
-    if !wanted.user.is_empty() {
-        let (name, layers) = (wanted.user.clone(), local.layers(id).await?);
-        let spec = exec.container.task.spec.container_spec.clone();
-        let user = run_blocking(move || find_user(&name, &spec.unwrap_or_default(), &layers))
-            .await?
-            .map_err(|error| Error::Invalid(error.to_string()))?;
+    if let Some(user) = user(local, &exec.container, &wanted.user).await? {
         process.set_user(oci::user(&user));
         set(&mut env, &format!("HOME={}", user.home.as_deref().unwrap_or("/")));
     }
@@ -74,6 +69,24 @@ pub(super) async fn process(local: &Local, exec: &Exec, size: Option<(u32, u32)>
         type_url: "types.containerd.io/opencontainers/runtime-spec/1/Process".to_owned(),
         value: serde_json::to_vec(&process).map_err(Error::internal)?,
     })
+}
+
+/// The user that a command names, if it names one.
+///
+/// # Errors
+/// [`Error::Invalid`] if the container has no such user.
+pub(super) async fn user(
+    local: &Local,
+    container: &LocalContainer,
+    name: &str,
+) -> Result<Option<User>, Error> {
+    if name.is_empty() {
+        return Ok(None);
+    }
+    let (name, layers) = (name.to_owned(), local.layers(&container.id).await?);
+    let spec = container.task.spec.container_spec.clone();
+    let found = run_blocking(move || find_user(&name, &spec.unwrap_or_default(), &layers)).await?;
+    found.map(Some).map_err(|error| Error::Invalid(error.to_string()))
 }
 
 /// Finds the user of a command, who is in the groups that the container was given (`--group-add`), too.

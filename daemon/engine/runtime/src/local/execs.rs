@@ -1,7 +1,7 @@
 //! `docker exec`: creating, starting and inspecting commands in containers.
 
 use super::Local;
-use super::exec_session;
+use super::{exec_process, exec_session};
 use crate::container::Container;
 use crate::errors::shell_exit_code;
 use crate::exec_store::Exec;
@@ -45,7 +45,7 @@ impl Local {
 
 #[async_trait]
 impl Execs for Local {
-    fn create_exec(&self, container: &LocalContainer, wanted: LocalExec) -> Result<String, Error> {
+    async fn create_exec(&self, container: &LocalContainer, wanted: LocalExec) -> Result<String, Error> {
         may_exec(container)?;
         if wanted.args.first().is_none_or(String::is_empty) {
             return Err(Error::Invalid("No exec command specified".to_owned()));
@@ -62,6 +62,7 @@ impl Execs for Local {
                 "the command is too long, or contains a NUL byte".to_owned(),
             ));
         }
+        exec_process::user(self, container, &wanted.user).await?;
         let mut random = [0; 20];
         ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut random)
             .map_err(|_| Error::Internal("generating a random exec ID failed".to_owned()))?;

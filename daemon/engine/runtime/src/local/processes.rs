@@ -21,7 +21,7 @@ use tokio::net::unix::pipe::OpenOptions;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 
-/// How long `docker wait` waits for the last lines of a container to reach its log.
+/// How long `docker wait` and `docker logs` wait for the last lines of a container to reach its log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(10);
 /// Chunks of input that are buffered until the container reads them.
 const QUEUE: usize = 16;
@@ -59,7 +59,14 @@ impl ContainerProcesses for Local {
             container.id.clone(),
             container.folders.0.clone(),
         );
-        Ok(self.engine.logs.read_running(options, place))
+        let (engine, has_exited) = (self.engine.clone(), container.state == LocalState::Exited);
+        let lines = async move {
+            if has_exited {
+                let _ = tokio::time::timeout(LOG_TIMEOUT, engine.logs.closed(&place.1)).await;
+            }
+            engine.logs.read_running(options, place)
+        };
+        Ok(Box::pin(futures::stream::once(lines).flatten()))
     }
 
     fn attach(&self, container: &LocalContainer, writes: bool) -> Session {

@@ -27,7 +27,10 @@ impl Local {
         } else {
             model::signal(signal)
         };
-        let number = number.filter(|number| (1..=64).contains(number));
+        let is_misspelt = signal
+            .strip_prefix("SIG")
+            .is_some_and(|rest| rest.parse::<u32>().is_ok());
+        let number = number.filter(|number| (1..=64).contains(number) && !is_misspelt);
         let number = number.ok_or_else(|| Error::Invalid(format!("invalid signal: {signal}")))?;
         let own = Container::from_local(&self.engine, container);
         let ends = number == SIGKILL || number == own.signal().await;
@@ -82,14 +85,30 @@ impl Local {
                 container.id
             )));
         };
+        let mut refusal = None;
         if !matches!(container.state, LocalState::Running | LocalState::Paused) {
             let joined = process.container().can_join().await;
-            joined.map_err(|error| Error::Conflict(error.to_string()))?;
+            let joined = joined.map_err(|error| Error::Conflict(error.to_string()));
+            // The client of `--rm` waits for the removal, which follows only a start that has failed.
+            if !container
+                .task
+                .origin
+                .standalone
+                .as_ref()
+                .is_some_and(|standalone| standalone.auto_remove)
+            {
+                joined.clone()?;
+            }
+            let shared = process.container().can_join_namespaces().await;
+            refusal = joined.and(shared.map_err(Error::from)).err();
         }
-        process.start_by_user().await.map_err(|error| match error {
-            // Docker responds with 500 if, for example, a port is taken.
-            exec::Error::Temporary(text) => Error::Internal(text),
-            error => Error::Invalid(error.to_string()).because(error.reason()),
+        let started = process.start_by_user().await;
+        started.map_err(|error| {
+            refusal.unwrap_or_else(|| match error {
+                // Docker responds with 500 if, for example, a port is taken.
+                exec::Error::Temporary(text) => Error::Internal(text),
+                error => Error::Invalid(error.to_string()).because(error.reason()),
+            })
         })
     }
 

@@ -20,7 +20,7 @@ pub fn control_group(task: &Task, id: &str) -> String {
     }
 }
 
-/// The host name with its domain, as Docker has it.
+/// The host name with its domain, for `/etc/hosts`.
 pub(super) fn full_hostname(parts: &Parts<'_>, hostname: String) -> String {
     match domain(parts) {
         Some(domain) => format!("{hostname}.{domain}"),

@@ -1,5 +1,6 @@
 //! A container's stored spec, as `docker inspect` shows it.
 
+use crate::oci::image_mounts::image_at;
 use crate::oci::process::INIT;
 use crate::oci::volume_mounts::subpath_source;
 use model::LocalMount;
@@ -60,6 +61,15 @@ impl StoredSpec {
     fn shown(&self, mount: &Mount, run: &Path, volumes: &Path) -> Option<LocalMount> {
         let target = mount.destination().display().to_string();
         let source = mount.source().clone().unwrap_or_default().display().to_string();
+        if let Some((id, name)) = image_at(&self.annotations, &source) {
+            return Some(LocalMount {
+                kind: "image".to_owned(),
+                name: name.to_owned(),
+                source: id.to_owned(),
+                target,
+                ..LocalMount::default()
+            });
+        }
         let source = subpath_source(&self.annotations, &source).map_or(source.clone(), str::to_owned);
         let own = Path::new(&source).starts_with(run) || target == INIT;
         let volume = Path::new(&source).strip_prefix(volumes).ok();

@@ -41,6 +41,7 @@ proptest! {
             devices: &[],
             init: None,
             uses: &own,
+            mounted_images: &[],
             places: &tests::places(),
             sysinfo: SysInfo::default(),
         };

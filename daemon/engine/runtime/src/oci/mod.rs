@@ -8,6 +8,7 @@ mod defaults;
 mod device_rules;
 mod devices;
 mod host;
+mod image_mounts;
 mod inspect;
 mod limits;
 mod mounts;
@@ -22,6 +23,7 @@ mod volume_mounts;
 pub use check::check;
 pub use devices::{Node, devices_of, list_devices};
 pub use host::control_group;
+pub use image_mounts::{MountedImage, image_part};
 pub use inspect::StoredSpec;
 pub use limits::usage;
 pub use mounts::{DOCKERS_VOLUMES, SHM_SIZE, SecretMount, binds, find_volumes, make_sources};
@@ -68,6 +70,8 @@ pub struct Parts<'a> {
     pub secrets: &'a [SecretMount],
     /// Volumes that it uses.
     pub uses: &'a [Use],
+    /// Images that it mounts.
+    pub mounted_images: &'a [MountedImage],
     /// Paths of its files.
     pub places: &'a Places,
     /// The program that runs in front where a service asks for one (`--init`), if this board has it.
@@ -100,12 +104,12 @@ pub fn build(parts: &Parts<'_>) -> Result<Spec, Error> {
     let annotations = parts.task.host_config().and_then(|host| host.annotations.clone());
     let mut annotations: HashMap<String, String> = annotations.into_iter().flatten().collect();
     annotations.extend(subpaths.iter().map(volume_mounts::annotation));
+    annotations.extend(parts.mounted_images.iter().map(MountedImage::annotation));
     let mut root = Root::default();
     root.set_path("rootfs".into())
         .set_readonly(Some(container.read_only.unwrap_or(false)));
     // Without a namespace of its own it has the board's.
-    let hostname =
-        (!namespaces::uts_of_host(parts)).then(|| host::full_hostname(parts, hostname(parts, container)));
+    let hostname = (!namespaces::uts_of_host(parts)).then(|| hostname(parts, container));
     // The crate's defaults are a container of its own: all that they set is set here.
     let mut spec = Spec::default();
     spec.set_version("1.0.2".to_owned())
@@ -133,6 +137,8 @@ fn linux(parts: &Parts<'_>, container: &ContainerSpec) -> Result<Linux, Error> {
             host.and_then(|host| host.readonly_paths.as_ref()),
             &READONLY_PATHS,
         );
+    }
+    if !parts.options.privileged || seccomp::is_custom(container) {
         seccomp = seccomp::profile(
             container,
             &process::capabilities(parts, container)?,

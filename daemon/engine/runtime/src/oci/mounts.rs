@@ -129,7 +129,7 @@ fn kernels(parts: &Parts<'_>) -> Vec<spec::Mount> {
         all.push(bind(shared.clone(), "/dev/shm", &options));
     } else if parts.options.ipc != NamespaceMode::Disabled {
         let options = ["nosuid", "noexec", "nodev", "mode=1777", &shm_size];
-        all.push(mount("/dev/shm", "tmpfs", &options));
+        all.push(mounted("/dev/shm", "tmpfs", "shm".into(), &options));
     }
     all
 }
@@ -166,6 +166,10 @@ fn one(parts: &Parts<'_>, mount: &Mount, target: &str) -> Result<spec::Mount, Er
                 None => data(&parts.places.volumes, &name),
             };
             Ok(bind(folder, target, &["rbind", "rprivate", read]))
+        }
+        Some("image") => {
+            let place = super::image_part(parts.places, mount).place;
+            Ok(bind(place, target, &["rbind", "rprivate", "ro"]))
         }
         Some("tmpfs") => {
             let options = tmpfs(&mount.tmpfs_options.clone().unwrap_or_default(), read)?;

@@ -159,6 +159,15 @@ pub(super) fn profile(
     Ok(Some(profile))
 }
 
+/// True if the user has given a profile, which a privileged container keeps.
+pub(super) fn is_custom(container: &ContainerSpec) -> bool {
+    let seccomp = container
+        .privileges
+        .as_ref()
+        .and_then(|privileges| privileges.seccomp.as_ref());
+    seccomp.is_some_and(|seccomp| seccomp.mode.as_deref() == Some("custom"))
+}
+
 fn rule<'a>(calls: impl IntoIterator<Item = &'a str>, action: Action) -> LinuxSyscall {
     let mut rule = LinuxSyscall::default();
     rule.set_names(calls.into_iter().map(str::to_owned).collect())

@@ -83,6 +83,7 @@ fn spec_of(container: ContainerSpec, resources: Option<ResourceRequirements>) ->
         init: None,
         namespaces: JoinedNamespaces::default(),
         uses: &uses,
+        mounted_images: &[],
         places: &places(),
         sysinfo: able(),
     })?;

@@ -106,8 +106,8 @@ pub fn uses(id: &str, image: &ImageConfig, container: &ContainerSpec) -> Result<
             name: volume_name(id, &source, &target),
             target,
             anonymous,
-            // A folder of a volume is not the volume: the image's files would come to lie in the wrong place.
-            no_copy: options.no_copy.unwrap_or(false) || options.subpath.is_some_and(|path| !path.is_empty()),
+            no_copy: options.no_copy.unwrap_or(false),
+            subpath: options.subpath.filter(|path| !path.is_empty()),
             owner: None,
             labels: options.labels.filter(|labels| !labels.is_empty()),
             // Those of a replicated volume are the cluster's business.

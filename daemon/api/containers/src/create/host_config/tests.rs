@@ -65,7 +65,7 @@ fn options_of_security_are_dockers() {
         "seccomp=/x.json",
         "fly=1",
         "apparmor",
-        "writable-cgroups",
+        "writable-cgroups=potato",
         "no-new-privileges=x",
     ] {
         assert!(matches!(privileges(wrong), Err(Error::Invalid(_))), "{wrong}");

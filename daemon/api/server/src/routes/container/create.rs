@@ -6,11 +6,12 @@
 use crate::backend::RegistryAuth;
 use crate::peers::{IdempotencyKey, calls};
 use crate::routes::images;
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use crate::{Error, registry_auth};
-use axum::Json;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::{Extension, Json};
 use containers::{ContainerCreateConfig, CreatedContainer};
 use httpd::body::{ExactJson, JsonBody};
 use httpd::{HttpError, Query};
@@ -20,17 +21,26 @@ use tokio::sync::oneshot;
 /// `POST /containers/create`
 pub(super) async fn create(
     State(state): State<ApiState>,
+    Extension(client_version): Extension<ClientVersion>,
     query: Query,
     headers: HeaderMap,
     JsonBody(mut config): JsonBody<CreateRequest>,
 ) -> Result<(StatusCode, Json<CreatedContainer>), HttpError> {
     let endpoints = config.networking_config.endpoints_config.values_mut();
     endpoints.flatten().for_each(EndpointSettings::forget_usual_mac);
+    if client_version < ClientVersion((1, 40)) && config.host_config.ipc_mode.is_empty() {
+        "shareable".clone_into(&mut config.host_config.ipc_mode);
+    }
     let node = state.backend.facts().await.node_id;
     let config = ContainerCreateConfig {
         name: query.text_or_empty("name").to_owned(),
         platform: images::platform(&query)?,
-        asked: Some(state.containers.asked_board(node, &config.image).await),
+        asked: Some(
+            state
+                .containers
+                .asked_board(node, &config.image, pulls_by_itself(&headers))
+                .await,
+        ),
         config,
         services: Vec::new(),
     };
@@ -39,6 +49,15 @@ pub(super) async fn create(
     tokio::spawn(create_and_clean_up(state, config, registry_auth(&headers), reply));
     let stopping = |_| Error::Unavailable("this board's daemon is stopping".to_owned());
     Ok((StatusCode::CREATED, Json(created.await.map_err(stopping)??)))
+}
+
+/// True of the docker command and Compose, which have a pull policy. Other programs may rely on the pull at creation.
+fn pulls_by_itself(headers: &HeaderMap) -> bool {
+    let agent = headers
+        .get(header::USER_AGENT)
+        .and_then(|agent| agent.to_str().ok());
+    let product = agent.and_then(|agent| agent.split('/').next());
+    matches!(product, Some("Docker-Client" | "compose" | "docker-compose"))
 }
 
 async fn create_and_clean_up(

@@ -61,7 +61,7 @@ pub(super) async fn create(
         privileged: wanted.privileged,
         detach_keys,
     };
-    let id = state.runtime.create_exec(&container, exec)?;
+    let id = state.runtime.create_exec(&container, exec).await?;
     Ok((StatusCode::CREATED, Json(json!({ "Id": id }))).into_response())
 }
 

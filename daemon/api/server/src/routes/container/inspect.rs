@@ -71,6 +71,8 @@ fn with_short_id(mut shown: Value) -> Value {
     let own = networks.filter(|(name, _)| !matches!(name.as_str(), "bridge" | "host" | "none"));
     for aliases in own.filter_map(|(_, place)| place.get_mut("Aliases")) {
         match aliases {
+            // The board that has answered may know the version too.
+            Value::Array(aliases) if aliases.contains(&json!(short)) => {}
             Value::Array(aliases) => aliases.push(json!(short)),
             none => *none = json!([short]),
         }

@@ -4,6 +4,7 @@ use super::others::{name_board, of_others};
 use crate::peers::Forwarded;
 use crate::routes::container_sizes::add_sizes;
 use crate::routes::images;
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::Extension;
 use axum::extract::State;
@@ -18,6 +19,7 @@ use std::collections::HashMap;
 pub(super) async fn list(
     State(state): State<ApiState>,
     forwarded: Option<Extension<Forwarded>>,
+    Extension(client_version): Extension<ClientVersion>,
     query: Query,
 ) -> Result<JsonList<Value>, HttpError> {
     let options = ListOptions::new(
@@ -64,7 +66,22 @@ pub(super) async fn list(
         all.iter_mut().for_each(|shown| name_board(shown, &known));
         all.truncate(options.limit.unwrap_or(usize::MAX));
     }
+    all.iter_mut()
+        .for_each(|shown| for_version(shown, client_version));
     Ok(JsonList(all))
+}
+
+/// Removes the fields of later versions.
+pub(in crate::routes) fn for_version(shown: &mut Value, client_version: ClientVersion) {
+    let later = [
+        ("", "Health", ClientVersion::ENGINE_29),
+        ("/HostConfig", "Annotations", ClientVersion((1, 46))),
+    ];
+    for (place, field, _) in later.into_iter().filter(|(.., since)| client_version < *since) {
+        if let Some(fields) = shown.pointer_mut(place).and_then(Value::as_object_mut) {
+            fields.remove(field);
+        }
+    }
 }
 
 fn by_id(known: &[ClusterContainer]) -> HashMap<&str, &ClusterContainer> {

@@ -25,6 +25,8 @@ mod remove;
 mod stats;
 mod update;
 
+pub(super) use list::for_version;
+
 use crate::peers::calls;
 use crate::peers::proxy::{forward_if_led, forward_to_leader};
 use crate::routes::ensure_store;

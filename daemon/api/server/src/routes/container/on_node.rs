@@ -3,6 +3,7 @@
 
 use super::{exec, inspect, stats};
 use crate::peers::proxy;
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::Router;
 use axum::extract::{Path, Request, State};
@@ -49,9 +50,10 @@ async fn details(
 async fn sample(
     state: State<ApiState>,
     Path((_, id)): Path<(String, String)>,
+    client_version: axum::Extension<ClientVersion>,
     query: Query,
 ) -> Result<Response, HttpError> {
-    stats::stats(state, Path(id), query).await
+    stats::stats(state, Path(id), client_version, query).await
 }
 
 /// Has the node's board answer by its own API: without `/bramble/nodes/{node}`.

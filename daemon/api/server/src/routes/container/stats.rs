@@ -1,6 +1,8 @@
 //! `GET /containers/{id}/stats`
 
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
+use axum::Extension;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use bytes::Bytes;
@@ -13,6 +15,7 @@ use httpd::{HttpError, Query};
 pub(super) async fn stats(
     State(state): State<ApiState>,
     Path(id): Path<String>,
+    Extension(client_version): Extension<ClientVersion>,
     query: Query,
 ) -> Result<Response, HttpError> {
     let options = StatsOptions {
@@ -20,6 +23,11 @@ pub(super) async fn stats(
         one_shot: query.flag("one-shot"),
     };
     let samples = state.local.stats(&id, options).await?;
-    let samples = samples.map_ok(|sample| Bytes::from(format!("{sample}\n")));
+    let samples = samples.map_ok(move |mut sample| {
+        if client_version >= ClientVersion::ENGINE_29 {
+            sample["os_type"] = "linux".into();
+        }
+        Bytes::from(format!("{sample}\n"))
+    });
     Ok(lines(Box::pin(samples)))
 }

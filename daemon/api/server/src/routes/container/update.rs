@@ -1,9 +1,10 @@
 //! `POST /containers/{id}/rename` and `update`. The leader answers them.
 
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
-use axum::Json;
 use axum::extract::{Path, Request, State};
 use axum::http::StatusCode;
+use axum::{Extension, Json};
 use httpd::{HttpError, Query, body};
 use model::HostConfig;
 use serde::Deserialize;
@@ -40,11 +41,16 @@ struct PolicyName {
 pub(super) async fn update(
     State(state): State<ApiState>,
     Path(id): Path<String>,
+    Extension(client_version): Extension<ClientVersion>,
     request: Request,
 ) -> Result<Json<Value>, HttpError> {
     let container = state.local.find_standalone(&id, "changed").await?;
     let content = body::of(request).await?;
-    let (config, policy): (HostConfig, Policy) = (body::json(&content)?, body::json(&content)?);
+    let (mut config, policy): (HostConfig, Policy) = (body::json(&content)?, body::json(&content)?);
+    if client_version < ClientVersion((1, 40)) {
+        // These clients always send a number, and their 0 would lift the limit.
+        config.pids_limit = None;
+    }
     let names_policy = !policy.restart_policy.name.is_empty();
     let warnings = state.containers.update(&container, &config, names_policy).await?;
     let warnings = Some(warnings).filter(|warnings| !warnings.is_empty());

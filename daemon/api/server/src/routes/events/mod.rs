@@ -41,6 +41,12 @@ pub(crate) async fn follow(
     // As with Docker, one that is not known has no effect.
     let filters = Filters::read_any(query.text("filters"))?;
     let (since, until) = (query.time("since")?, query.time("until")?);
+    if let Some((since, until)) = since.zip(until).filter(|(since, until)| since > until) {
+        return Err(crate::Error::Invalid(format!(
+            "`since` time ({since}) cannot be after `until` time ({until})"
+        ))
+        .into());
+    }
     let since = since.or(until.map(|_| Timestamp::MIN));
     let asked_by_board = forwarded.is_some();
     // A worker asks the leader for what happens in the cluster, and every board for its own containers.

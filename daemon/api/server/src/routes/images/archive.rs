@@ -6,6 +6,7 @@ use super::{platforms, repository};
 use crate::Error;
 use crate::peers::Forwarded;
 use crate::routes::compressed::decompressed;
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use axum::Extension;
 use axum::extract::{Request, State};
@@ -24,8 +25,12 @@ const MAX_NAMES: usize = 64;
 pub(super) async fn several(
     State(state): State<ApiState>,
     forwarded: Option<Extension<Forwarded>>,
+    Extension(client_version): Extension<ClientVersion>,
     query: Query,
 ) -> Result<Response, HttpError> {
+    if client_version < ClientVersion::ENGINE_29 && query.values("platform").nth(1).is_some() {
+        return Err(Error::Invalid("multiple platform parameters not supported".to_owned()).into());
+    }
     let names: Vec<String> = query.values("names").map(str::to_owned).collect();
     Ok(save(&state, &names, &query, forwarded.is_some()).await?)
 }

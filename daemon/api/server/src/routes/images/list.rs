@@ -56,7 +56,7 @@ pub(super) async fn list(
     let (before, since, until) = (
         place("before")?,
         place("since")?,
-        filters.time("until", &ZonedDateTime::now())?,
+        filters.earliest_time("until", &ZonedDateTime::now())?,
     );
     let dangling = dangling(&filters)?;
     let shown = |image: &LocalImage| {
@@ -187,14 +187,16 @@ pub(crate) fn summary(image: &LocalImage, containers: i64) -> Value {
     })
 }
 
-/// The containers of an image.
+/// The containers that run or mount an image.
 pub(crate) fn users<'a>(
     image: &'a LocalImage,
     containers: &'a [LocalContainer],
 ) -> impl Iterator<Item = &'a LocalContainer> {
-    containers
-        .iter()
-        .filter(|container| container.image_id == image.id)
+    containers.iter().filter(|container| {
+        let mut mounts = container.mounts.iter();
+        container.image_id == image.id
+            || mounts.any(|mount| mount.kind == "image" && mount.source == image.id)
+    })
 }
 
 /// The one of an image's names that a user means, if it is a name.

@@ -202,7 +202,7 @@ pub(super) async fn prune(
     let ids = state.runtime.image_ids(pinned).await?;
     references.images.extend(ids);
     let stored = state.runtime.image_names().await;
-    let (mut removed, mut bytes) = prune_own(&state, &query, &references).await?;
+    let (mut removed, mut bytes) = prune_own(&state, &query, &references, stored.is_trusted).await?;
     if forwarded.is_none() {
         let mut trusted = removed.clone();
         for (node, pruned) in cluster::prune_elsewhere(&state, &query, &references).await {
@@ -245,6 +245,7 @@ async fn prune_own(
     state: &ApiState,
     query: &Query,
     references: &ServiceReferences,
+    may_remove_names: bool,
 ) -> Result<(Vec<Value>, u64), Error> {
     let filters = query.filters(&["dangling", "label", "label!", "until"])?;
     let (only_dangling, until) = (
@@ -256,11 +257,19 @@ async fn prune_own(
     let containers = state.runtime.containers().await?;
     let mut own = state.runtime.images().await?;
     cluster::apply_names(state, &mut own, &mut others).await;
+    let used_elsewhere = others
+        .iter()
+        .flat_map(|(_, images)| images)
+        .filter(|image| image.containers > 0);
+    let used_elsewhere: BTreeSet<String> = used_elsewhere.map(|image| image.id.clone()).collect();
     let prunable = cluster::prunable(&own, others, only_dangling, references);
     let (mut removed, mut bytes) = (Vec::new(), 0);
     for image in own {
         let builds = state.builds.image();
-        let spared = users(&image, &containers).next().is_some()
+        let plan = prune_plan(&image, &containers);
+        // The names that another board's containers use are not known here.
+        let keeps_names = !plan.gone && (!may_remove_names || used_elsewhere.contains(&image.id));
+        let spared = keeps_names
             || builds.is_some_and(|name| meant(&image, name).is_some())
             || !prunable.contains(&image.id)
             || until.is_some_and(|until| image.created.is_some_and(|created| created >= until))
@@ -268,7 +277,14 @@ async fn prune_own(
         if spared {
             continue;
         }
-        let done = carry_out(state, &image, &Plan::of_all(&image, true)).await?;
+        let done = carry_out(state, &image, &plan).await?;
+        let stored = plan
+            .names
+            .iter()
+            .filter(|name| !plan.gone && image.users_tags.contains(*name));
+        if let Some(names) = Some(stored.cloned().collect::<Vec<_>>()).filter(|names| !names.is_empty()) {
+            state.runtime.remove_image_names(names).await?;
+        }
         let gone: BTreeSet<&str> = done.iter().filter_map(|line| line["Deleted"].as_str()).collect();
         bytes += image
             .layers
@@ -279,6 +295,25 @@ async fn prune_own(
         removed.extend(done);
     }
     Ok((removed, bytes))
+}
+
+/// An image that containers use keeps the tags that they name, or else its last one.
+fn prune_plan(image: &LocalImage, containers: &[LocalContainer]) -> Plan {
+    if users(image, containers).next().is_none() {
+        return Plan::of_all(image, true);
+    }
+    let specs = users(image, containers).filter_map(|user| user.task.spec.container_spec.as_ref());
+    let named: BTreeSet<String> = specs
+        .flat_map(model::ContainerSpec::images)
+        .map(familiar)
+        .collect();
+    let mut names = image.tags.clone();
+    names.retain(|tag| !named.contains(tag));
+    if names.len() == image.tags.len() {
+        names.sort();
+        names.pop();
+    }
+    Plan { names, gone: false }
 }
 
 #[cfg(test)]
@@ -354,5 +389,19 @@ mod tests {
                 .to_string()
                 .contains("multiple repositories")
         );
+    }
+
+    #[test]
+    fn a_prune_leaves_a_used_image_the_names_in_use() {
+        let three = image(&["app:c", "app:a", "app:b"], &[]);
+        let pruned = |name: &str| {
+            let mut user = container(LocalState::Exited);
+            user.task.spec.container_spec.get_or_insert_default().image = Some(name.to_owned());
+            let done = prune_plan(&three, &[user]);
+            assert!(!done.gone);
+            done.names
+        };
+        assert_eq!(pruned("docker.io/library/app:a"), ["app:c", "app:b"]);
+        assert_eq!(pruned("aabbccddeeff"), ["app:a", "app:b"]);
     }
 }

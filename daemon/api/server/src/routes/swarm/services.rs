@@ -172,6 +172,10 @@ pub(crate) async fn create(
     confinement::admit(&state, &client, &mut spec, None).await?;
     let mut warnings = warnings::of(&spec, Timestamp::now());
     warnings.extend(spec::new_writers(None, &spec));
+    warnings.extend(warnings::of_networks(
+        &spec,
+        &state.backend.view().await?.networks(),
+    ));
     let spread = warnings::spread_volumes(&spec);
     warnings.extend(unconfirmed_images::settle(&headers, &mut spec, None));
     let id: ServiceId = IdempotencyKey::of(&headers).id.into();

@@ -1,7 +1,7 @@
 //! Warnings to the user of a new service: settings without effect, and when a job first runs. Pure.
 
-use model::{ServiceSpec, Task, Timestamp};
-use spec::{DataMount, LabelOptions, Schedule};
+use model::{Network, ServiceSpec, Task, Timestamp};
+use spec::{DataMount, LabelOptions, Schedule, network_options};
 
 /// Properties that a placement can be spread over; others are ignored, as in Swarm.
 const SPREAD_OVER: [&str; 4] = ["node.labels.", "engine.labels.", "node.id", "node.hostname"];
@@ -42,6 +42,26 @@ pub(crate) fn of(spec: &ServiceSpec, now: Timestamp) -> Vec<String> {
     });
     let all = spread.chain(options).chain(log).chain(misplaced);
     all.chain(first_run(spec, now)).collect()
+}
+
+/// The options of a service's networks that have no effect. No client prints the warnings of a new network.
+pub(crate) fn of_networks(spec: &ServiceSpec, networks: &[Network]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for network in networks.iter().filter(|network| {
+        spec.networks()
+            .iter()
+            .any(|asked| network.is_named(asked.target()))
+    }) {
+        warnings.extend(network_options::warnings(&network.spec));
+        let has_ports = spec
+            .endpoint_spec
+            .iter()
+            .any(|endpoint| endpoint.ports.iter().flatten().next().is_some());
+        if let Some(address) = network_options::host_binding(&network.spec).filter(|_| has_ports) {
+            warnings.push(format!("network {}: as in Swarm, a service's ports are published on all addresses, not only on {address}", network.spec.name));
+        }
+    }
+    warnings
 }
 
 /// The risks of an update to a service's data.

@@ -256,7 +256,7 @@ fn inside(container: &LocalContainer, volumes: &Path) -> Vec<InnerMount> {
                 })
             }
             "bind" => Source::Folder(source),
-            // What is in memory is gone with its process.
+            // What is in memory is gone with its process, and an image is mounted only for that.
             _ => continue,
         };
         all.push(InnerMount {

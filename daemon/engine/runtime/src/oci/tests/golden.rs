@@ -36,6 +36,7 @@ fn written(task: Value, board: SysInfo) -> Value {
         devices: &[serial_device()],
         init: Some(Path::new("/usr/bin/tini-static")),
         uses: &uses,
+        mounted_images: &[],
         places: &places(),
         sysinfo: board,
     });

@@ -23,6 +23,7 @@ fn hosts_of(network: Option<&Sandbox>, joined: &Joined, own: &[&str]) -> String 
         devices: &[],
         init: None,
         uses: &[],
+        mounted_images: &[],
         places: &places(),
         sysinfo: SysInfo::default(),
     };

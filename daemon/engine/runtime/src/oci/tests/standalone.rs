@@ -32,6 +32,7 @@ fn standalone(host_config: Value) -> Value {
         devices: &[],
         init: None,
         uses: &[],
+        mounted_images: &[],
         places: &places(),
         sysinfo: SysInfo {
             cgroup_v2: true,
@@ -68,7 +69,7 @@ fn options_of_standalone_containers_are_in_their_spec() {
     assert!(namespaces.contains(&json!({ "type": "pid", "path": "/proc/7/ns/pid" })));
     assert!(!namespaces.contains(&json!({ "type": "cgroup" })));
     assert_eq!(linux["sysctl"]["kernel.domainname"], "home.example");
-    assert_eq!(spec["hostname"], "0123456789ab.home.example");
+    assert_eq!(spec["hostname"], "0123456789ab");
     assert_eq!(spec["process"]["args"], json!(["serve"]));
     let mut mounts = spec["mounts"].as_array().unwrap().iter();
     assert!(!mounts.any(|mount| mount["destination"] == "/dev/shm"));

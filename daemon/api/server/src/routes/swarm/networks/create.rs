@@ -11,11 +11,11 @@ use axum::http::{HeaderMap, StatusCode};
 use httpd::HttpError;
 use httpd::body::JsonBody;
 use model::{
-    Driver, ENCRYPTED_OPTION, IpamConfig, IpamOptions, Labels, MTU_OPTION, Network, NetworkId, NetworkSpec,
-    PARENT_OPTION, PREDEFINED,
+    Driver, IpamConfig, IpamOptions, Labels, Network, NetworkId, NetworkSpec, PARENT_OPTION, PREDEFINED,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
+use spec::network_options;
 
 /// The body.
 #[serde_with::apply(_ => #[serde(deserialize_with = "model::null_is_default")])]
@@ -124,31 +124,6 @@ impl CreateNetworkRequest {
     }
 }
 
-/// Options of Docker's bridge driver that only say what is so anyway.
-const BRIDGE_OPTIONS: [&str; 3] = [
-    "com.docker.network.bridge.enable_icc",
-    "com.docker.network.bridge.enable_ip_masquerade",
-    "com.docker.network.bridge.host_binding_ipv4",
-];
-
-/// Warnings for options of a network that have no effect here.
-fn idle_options(driver: &str, options: Option<&Labels>) -> Vec<String> {
-    let usual = |key: &str, value: &str| match driver {
-        "bridge" => {
-            key == MTU_OPTION
-                || BRIDGE_OPTIONS.contains(&key) && matches!(value, "true" | "1" | "0.0.0.0" | "")
-        }
-        "overlay" => matches!(key, MTU_OPTION | ENCRYPTED_OPTION),
-        _ => true,
-    };
-    let idle = options
-        .into_iter()
-        .flatten()
-        .filter(|(key, value)| !usual(key, value));
-    idle.map(|(key, _)| format!("option {key} has no effect here"))
-        .collect()
-}
-
 /// The spec, in Swarm's form, and what of it has no effect; what has no place in it is refused.
 fn spec(wanted: CreateNetworkRequest) -> Result<(NetworkSpec, Vec<String>), Error> {
     let refuse = |text: &str| Err(Error::Unimplemented(text.to_owned()));
@@ -188,7 +163,7 @@ fn spec(wanted: CreateNetworkRequest) -> Result<(NetworkSpec, Vec<String>), Erro
     let leads_nowhere =
         matches!(driver.as_str(), "macvlan" | "ipvlan") && parent.is_none_or(String::is_empty);
     let ipam = wanted.ipam.unwrap_or_default();
-    let mut warnings = idle_options(&driver, wanted.options.as_ref());
+    let mut warnings = Vec::new();
     if driver == "bridge" && ipam.has_several() {
         return Err(Error::Forbidden(
             "bridge driver doesn't support multiple subnets".to_owned(),
@@ -213,6 +188,8 @@ fn spec(wanted: CreateNetworkRequest) -> Result<(NetworkSpec, Vec<String>), Erro
         config_only: None,
         config_from,
     };
+    network_options::check(&spec)?;
+    warnings.extend(network_options::warnings(&spec));
     Ok((spec, warnings))
 }
 

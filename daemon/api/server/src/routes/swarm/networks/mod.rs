@@ -11,6 +11,7 @@ pub use connect::put_back;
 use crate::Error;
 use crate::find::find;
 use crate::peers::proxy::forward_if_led;
+use crate::routes::version::ClientVersion;
 use crate::state::ApiState;
 use crate::{Backend, Place};
 use axum::extract::{Path, Request, State};
@@ -18,7 +19,7 @@ use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::Response;
 use axum::routing::{delete, get, post};
-use axum::{Json, Router};
+use axum::{Extension, Json, Router};
 pub(super) use create::spec_in;
 use httpd::{HttpError, Query};
 
@@ -136,6 +137,7 @@ fn is_used(network: &Network, services: &[Service]) -> bool {
 async fn inspect(
     State(state): State<ApiState>,
     Path(id): Path<String>,
+    Extension(client_version): Extension<ClientVersion>,
     query: Query,
 ) -> Result<Json<Value>, HttpError> {
     let scope = query.text_or_empty("scope");
@@ -166,6 +168,9 @@ async fn inspect(
     let members = Members::of(&state.backend.view().await?, &network);
     let mut shown = shown_as(&network, in_swarm);
     show::add_members(&mut shown, &network, &members, query.flag("verbose"));
+    if client_version >= ClientVersion::ENGINE_29 {
+        shown["Status"] = show::status(&network, &members);
+    }
     Ok(Json(shown))
 }
 

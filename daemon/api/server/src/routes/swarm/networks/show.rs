@@ -6,6 +6,8 @@ use model::{
     BOARD_SUBNET, IpamConfig, LocalContainer, Network, Node, Service, Subnet, Task, TaskState, usual_mac,
 };
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 /// The driver of a network that every board has.
 pub(super) fn driver_of(name: &str) -> &str {
@@ -220,6 +222,39 @@ pub(super) fn add_members(shown: &mut Value, network: &Network, members: &Member
             .collect();
         shown["Services"] = Value::Object(services);
     }
+}
+
+/// The use of the network's IPv4 subnet. IPv6 addresses follow from the IPv4 addresses, and need no count.
+pub(super) fn status(network: &Network, members: &Members) -> Value {
+    let config = network.given();
+    let subnet = |text: &Option<String>| text.as_deref()?.parse::<Subnet>().ok();
+    let Some((config, whole)) = config.and_then(|config| Some((config, subnet(&config.subnet)?))) else {
+        return json!({ "IPAM": {} });
+    };
+    let virtual_ips = members
+        .services
+        .iter()
+        .flat_map(|service| service.endpoint.virtual_ips.iter().flatten());
+    let virtual_ips = virtual_ips.filter(|given| given.network_id.as_ref() == Some(&network.id));
+    let taken = members.tasks.iter().filter_map(|task| address_of(task, network));
+    let taken = taken.chain(virtual_ips.filter_map(|given| given.addr.as_deref()));
+    let taken = taken
+        .chain(config.gateway.as_deref())
+        .chain(config.auxiliary.iter().flatten().map(|(_, one)| one.as_str()));
+    let mut taken: BTreeSet<Ipv4Addr> = taken
+        .filter_map(|text| plain(text).unwrap_or(text).parse().ok())
+        .collect();
+    taken.extend(
+        members
+            .nodes
+            .iter()
+            .filter_map(|node| node.places.get(&network.id)),
+    );
+    taken.extend([whole.first(), whole.last()]);
+    let range = subnet(&config.range).unwrap_or(whole);
+    let in_range = taken.iter().filter(|address| range.contains(**address)).count() as u64;
+    let available = (1_u64 << (32 - range.prefix())).saturating_sub(in_range);
+    json!({ "IPAM": { "Subnets": { whole.to_string(): { "IPsInUse": taken.len(), "DynamicIPsAvailable": available } } } })
 }
 
 fn of_service(service: &Service, network: &Network, members: &Members) -> Value {
