@@ -143,7 +143,12 @@ pub(crate) async fn put(
     bytes: Vec<u8>,
     labels: HashMap<String, String>,
 ) -> Result<(), Error> {
+    // containerd refuses a second writer of a digest, and pulls by a tag and by a digest write the same index, manifest and config.
+    static WRITERS: [tokio::sync::Mutex<()>; 16] = [const { tokio::sync::Mutex::const_new(()) }; 16];
     let digest = digest_of(&bytes);
+    let _turn = WRITERS[digest.bytes().map(usize::from).sum::<usize>() % WRITERS.len()]
+        .lock()
+        .await;
     if !hold(client, &digest).await? {
         let content = NewContent {
             digest: &digest,
@@ -206,5 +211,24 @@ mod tests {
         let whole = tokio::time::timeout(Duration::from_secs(60), whole).await;
         let whole = whole.expect("it waits for no other reader").unwrap();
         assert_eq!(whole.len(), 8 << 20);
+    }
+
+    #[tokio::test]
+    #[ignore = "needs root and containerd"]
+    async fn concurrent_writers_of_the_same_content_all_succeed_and_label_it() {
+        let engine = Containerd::start().await.unwrap();
+        let found = lease::with(&engine.client, async |client| {
+            let bytes = vec![7_u8; 1 << 20];
+            let write = |number: u8| {
+                put(
+                    client,
+                    bytes.clone(),
+                    [(format!("writer-{number}"), "yes".to_owned())].into(),
+                )
+            };
+            futures::future::try_join_all((0..8).map(write)).await?;
+            labels(client, &digest_of(&bytes)).await
+        });
+        assert_eq!(found.await.unwrap().len(), 8);
     }
 }

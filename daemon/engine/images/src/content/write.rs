@@ -17,7 +17,7 @@ use tonic::{Code, Status};
 /// Data of one message: below gRPC's limit of 4 MiB.
 const CHUNK_SIZE: usize = 1 << 20;
 
-/// A unique name for a write: two writers with the same name would block each other.
+/// The name of a digest's write, by which an interrupted one continues. containerd refuses a second writer.
 pub(super) fn reference(digest: &str) -> String {
     format!("bramble-{digest}")
 }
