@@ -210,8 +210,7 @@ fn parts_of_volumes_and_images_are_mounted(board: &Board) -> Result<()> {
 
 fn processes_get_what_was_asked_for(board: &Board) -> Result<()> {
     let profile = r#"{"defaultAction":"SCMP_ACT_ALLOW","syscalls":[{"names":["mkdir","mkdirat"],"action":"SCMP_ACT_ERRNO"}]}"#;
-    let options =
-        "--privileged --security-opt seccomp=/run/profile --hostname mail --domainname example.test";
+    let options = "--privileged --security-opt seccomp=/run/profile -e constraint:node==board-1 --hostname mail --domainname example.test";
     script(
         board,
         &format!("echo '{profile}' >/run/profile; docker run -d --name asked {options} busybox sleep 1000"),

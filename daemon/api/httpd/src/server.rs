@@ -246,20 +246,18 @@ async fn answer(
     browser: Option<Browser>,
     request: Request<Incoming>,
 ) -> Result<Response, Infallible> {
-    let is_post = request.method() == Method::POST;
+    let method = request.method().clone();
     let (mut request, unread_body) = UnreadBody::of(request);
     if let Some(Browser { from, admission }) = browser {
         request.extensions_mut().insert(ConnectInfo(from));
         request.extensions_mut().insert(admission);
     }
     let mut answer = tower::ServiceExt::oneshot(router, request).await?;
-    if is_post && hijack::is_session(&answer) {
+    if method == Method::POST && hijack::is_session(&answer) {
         // Then hyper sends the body without a frame around its pieces, and closes the connection behind it.
         *answer.version_mut() = Version::HTTP_10;
     }
-    if answer.status().is_client_error() || answer.status().is_server_error() {
-        unread_body.discard().await;
-    }
+    unread_body.discard(&method, answer.status()).await;
     Ok(answer)
 }
 

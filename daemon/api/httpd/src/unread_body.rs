@@ -1,65 +1,74 @@
-//! The part of a request's body that its handler does not read, such as the padding of an archive. It is read all the same: a client that is in
+//! The part of a request's body that its handler does not read, such as the padding of an archive. It is read before the answer is sent: a client that is in
 //! the middle of it when the connection closes sees "broken pipe" and not the answer (RFC 9112, 9.6).
 
 use axum::body::Body;
 use axum::extract::Request;
 use bytes::Bytes;
+use http::{Method, StatusCode};
+use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
+use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// The most that is read and thrown away, in bytes.
 const MAX_BYTES: usize = 64 << 20;
 /// The time that it may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// A proxy drops the body a moment after the other board has answered.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A request's body, whoever still wants to read it, and the turn to discard it: two readers would take each other's wake-ups.
-#[derive(Clone)]
-pub(crate) struct UnreadBody(Arc<Mutex<Incoming>>, Arc<tokio::sync::Mutex<()>>);
-
-/// The handler's reference to the body. The handler may read on after it has answered.
-struct HandlersBody {
-    body: UnreadBody,
-    has_ended: bool,
+/// The server's reference to a request's body.
+pub(crate) struct UnreadBody {
+    body: SharedBody,
+    /// Closed when the handler has dropped its reference.
+    released: oneshot::Receiver<Infallible>,
 }
 
-impl Drop for HandlersBody {
-    fn drop(&mut self) {
-        if !self.has_ended
-            && !self.is_end_stream()
-            && let Ok(runtime) = tokio::runtime::Handle::try_current()
-        {
-            runtime.spawn(self.body.clone().discard());
-        }
-    }
+struct SharedBody {
+    incoming: Arc<Mutex<Incoming>>,
+    _in_use: Option<oneshot::Sender<Infallible>>,
 }
 
 impl UnreadBody {
     /// The request as handlers take it, and what will be left of its body.
     pub fn of(request: http::Request<Incoming>) -> (Request, Self) {
         let (head, body) = request.into_parts();
-        let left = Self(Arc::new(Mutex::new(body)), Arc::default());
-        (
-            Request::from_parts(
-                head,
-                Body::new(HandlersBody {
-                    body: left.clone(),
-                    has_ended: false,
-                }),
-            ),
-            left,
-        )
+        let (incoming, (in_use, released)) = (Arc::new(Mutex::new(body)), oneshot::channel());
+        let share = |in_use| SharedBody {
+            incoming: incoming.clone(),
+            _in_use: in_use,
+        };
+        let unread = Self {
+            body: share(None),
+            released,
+        };
+        (Request::from_parts(head, Body::new(share(Some(in_use)))), unread)
     }
 
-    /// Reads what is left, within bounds.
-    pub async fn discard(self) {
+    /// Reads what is left, within bounds, unless a handler that has succeeded is still reading: a build answers while its context arrives.
+    pub async fn discard(mut self, method: &Method, status: StatusCode) {
+        if self.body.is_end_stream() {
+            return;
+        }
+        let has_failed = status.is_client_error() || status.is_server_error();
+        let patience = if has_failed || method == Method::PUT {
+            RELEASE_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        let is_released = tokio::time::timeout(patience, self.released).await.is_ok();
+        if !is_released && !has_failed {
+            return;
+        }
         let all = async {
-            let (_turn, mut read) = (self.1.lock().await, 0);
+            let mut read = 0;
             while read < MAX_BYTES
-                && let Some(Ok(frame)) = std::future::poll_fn(|context| self.poll_frame(context)).await
+                && let Some(Ok(frame)) = self.body.frame().await
             {
                 read += frame.data_ref().map_or(0, Bytes::len);
             }
@@ -68,31 +77,25 @@ impl UnreadBody {
             tracing::debug!("reading the rest of a request failed");
         }
     }
-
-    fn poll_frame(&self, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        hyper::body::Body::poll_frame(Pin::new(&mut *self.0.lock()), context)
-    }
 }
 
-impl hyper::body::Body for HandlersBody {
+impl hyper::body::Body for SharedBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
     fn poll_frame(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let polled = self.body.poll_frame(context);
-        self.has_ended = matches!(polled, Poll::Ready(None | Some(Err(_))));
-        polled
+        Pin::new(&mut *self.incoming.lock()).poll_frame(context)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.0.lock().is_end_stream()
+        self.incoming.lock().is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.0.lock().size_hint()
+        self.incoming.lock().size_hint()
     }
 }
 
