@@ -145,28 +145,32 @@ pub const SECOND_TIER: [&Part; 25] = [
     },
     &Part {
         name: "e2e-boards",
-        covers: "Cards that are moved or copied, rolling updates of the system, the history, the doctor, registries of other makers",
+        covers: "Cards that are moved or copied, rolling updates of the system, the history, the doctor, alerts, an owner's tasks on the page, registries of other makers",
         needs: &[&BUILD],
         paths: &[
             UPDATES,
             &[
                 "daemon/cluster/node",
                 "daemon/clients/cli/src/doctor",
+                "daemon/clients/web",
                 "daemon/controllers",
                 "daemon/engine/images",
                 "daemon/engine/registry",
                 "daemon/hardware",
+                "daemon/network/notifier",
                 "daemon/storage/history",
+                "tests/e2e/tests/alerts",
                 "tests/e2e/tests/cards",
                 "tests/e2e/tests/doctor",
                 "tests/e2e/tests/history",
                 "tests/e2e/tests/outside_registries",
                 "tests/e2e/tests/outside_world",
+                "tests/e2e/tests/page_tasks",
                 "tests/e2e/tests/update",
             ],
         ],
         work: Work::Clusters(
-            "package(bramble-e2e) and test(/^(cards|doctor|history|outside_registries|outside_world|update)::/)",
+            "package(bramble-e2e) and test(/^(alerts|cards|doctor|history|outside_registries|outside_world|page_tasks|update)::/)",
         ),
     },
     &Part {
@@ -454,7 +458,7 @@ mod tests {
         assert!(called("daemon/storage/drbd/src/lib.rs").contains(&"failover"));
         assert!(called("image/initramfs/init").contains(&"image-cuts"));
         assert_eq!(called("image/README.md"), [""; 0]);
-        assert_eq!(called("daemon/clients/web/src/app.rs"), [""; 0]);
+        assert_eq!(called("daemon/clients/web/src/app.rs"), ["e2e-boards"]);
     }
 
     #[test]
