@@ -218,12 +218,9 @@ fn a_failure_ends_it_and_a_killed_run_is_finished(lab: &Lab, boards: &mut [Appli
     let (well, said, order) = Update::begin(&host, &refused)?.ended(lab, boards)?;
     ensure!(!well && order.is_empty(), "{said}");
     // The same length, which the bundle's last bytes state.
-    let distant = bundle(&ask.state_dir(), "version-of-protocol-5")?;
+    let distant = bundle(&ask.state_dir(), "9999")?;
     let text = std::fs::read_to_string(&distant)?;
-    std::fs::write(
-        &distant,
-        text.replace("version-of-protocol-5", "9999\nbuild=protocol-5"),
-    )?;
+    std::fs::write(&distant, text.replace("build=protocol-3", "build=protocol-5"))?;
     let (well, said, order) = Update::begin(&host, &distant)?.ended(lab, boards)?;
     ensure!(!well && order.is_empty(), "{said}");
     contains(&said, "install a release with protocol 4 on all boards first")?;
