@@ -40,7 +40,7 @@ esac
 case $1 in
 info)
     [ -n "$(said compatible)" ] || { echo 'signature verification failed' >&2; exit 1; }
-    printf '{"compatible":"%s","version":"%s"}\n' "$(said compatible)" "$(said version)" ;;
+    printf '{"compatible":"%s","version":"%s","build":"%s"}\n' "$(said compatible)" "$(said version)" "$(said build)" ;;
 install)
     printf 'installing\n  0%% Installing\n 50%% Copying image\n'
     [ "$(said version)" != unwritable ] || { echo 'LastError: the slot can not be written'; exit 1; }
