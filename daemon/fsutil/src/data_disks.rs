@@ -54,9 +54,18 @@ pub fn open(state: &Path) -> impl Iterator<Item = KnownDisk> {
     all(state).filter(|disk| disk.is_open)
 }
 
-/// The open disk with the most free space, which gets new volumes.
+/// True if a backup repository is at the top of an open disk, or in a folder there.
+pub fn has_backups(top: &Path) -> bool {
+    let is_repository = |folder: &Path| folder.join("config").is_file() && folder.join("snapshots").is_dir();
+    let mut folders = std::fs::read_dir(top).into_iter().flatten().flatten();
+    is_repository(top) || folders.any(|entry| is_repository(&entry.path()))
+}
+
+/// The disk that gets new volumes: of the open disks without backups, the one with the most free space.
 pub fn roomiest(state: &Path) -> Option<KnownDisk> {
-    open(state).max_by_key(|disk| Space::of(&disk.folder).map(|space| space.free))
+    open(state)
+        .filter(|disk| !has_backups(&disk.folder))
+        .max_by_key(|disk| Space::of(&disk.folder).map(|space| space.free))
 }
 
 /// Makes `link` a symbolic link to `target`, in place of any other link. A power cut leaves the old link or the new one.

@@ -1,8 +1,10 @@
 //! The table of mounts that a process sees (proc_pid_mountinfo(5)).
 
-use std::io::{Error, Result};
+use std::io::{Error, ErrorKind, Result};
 use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
+
+const EIO: i32 = 5;
 
 /// All that is mounted.
 pub struct Mounts(String);
@@ -131,6 +133,20 @@ impl Location {
         let located = Mounts::read()?.locate(mount_id.ok_or_else(unknown)?.trim(), &parent.join(name));
         located.ok_or_else(unknown)
     }
+}
+
+/// True if an ext4 file system has stopped after an error, which Linux 6.12 shows in no option of the mount. `errors`: its `errors_count` in
+/// sysfs, which stays until a check. The probe only opens a file in `folder`, so it writes nothing once that file exists.
+pub fn has_stopped(folder: &Path, errors: u64) -> bool {
+    let probe = || {
+        std::fs::File::options()
+            .append(true)
+            .create(true)
+            .open(folder.join(".writable"))
+    };
+    let is_refusal =
+        |error: Error| error.kind() == ErrorKind::ReadOnlyFilesystem || error.raw_os_error() == Some(EIO);
+    errors > 0 && probe().is_err_and(is_refusal)
 }
 
 /// True if a folder, or a part of it, is mounted in a container.

@@ -37,7 +37,7 @@ pub(crate) struct Activity {
     pub completed: u64,
     pub in_flight: u64,
     pub sectors_written: u64,
-    /// Only SCSI counts them, which USB disks speak.
+    /// Commands that ended with a status other than good. Only SCSI counts them, which USB disks speak.
     pub errors: u64,
 }
 
@@ -178,6 +178,20 @@ impl Device {
     pub fn is_claimed(&self) -> bool {
         self.open_exclusively(false)
             .is_err_and(|error| error.kind() == io::ErrorKind::ResourceBusy)
+    }
+
+    /// The errors that the disk's mounted ext4 file system has noted since its last check.
+    pub fn file_system_errors(&self) -> u64 {
+        let count = |partition: &Partition| {
+            text(
+                &Path::new("/sys/fs/ext4")
+                    .join(&partition.name)
+                    .join("errors_count"),
+            )
+            .parse()
+            .ok()
+        };
+        self.partitions().iter().find_map(count).unwrap_or(0)
     }
 
     pub fn activity(&self) -> Activity {

@@ -35,6 +35,10 @@ pub(crate) struct Driver {
     /// Why the disk is not mounted again before a user asks for that.
     failure: Option<String>,
     activity: Activity,
+    /// The last record of the kernel's log that was searched for failed requests.
+    log_seen: u64,
+    /// The cluster for which the mounted disk's mark was last checked.
+    marked_for: String,
     stalled_since: Option<Instant>,
     smart_read: Option<Instant>,
 }
@@ -57,6 +61,8 @@ impl Driver {
             content: None,
             failure: None,
             activity: Activity::default(),
+            log_seen: 0,
+            marked_for: String::new(),
             stalled_since: None,
             smart_read: None,
         };
@@ -81,6 +87,8 @@ impl Driver {
     async fn run(mut self, mut requests: mpsc::Receiver<Request>) {
         let (mut hotplug, mut cluster) = (self.shared.hotplug.subscribe(), self.shared.cluster.subscribe());
         self.begin().await;
+        // An earlier disk may have had this device's name.
+        self.count_failures().await;
         let mut request: Option<Request> = None;
         while self.is_present().await {
             self.look(request.is_some()).await;
@@ -239,14 +247,5 @@ impl Driver {
             let io_errors = self.status.health.io_errors;
             self.status.health = DiskHealth { io_errors, ..health };
         }
-        // The kernel counts the commands that an enclosure does not know as errors.
-        self.skip_errors().await;
-    }
-
-    async fn skip_errors(&mut self) {
-        self.activity.errors = self
-            .with(|device, _| Ok(device.activity().errors))
-            .await
-            .unwrap_or_default();
     }
 }

@@ -16,6 +16,7 @@
 mod content;
 mod device;
 mod driver;
+mod failed_requests;
 mod format;
 mod hotplug;
 mod known;

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 /// A full check of a large hard disk takes long.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
-/// Without `noinit_itable`, the kernel would write a sixtieth of a new disk in the background. Checksums tell the unused inodes apart.
-const OPTIONS: &str = "errors=remount-ro,noinit_itable";
+/// The kernel clears a new disk's inode tables in the background. With `noinit_itable`, a repair would take old data for inodes.
+const OPTIONS: &str = "errors=remount-ro";
 
 /// Replays the journal, and repairs what is safe to repair.
 pub(crate) async fn check(partition: &str) -> Result<(), String> {

@@ -6,8 +6,9 @@ use serde_json::Value;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// The ATA attributes that count pending and uncorrectable sectors.
-const BAD_SECTORS: [u64; 2] = [197, 198];
+/// The ATA attributes 197 and 198, which count pending and uncorrectable sectors. `smartctl` has other names for them on models that
+/// count something else there.
+const BAD_SECTORS: [&str; 2] = ["Current_Pending_Sector", "Offline_Uncorrectable"];
 
 /// None if the board lacks the program, the disk or its enclosure has no SMART, or the disk sleeps.
 pub(crate) async fn read(disk: &str) -> Option<DiskHealth> {
@@ -27,7 +28,11 @@ fn parse(output: &[u8]) -> Option<DiskHealth> {
         .as_array()
         .into_iter()
         .flatten();
-    let bad = attributes.filter(|one| one["id"].as_u64().is_some_and(|id| BAD_SECTORS.contains(&id)));
+    let bad = attributes.filter(|one| {
+        one["name"]
+            .as_str()
+            .is_some_and(|name| BAD_SECTORS.contains(&name))
+    });
     Some(DiskHealth {
         smart_passed: Some(all["smart_status"]["passed"].as_bool()?),
         temperature: all["temperature"]["current"]
@@ -56,9 +61,10 @@ mod tests {
         };
         let passed = r#""smart_status":{"passed":true},"temperature":{"current":41}"#;
         assert_eq!(summary(passed), "good, 41 °C");
-        let ata =
-            r#""ata_smart_attributes":{"table":[{"id":9,"raw":{"value":900}},{"id":197,"raw":{"value":8}}]}"#;
+        let ata = r#""ata_smart_attributes":{"table":[{"id":9,"raw":{"value":900}},{"id":197,"name":"Current_Pending_Sector","raw":{"value":8}}]}"#;
         assert_eq!(summary(&format!("{passed},{ata}")), "8 unreadable sectors, 41 °C");
+        let crucial = ata.replace("Current_Pending_Sector", "Current_Pending_ECC_Cnt");
+        assert_eq!(summary(&format!("{passed},{crucial}")), "good, 41 °C");
         let nvme = r#""nvme_smart_health_information_log":{"percentage_used":103}"#;
         assert_eq!(
             summary(&format!("{passed},{nvme}")),

@@ -50,9 +50,10 @@ impl Disk {
         let path = files.resolved(&format!("sys/dev/block/{}", mount.device))?;
         let (above, partition) = path.rsplit_once('/')?;
         let whole = !files.exists(&format!("{path}/partition"));
+        let errors = files.number(&format!("sys/fs/ext4/{partition}/errors_count"));
         Some(Self {
             partition: partition.to_owned(),
-            read_only: mount.read_only,
+            read_only: mount.read_only || fsutil::mounts::has_stopped(data, errors.unwrap_or_default()),
             folder: if whole { path.clone() } else { above.to_owned() },
         })
     }

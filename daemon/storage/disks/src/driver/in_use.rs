@@ -3,9 +3,9 @@
 use super::Driver;
 use crate::content::Identity;
 use crate::known::Record;
-use crate::{mount, rules};
-use fsutil::data_disks::mount_point;
-use fsutil::mounts::Mounts;
+use crate::{failed_requests, format, mount, rules};
+use fsutil::data_disks::{has_backups, mount_point};
+use fsutil::mounts::{Mounts, has_stopped};
 use fsutil::space::Space;
 use model::DiskState;
 use std::time::Duration;
@@ -36,7 +36,6 @@ impl Driver {
             "data disk mounted"
         );
         (self.mounted, self.stalled_since) = (Some(identity.name.clone()), None);
-        self.skip_errors().await;
         Ok(DiskState::InUse)
     }
 
@@ -80,7 +79,7 @@ impl Driver {
         let point = mount_point(&self.shared.known.link(name));
         let seen = self.with(move |device, _| {
             Ok((
-                Mounts::read()?.is_writable(&point),
+                Mounts::read()?.is_writable(&point) && !has_stopped(&point, device.file_system_errors()),
                 Space::of(&point),
                 device.activity(),
             ))
@@ -89,14 +88,23 @@ impl Driver {
             return;
         };
         let before = std::mem::replace(&mut self.activity, activity);
-        self.status.health.io_errors += activity.errors.saturating_sub(before.errors);
-        self.status.free = space.map(|space| space.free);
+        if activity.errors != before.errors {
+            self.status.health.io_errors += self.count_failures().await;
+        }
+        // A new repository changes the free space. An idle disk is not read, so that it can sleep.
+        if std::mem::replace(&mut self.status.free, space.map(|space| space.free)) != self.status.free {
+            let point = mount_point(&self.shared.known.link(name));
+            self.status.has_backups = self.with(move |_, _| Ok(has_backups(&point))).await == Ok(true);
+        }
         self.stalled_since =
             rules::is_stalled(before, activity).then(|| self.stalled_since.unwrap_or_else(Instant::now));
         let failure = match self.stalled_since {
             _ if !is_writable => "its file system has stopped after an error, or was unmounted",
             Some(since) if since.elapsed() > STALL_TIMEOUT => "it has not answered for a minute",
-            _ => return self.publish(DiskState::InUse, ""),
+            _ => {
+                self.follow_cluster(name).await;
+                return self.publish(DiskState::InUse, "");
+            }
         };
         tracing::warn!(
             disk = name,
@@ -143,5 +151,47 @@ impl Driver {
     pub(super) fn release(&mut self, name: &str) {
         (self.mounted, self.content) = (None, None);
         self.shared.claimed.lock().remove(name);
+    }
+
+    /// The reads and writes that have failed since the last call.
+    pub(super) async fn count_failures(&mut self) -> u64 {
+        let seen = self.log_seen;
+        let counted = self
+            .with(move |device, _| Ok(failed_requests::since(&device.name, seen)))
+            .await;
+        let (failures, last) = counted.unwrap_or((0, seen));
+        self.log_seen = last;
+        failures
+    }
+
+    /// Marks the disk anew if its board is in another cluster now, as after a restore. The other boards would take it for a stranger's.
+    async fn follow_cluster(&mut self, name: &str) {
+        let cluster = self.shared.cluster.borrow().clone();
+        if cluster.is_empty() || std::mem::replace(&mut self.marked_for, cluster.clone()) == cluster {
+            return;
+        }
+        let own = name.to_owned();
+        let record = self
+            .with(move |_, shared| Ok(shared.known.record(&own)))
+            .await
+            .ok()
+            .flatten();
+        let Some(record) = record.filter(|record| record.cluster != cluster) else {
+            return;
+        };
+        let marked = async {
+            let _lock = format::lock(&self.device).await?;
+            format::relabel(&self.device, &cluster).await?;
+            let (name, cluster) = (name.to_owned(), cluster.clone());
+            self.with(move |_, shared| shared.known.save(&name, &Record { cluster, ..record }))
+                .await
+        };
+        if let Err(error) = marked.await {
+            tracing::warn!(
+                disk = name,
+                error,
+                "marking a data disk as this cluster's failed: another board needs bramble disk use --adopt for it"
+            );
+        }
     }
 }
