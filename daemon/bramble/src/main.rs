@@ -6,7 +6,6 @@ mod list_sources;
 mod log;
 mod password;
 mod restore;
-mod restore_cluster;
 mod tcp;
 
 use anyhow::Context as _;
@@ -145,7 +144,24 @@ A card has more keys, for SSH, time zone and network: see bramble setup --help."
     Ask(cli::Command),
 }
 
+/// `println!` panics once the reader of the output has gone, as `head` does. Other programs end quietly then, by SIGPIPE.
+fn end_quietly_on_closed_output() {
+    const KILLED_BY_SIGPIPE: i32 = 141;
+    let usual = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        let text = panic
+            .payload()
+            .downcast_ref::<String>()
+            .map_or("", String::as_str);
+        match text.starts_with("failed printing to stdout") && text.contains("Broken pipe") {
+            true => std::process::exit(KILLED_BY_SIGPIPE),
+            false => usual(panic),
+        }
+    }));
+}
+
 fn main() -> ExitCode {
+    end_quietly_on_closed_output();
     match Arguments::parse().command {
         Command::Daemon { card, config } => match run(&Sources { card, files: config }) {
             Ok(Next::StartAnew) => done(Err(start_anew())),

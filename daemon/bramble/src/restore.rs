@@ -1,13 +1,12 @@
-//! `bramble restore`: lists and restores the memberships that this board has set aside. With `--volume` or `--lost`, restores volumes from
-//! a backup.
+//! `bramble restore`: lists and restores the memberships that this board has set aside. With other options, restores volumes, an app or
+//! the cluster from a backup.
 //!
 //! Memberships are restored in the state folder, so the daemon need not be running. A running daemon is signalled to restart; containers
 //! keep running.
 
-use crate::restore_cluster;
 use anyhow::Context as _;
 use clap::Args;
-use cli::backup::{self, RestoreVolume, S3Options};
+use cli::backup::{self, Restore};
 use client::ApiClient;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -26,16 +25,17 @@ Examples:
                                                restore an older backup (see bramble backup ls)
   bramble restore --volume db --file data/app.conf > app.conf
                                                restore one file
+  bramble restore --app immich                 take all volumes of an app back to its last backup
   bramble restore --lost                       restore replicated volumes whose boards are all lost
-  bramble restore --cluster /mnt/usb/backups   after all cards are lost: restore the cluster on a new card
+  bramble restore --cluster /mnt/usb/backups   after all boards are lost: restore everything on new ones
   bramble restore --cluster sftp:me@nas:/home/backups
                                                the same from a server
   bramble restore                              list the memberships that this board has set aside
   bramble restore 2026-12-21-copy              restore a membership: the board becomes that node again
   bramble restore --delete 2026-12-21-copy     delete a membership permanently
 
-Run --cluster on a board with a new card, while the other boards are off. That board becomes the cluster's
-first node, with all local volumes. Then switch on the other boards.
+Switch on all new boards, and run --cluster on any of them. It lists the cluster's saved states, restores
+the last one or that of --snapshot, and ends with a list of what did not come back.
 
 A membership is a node's certificate and keys, and on a manager the cluster's services, secrets and configs,
 but no volumes or images. A board sets its membership aside when its card is a clone of a running board's
@@ -47,7 +47,7 @@ has set aside are listed too, but can only be deleted: the other managers have n
 #[derive(Args)]
 pub struct Arguments {
     /// Membership to restore; if omitted, all memberships are listed.
-    #[arg(conflicts_with = "volume")]
+    #[arg(conflicts_with = "from-backup")]
     name: Option<String>,
     /// Delete the membership instead of restoring it.
     #[arg(long, requires = "name")]
@@ -55,16 +55,8 @@ pub struct Arguments {
     /// State folder of the daemon [default: that of the running daemon, or from the settings].
     #[arg(long, value_name = "FOLDER")]
     state_dir: Option<PathBuf>,
-    /// Repository from which to restore the whole cluster, as given to bramble backup init.
-    #[arg(long, value_name = "PLACE", conflicts_with_all = ["name", "volume"])]
-    cluster: Option<String>,
-    /// Volume to skip, for example because this board has no room for it. Can be repeated.
-    #[arg(long, value_name = "VOLUME", requires = "cluster")]
-    without: Vec<String>,
     #[command(flatten)]
-    s3: S3Options,
-    #[command(flatten)]
-    volume: RestoreVolume,
+    backup: Restore,
 }
 
 /// Runs the command.
@@ -72,8 +64,8 @@ pub struct Arguments {
 /// # Errors
 /// A message for the user.
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    if arguments.volume.is_asked() {
-        return backup::restore(&arguments.volume);
+    if arguments.backup.is_asked() {
+        return backup::restore(&arguments.backup);
     }
     let daemon = Daemon::find();
     let state = match (&arguments.state_dir, &daemon) {
@@ -81,19 +73,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         (None, Some(daemon)) => daemon.state.clone(),
         (None, None) => Config::read(&Sources::default())?.node.state_dir,
     };
-    let name = match (&arguments.name, &arguments.cluster) {
-        (_, Some(place)) => {
-            let daemon = daemon
-                .as_ref()
-                .context("the daemon does not answer: it must be running to restore the volumes")?;
-            &restore_cluster::prepare(place, &arguments.s3, &arguments.without, &state, &daemon.board)?
-        }
-        (Some(name), None) => name,
-        (None, None) => {
-            let (all, stores) = (set_aside::list(&state)?, set_aside::stores(&state));
-            print!("{}", set_aside::listed(&all, &stores));
-            return Ok(());
-        }
+    let Some(name) = &arguments.name else {
+        let (all, stores) = (set_aside::list(&state)?, set_aside::stores(&state));
+        print!("{}", set_aside::listed(&all, &stores));
+        return Ok(());
     };
     if arguments.delete {
         set_aside::remove(&state, name)?;
@@ -115,8 +98,6 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 struct Daemon {
     process: i32,
     state: PathBuf,
-    /// The board's name.
-    board: String,
 }
 
 impl Daemon {
@@ -126,7 +107,6 @@ impl Daemon {
         #[serde(rename_all = "PascalCase")]
         struct Info {
             docker_root_dir: PathBuf,
-            name: String,
         }
         client::runtime().ok()?.block_on(async {
             let api_client = ApiClient::new(client::socket());
@@ -134,7 +114,6 @@ impl Daemon {
             Some(Self {
                 process: api_client.process().await.ok()?,
                 state: info.docker_root_dir,
-                board: info.name,
             })
         })
     }

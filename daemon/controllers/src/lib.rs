@@ -17,9 +17,6 @@ mod operations;
 pub mod upkeep;
 
 pub use backend::{ContainersService, ForwardedRequests, ImagesService};
-pub use backups::{
-    CLUSTER as CLUSTER_BACKUP, FORMATS as FORMATS_IN_BACKUP, REPLICATED as REPLICATED_IN_BACKUP,
-};
 
 use backend::images_client::ClusterImages;
 use backend::worker::CachedClusterInfo;

@@ -15,6 +15,15 @@ fn line(line: &Value) -> Bytes {
 }
 
 impl Lines {
+    /// A sender whose lines are dropped while the future runs.
+    pub fn ignored() -> (Self, impl Future<Output = std::convert::Infallible>) {
+        let (out, mut lines) = mpsc::channel(1);
+        (Self(out), async move {
+            while lines.recv().await.is_some() {}
+            std::future::pending().await
+        })
+    }
+
     /// Sends a line, once the reader has room for it.
     pub async fn send(&self, value: &Value) -> Result<(), String> {
         let sent = self.0.send(Ok(line(value))).await;

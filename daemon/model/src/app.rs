@@ -1,7 +1,7 @@
 //! Apps: the services or containers that an owner handles as one, with their volumes.
 //!
 //! An app's members are found by [`Service::app`]. The store has an [`App`] for each app with a version, and for any other app while its
-//! [`AppSpec`] is not the default.
+//! [`AppSpec`] is not the default, or it has had a rehearsal.
 
 use crate::{Labels, Meta, Service, ServiceId, VolumeBackup, first_names};
 use serde::{Deserialize, Serialize};
@@ -34,6 +34,8 @@ pub struct App {
     pub deployed: Option<AppVersion>,
     /// The host name that its services' constraints ask for. It is kept when the services are removed, as their volumes are.
     pub board: Option<String>,
+    /// The outcome of its rehearsals.
+    pub rehearsals: Option<crate::Rehearsals>,
 }
 
 /// The owner's wishes for an app.
@@ -103,6 +105,8 @@ pub struct AppStatus {
     pub running_tasks: usize,
     /// The names of its standalone containers.
     pub containers: Vec<String>,
+    /// The services that stand for those containers in the store.
+    pub container_services: Vec<ServiceId>,
     /// The volumes and folders that its programs can't do without.
     pub volumes: Vec<AppVolume>,
     /// The reasons why it would not survive the loss of a board, as phrases.
@@ -128,6 +132,8 @@ pub struct AppVolume {
     pub is_lost: bool,
     /// Its last complete backup.
     pub last_backup: Option<VolumeBackup>,
+    /// The same at the second place.
+    pub second_backup: Option<VolumeBackup>,
 }
 
 impl AppStatus {

@@ -142,8 +142,14 @@ pub struct RestoreApp {
     pub service: ServiceId,
     /// [`AppFailure::digest`]: the user's consent is for one failure.
     pub digest: String,
-    /// [`AppFailure::volumes`].
+    /// [`AppFailure::volumes`], or the volumes of the snapshots.
     pub volumes: Vec<String>,
+    /// The snapshots that a user chose; empty for those of the failed update.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub snapshots: Vec<AppSnapshot>,
+    /// The place that has them.
+    #[serde(default, skip_serializing_if = "crate::BackupPlace::is_first")]
+    pub place: crate::BackupPlace,
 }
 
 /// How far an [`UpdateApp`] or a [`RestoreApp`] has come.

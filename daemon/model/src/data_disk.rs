@@ -25,6 +25,15 @@ pub fn is_disk_name(name: &str) -> bool {
     digits.len() == DIGITS && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
+/// The data disk that a folder is on, by its path: `/var/lib/bramble/disks/disk-3f2a9c1b/backups`.
+pub fn disk_of_path(path: &str) -> Option<&str> {
+    let mut names = path
+        .split("/disks/")
+        .skip(1)
+        .filter_map(|rest| rest.split('/').next());
+    names.find(|name| is_disk_name(name))
+}
+
 /// The disks of all boards.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
@@ -67,6 +76,8 @@ pub struct DataDisk {
     pub contents: Vec<String>,
     /// The volumes that have files on it.
     pub volumes: Vec<String>,
+    /// True if it has a backup repository. It then gets only the volumes that users put there.
+    pub has_backups: bool,
     /// A digest of this disk and its content, for [`DiskAction::Erase`]; absent if it can't be erased.
     pub consent: Option<String>,
     /// Its health.
@@ -174,7 +185,7 @@ impl DataDisk {
 }
 
 impl DiskHealth {
-    /// Fewer failed requests are normal: a disk also refuses commands that it lacks.
+    /// Fewer failed requests may come from a loose cable.
     const MANY_ERRORS: u64 = 10;
 
     /// The reason to replace the disk, if there is one.

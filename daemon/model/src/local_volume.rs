@@ -36,6 +36,8 @@ pub struct LocalVolume {
     pub chosen: Option<NodeId>,
     /// The last complete backup of the primary copy.
     pub last_backup: Option<VolumeBackup>,
+    /// The same at the second place.
+    pub second_backup: Option<VolumeBackup>,
 }
 
 /// One board's copy of a local volume or folder.
@@ -133,6 +135,11 @@ pub struct VolumeBackup {
     pub time: Timestamp,
     /// The id of its snapshot.
     pub snapshot: String,
+    /// The size of its files; 0 if unknown.
+    pub bytes: u64,
+    /// The ID of its repository; empty if an earlier release made it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub repository: String,
 }
 
 impl LocalCopy {

@@ -9,12 +9,14 @@
 
 mod apps;
 mod backups;
+mod fire;
+mod rehearsals;
 mod step;
 
 pub use apps::{MoveApp, OperationParts, ProtectApp, RecoverApp};
-pub use backups::{
-    BACKUP_WORK_ROUTE, Backup, BackupOutput, BackupStatus, BackupStep, Restore, backup_secret,
-};
+pub use backups::*;
+pub use fire::*;
+pub use rehearsals::*;
 pub use step::{Action, Progress, Step, StepEvent, StepOutput, StepRequest, Transfer, size_in_words};
 
 use crate::{AppProgress, Meta, NodeId, OperationId, RestoreApp, ServiceId, UpdateApp};
@@ -112,7 +114,7 @@ pub enum OperationSpec {
     Restore(Restore),
     /// Updates a service to a newer image of its tag, and rolls it back if that fails.
     UpdateApp(UpdateApp),
-    /// Restores a service's volumes as they were before its failed update.
+    /// Restores an app's volumes as they were before its failed update, or at a moment that a user chose.
     RestoreApp(RestoreApp),
     /// Moves an app's volumes and services to a board or disk.
     MoveApp(MoveApp),
@@ -120,6 +122,12 @@ pub enum OperationSpec {
     ProtectApp(ProtectApp),
     /// Continues an app on another board, from its last backups.
     RecoverApp(RecoverApp),
+    /// Proves an app's last backup, by running a copy of the app on it.
+    Rehearse(Rehearse),
+    /// Replaces a replicated volume whose copies are all lost by its backup.
+    RestoreLost(RestoreLost),
+    /// Brings back the images, volumes and containers of a cluster whose store was restored.
+    RestoreCluster(RestoreCluster),
 }
 
 impl OperationSpec {
@@ -130,13 +138,28 @@ impl OperationSpec {
             Self::MoveReplicated(spec) => &spec.volumes,
             Self::Replicate(spec) => std::slice::from_ref(&spec.volume),
             Self::Restore(spec) => std::slice::from_ref(&spec.volume),
+            Self::RestoreLost(spec) => std::slice::from_ref(&spec.volume),
             Self::RestoreApp(spec) => &spec.volumes,
             Self::Backup(_)
             | Self::CheckBackups
             | Self::UpdateApp(_)
             | Self::MoveApp(_)
             | Self::ProtectApp(_)
-            | Self::RecoverApp(_) => &[],
+            | Self::RecoverApp(_)
+            | Self::Rehearse(_)
+            | Self::RestoreCluster(_) => &[],
+        }
+    }
+
+    /// The place that the operation saves to, or restores from.
+    pub fn backup_place(&self) -> BackupPlace {
+        match self {
+            Self::Backup(Backup { place, .. })
+            | Self::Restore(Restore { place, .. })
+            | Self::RestoreApp(RestoreApp { place, .. })
+            | Self::RestoreLost(RestoreLost { place, .. })
+            | Self::Rehearse(Rehearse { place, .. }) => *place,
+            _ => BackupPlace::First,
         }
     }
 
@@ -239,6 +262,10 @@ pub struct OperationStatus {
     pub app: Option<Box<AppProgress>>,
     /// Of an operation that has parts.
     pub parts: Option<Box<OperationParts>>,
+    /// Of a rehearsal.
+    pub rehearsal: Option<Box<RehearsalProgress>>,
+    /// Of a cluster's restore.
+    pub recovery: Option<Box<Recovery>>,
     /// The reason for a failure. A restore that is done has one if files are lost.
     pub error: Option<String>,
     /// Results and warnings for the user, in order.
@@ -314,7 +341,7 @@ pub enum Phase {
     Pruning,
     /// A board writes the files of a backup.
     Restoring,
-    /// An app's update waits for its turn, or a part waits for the other parts.
+    /// An app's update waits for its turn, a part for the other parts, or a restored cluster for its boards.
     Queued,
     /// An app's tasks are replaced, and have to keep running.
     Watching,

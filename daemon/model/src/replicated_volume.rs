@@ -102,6 +102,8 @@ pub struct ReplicatedVolume {
     pub earlier_forks: Vec<u64>,
     /// Its last complete backup.
     pub last_backup: Option<crate::VolumeBackup>,
+    /// The same at the second place.
+    pub second_backup: Option<crate::VolumeBackup>,
 }
 
 impl ReplicatedVolume {

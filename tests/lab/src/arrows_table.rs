@@ -43,7 +43,7 @@ pub const CRATES: &[(&str, &[&str])] = &[
     ("resolver", &[]),
     ("sources", &["card", "model", "resolver"]),
     // storage
-    ("backup", &["fsutil", "resolver"]),
+    ("backup", &["fsutil", "model", "resolver"]),
     ("disks", &["atomicfile", "exec", "fsutil", "model"]),
     ("drbd", &["atomicfile", "exec", "fsutil", "model"]),
     ("history", &["atomicfile", "model"]),

@@ -81,11 +81,11 @@ impl Client {
     /// # Errors
     /// 403 with the role that is needed.
     pub fn may_have_secret(&self, name: &str) -> Result<(), Error> {
-        if name != BACKUPS || self.role == AccessRole::Admin {
+        if model::BackupPlace::of_secret(name).is_none() || self.role == AccessRole::Admin {
             return Ok(());
         }
         Err(Error::Forbidden(format!(
-            "access denied: {BACKUPS} is the backup key, and backups contain all keys of the cluster. It needs the role admin, \
+            "access denied: {name} is the backup key, and backups contain all keys of the cluster. It needs the role admin, \
              and you have the role {}",
             self.role
         )))

@@ -47,11 +47,11 @@ pub(crate) async fn shortage(
     advice(&boards, &list.disks).map(|text| Problem::new(Severity::Warning, None, text))
 }
 
-/// The data disk with the most free bytes, of one board or of all.
+/// The data disk without backups that has the most free bytes, of one board or of all.
 pub fn roomiest_disk<'d>(disks: &'d [DataDisk], board: Option<&str>) -> Option<&'d DataDisk> {
-    let usable = disks
-        .iter()
-        .filter(|disk| disk.state == DiskState::InUse && board.is_none_or(|board| disk.board == board));
+    let usable = disks.iter().filter(|disk| {
+        disk.state == DiskState::InUse && !disk.has_backups && board.is_none_or(|board| disk.board == board)
+    });
     usable.max_by_key(|disk| disk.free)
 }
 

@@ -285,6 +285,7 @@ async fn restore(api_client: &ApiClient, service: &str, is_confirmed: bool) -> a
         service: app.id,
         digest: failure.digest,
         volumes,
+        ..RestoreApp::default()
     });
     let ended = carry_out(api_client, &spec).await?;
     println!("{}: {}", ended.title, ended.status.state);

@@ -106,7 +106,7 @@ pub(crate) async fn carry_out(api_client: &ApiClient, spec: &OperationSpec) -> a
     }
     tokio::select! {
         ended = following => succeeded(ended?),
-        _ = interrupt.recv() => bail!("interrupted: see bramble operation follow {id}"),
+        _ = interrupt.recv() => Err(Cancelled(format!("interrupted: see bramble operation follow {id}")).into()),
     }
 }
 
@@ -125,12 +125,24 @@ async fn cancel(api_client: &ApiClient, id: &str) -> anyhow::Result<()> {
     asked.map(drop).map_err(explain)
 }
 
+/// The error of an operation that a user has ended.
+#[derive(Debug)]
+pub(crate) struct Cancelled(String);
+
+impl std::fmt::Display for Cancelled {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Cancelled {}
+
 fn succeeded(operation: Operation) -> anyhow::Result<Operation> {
     let (title, status) = (&operation.title, &operation.status);
     match (status.state, &status.error) {
         (OperationState::Done, _) => Ok(operation),
         (_, Some(error)) => bail!("{title} failed: {error}"),
-        (_, None) => bail!("{title} was cancelled"),
+        (_, None) => Err(Cancelled(format!("{title} was cancelled")).into()),
     }
 }
 

@@ -41,7 +41,7 @@ pub(crate) enum Query {
     /// The names of apps that were removed, and whose versions are kept.
     Removed,
     /// The key of the backups.
-    BackupKey,
+    BackupSheet,
     /// All snapshots. The text names the operation that ended last, after which there may be new ones.
     Snapshots(String),
     /// A folder of a snapshot: the snapshot's ID, its volume, and the path.
@@ -55,7 +55,7 @@ impl Query {
 
     fn max_age(&self) -> Duration {
         Duration::from_secs(match self {
-            Self::Api(_) | Self::BackupKey => 3,
+            Self::Api(_) | Self::BackupSheet => 3,
             Self::Usage | Self::Versions(_) => 10,
             Self::Slow(_) | Self::Removed => 60,
             Self::Snapshots(_) | Self::Folder(..) => 900,
@@ -64,7 +64,7 @@ impl Query {
 
     /// True if a place is worth delaying for the answer.
     pub fn is_quick(&self) -> bool {
-        matches!(self, Self::Api(_) | Self::Versions(_) | Self::BackupKey)
+        matches!(self, Self::Api(_) | Self::Versions(_) | Self::BackupSheet)
     }
 }
 
@@ -176,9 +176,11 @@ impl Lookups {
                     .await
                     .map_err(of_workflow)?,
             ),
-            Query::BackupKey => {
-                serde_json::to_vec(&Settings::read(&admin()?).await.map_err(of_workflow)?.key)
-            }
+            Query::BackupSheet => serde_json::to_vec(
+                &workflows::backup::sheet::read(&admin()?)
+                    .await
+                    .map_err(of_workflow)?,
+            ),
             Query::Removed => {
                 let all = apps::list(&AppsApi(engine)).await?.into_iter();
                 let names: Vec<String> = all

@@ -31,6 +31,11 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
+    /// The objects that a rehearsal runs.
+    pub fn rehearsal_copy(&self, operation: &model::Operation) -> Option<plan::RehearsalCopy> {
+        plan::rehearsal_copy(&self.view, &self.reports, operation, self.now, &mut self.rng())
+    }
+
     /// The view for users.
     pub fn public(self) -> PublicView {
         PublicView::new(self)

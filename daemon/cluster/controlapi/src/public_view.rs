@@ -9,7 +9,7 @@ use model::errdefs::Error;
 use model::https::HttpsStatus;
 use model::{
     Cluster, Config, Grant, ImageNames, ImageUpdateStatus, JoinTokens, KeyStatus, Network, Node, NodeId,
-    Operation, ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId, backup_secret,
+    Operation, ReplicatedVolume, Secret, Service, ServiceId, Task, TaskId,
 };
 use std::sync::Arc;
 
@@ -210,10 +210,8 @@ impl PublicView {
     }
 
     /// The secret that holds the backup repository's key, with its data.
-    pub fn reveal_backup_secret(&self) -> Option<Secret> {
-        let mut secrets = self.0.view.secrets();
-        let secret = secrets.find(|secret| secret.spec.name == backup_secret::NAME)?;
-        Some((**secret).clone())
+    pub fn reveal_backup_secret(&self, place: model::BackupPlace) -> Option<Secret> {
+        crate::backup_places::secret(&self.0.view, place).cloned()
     }
 }
 

@@ -60,6 +60,8 @@ pub enum Request {
     RemoveNetwork(NetworkId),
     /// Creates, updates or removes the secret with this id.
     Secret(String, Edit<SecretSpec>),
+    /// Sets a place of backups; the id is for its secret, if the place is new.
+    SetBackupPlace(String, Box<SecretSpec>),
     /// Creates, updates or removes the config with this id.
     Config(String, Edit<ConfigSpec>),
     /// Changes a standalone container.
@@ -171,6 +173,7 @@ impl Request {
             Self::CreateNetwork(id, spec) => networks::create(view, &id, *spec, now),
             Self::RemoveNetwork(id) => networks::remove(view, &id),
             Self::Secret(id, edit) => edit.decide::<Secret>(view, &id, now),
+            Self::SetBackupPlace(id, spec) => crate::backup_places::set(view, &id, *spec, now),
             Self::Config(id, edit) => edit.decide::<Config>(view, &id, now),
             Self::ChangeContainer(id, change) => match change {
                 ContainerChange::Name(name) => standalone::rename(view, &id, &name, now),
@@ -214,6 +217,7 @@ impl Request {
             | Self::ChangeApp(..)
             | Self::CreateNetwork(..)
             | Self::Secret(_, Edit::Create(_))
+            | Self::SetBackupPlace(..)
             | Self::Config(_, Edit::Create(_))
             | Self::CreateVolume(..)
             | Self::Https(_)

@@ -4,11 +4,13 @@
 use crate::lock;
 use crate::node::Node;
 use crate::quorum::Seal;
+use crate::statedir::join_key::KeptJoinKey;
+use crate::statedir::membership::SavedMembership;
 use crate::statedir::{formats, membership, set_aside};
 use anyhow::Context as _;
-use model::{LocalVolume, NodeId, Timestamp, VolumeBackup, backup_secret};
+use manager::Fire;
+use model::{NodeId, Recovery, SecretId, SecretSpec, Timestamp};
 use state::{Transaction, View};
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -43,50 +45,62 @@ pub fn write_cluster_copy(node: &Node, to: &Path) -> anyhow::Result<()> {
     set_aside::write_copied(&node.board.state, to, Timestamp::now())
 }
 
-/// The local volumes of a copy that was restored into `folder`. Blocks.
+/// Makes a copy that was restored into `folder` begin with the restore of its cluster on this board, and returns what that has to do.
+/// `place`: where its backups go from then on. Blocks.
 ///
 /// # Errors
-/// If its store can't be read.
-pub fn volumes_of_cluster_copy(folder: &Path) -> anyhow::Result<Vec<LocalVolume>> {
-    let mut volumes = Vec::new();
-    edit_copy(folder, |view, _| {
-        volumes = manager::saved_volumes(view, Timestamp::now(), &mut rand::rng());
-        Transaction::new()
-    })?;
-    Ok(volumes)
-}
-
-/// Notes in such a copy that this board has the `restored` volumes, and no others. Blocks.
-///
-/// # Errors
-/// If its store can't be written.
-pub fn note_restored_volumes(folder: &Path, restored: &BTreeMap<String, VolumeBackup>) -> anyhow::Result<()> {
+/// If its store can't be read or written.
+pub fn begin_restore(
+    node: &Node,
+    folder: &Path,
+    mut fire: Fire,
+    place: SecretSpec,
+) -> anyhow::Result<(NodeId, Recovery)> {
+    let (now, mut recovery) = (Timestamp::now(), None);
     edit_copy(folder, |view, me| {
-        manager::after_fire(view, me, restored, Timestamp::now(), &mut rand::rng())
-    })
-}
-
-/// Has the backups of such a copy go to this place. Blocks.
-///
-/// # Errors
-/// If its store can't be written.
-pub fn note_backup_place(folder: &Path, place: &str) -> anyhow::Result<()> {
+        (fire.me, fire.is_same_card) = (me.clone(), me.as_str() == node.id());
+        let changes = manager::after_fire(view, &fire, now, &mut rand::rng())?;
+        let restored = view.apply(view.index() + 1, &changes).ok()?;
+        recovery.clone_from(&restored.operation(&fire.operation.0)?.status.recovery);
+        Some(changes)
+    })?;
+    let id = SecretId::generate(&mut rand::rng());
     edit_copy(folder, |view, _| {
-        let mut changes = Transaction::new();
-        if let Some(secret) = view
-            .secrets()
-            .find(|secret| secret.spec.name == backup_secret::NAME)
-        {
-            let mut secret = (**secret).clone();
-            let labels = secret.spec.labels.get_or_insert_default();
-            labels.insert(backup_secret::REPOSITORY.to_owned(), place.to_owned());
-            changes.update(secret);
-        }
-        changes
-    })
+        manager::backup_places::set(view, id.as_str(), place, now).ok()
+    })?;
+    adopt_card(node, folder)?;
+    Ok((fire.me, *recovery.unwrap_or_default()))
 }
 
-fn edit_copy(folder: &Path, edit: impl FnOnce(&View, &NodeId) -> Transaction) -> anyhow::Result<()> {
+/// Gives the cluster the name and the join key of the new cards, so that their boards can join. A key that was replaced stays invalid.
+fn adopt_card(node: &Node, folder: &Path) -> anyhow::Result<()> {
+    let own = node.membership.borrow().clone();
+    let key = KeptJoinKey::load(&node.config.state_dir)?.and_then(|saved| saved.key_of(&own.cluster));
+    let Some(key) = key.filter(|_| own.by_card()) else {
+        return Ok(());
+    };
+    edit_copy(folder, |view, _| {
+        let (mut cluster, mut changes) = ((**view.cluster()?).clone(), Transaction::new());
+        let keys = cluster.keys.as_mut()?;
+        if keys.replaced_join_keys.iter().all(|replaced| replaced.key != key) {
+            keys.join_key = Some(key);
+        }
+        cluster.spec.name = Some(own.cluster.clone());
+        changes.update(cluster);
+        Some(changes)
+    })?;
+    let saved = atomicfile::read_json::<SavedMembership>(&folder.join(membership::FILE))?;
+    let saved = saved.context("the backup contains no cluster")?;
+    membership::write(
+        folder,
+        &SavedMembership {
+            cluster: own.cluster,
+            ..saved
+        },
+    )
+}
+
+fn edit_copy(folder: &Path, edit: impl FnOnce(&View, &NodeId) -> Option<Transaction>) -> anyhow::Result<()> {
     let seal = Arc::new(Seal(pki::Sealer::load_or_create(&lock::seal_file(folder), None)?));
     let edited = store::force_new_cluster(&folder.join("raft"), seal, |view| {
         // A copy has one manager.
@@ -100,7 +114,7 @@ fn edit_copy(folder: &Path, edit: impl FnOnce(&View, &NodeId) -> Transaction) ->
                 node: node.id.clone(),
                 address,
             },
-            edit(view, &node.id),
+            edit(view, &node.id)?,
         ))
     });
     edited.map(drop).context("writing the cluster's backup")

@@ -56,9 +56,7 @@ mod takeover;
 pub mod trust;
 mod uplink;
 
-pub use cluster_copy::{
-    note_backup_place, note_restored_volumes, volumes_of_cluster_copy, write_cluster_copy,
-};
+pub use cluster_copy::{begin_restore, write_cluster_copy};
 pub use config::{Advertise, Config};
 pub use life::Life;
 pub use node::Node;

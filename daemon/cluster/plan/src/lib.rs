@@ -9,7 +9,7 @@
 //!
 //! ```text
 //! local volumes  which boards have the data of which programs
-//! operations     the next step of each; moves for volumes whose service has to leave its board; updates of apps
+//! operations     the next step of each; moves for volumes whose service has to leave its board; updates of apps; backups and rehearsals
 //! apps           an object for each app that has a version
 //! allocator      ports for services that publish some; subnets, VXLAN numbers and addresses in networks
 //! lost nodes     tasks whose board will never report again are orphaned
@@ -55,8 +55,11 @@ pub use draft::{
     Cause, Limits, MAX_NEW_TASKS, NodeReport, NodeVolumes, Part, Plan, PlanCache, Reason, Reports,
     StepReport, parts, with_unstored,
 };
-pub use local_volumes::{DataWait, after_fire, data_waits, saved_volumes};
-pub use operations::{check_operation, image_updates, volumes_saved_by};
+pub use local_volumes::{DataWait, data_waits};
+pub use operations::{
+    Fire, RehearsalCopy, after_fire, check_operation, image_updates, place_volumes, rehearsal_copy,
+    volumes_saved_by,
+};
 pub use orchestrator::restart::start::STOP_TIMEOUT;
 pub use orchestrator::update::settings::START_LIMIT;
 pub use scheduler::move_obstacle;

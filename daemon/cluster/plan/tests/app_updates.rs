@@ -95,22 +95,31 @@ impl Site {
 
     fn answer(&mut self, operation: &Operation) {
         let Some(Step {
-            node: Some(node),
+            node,
             action: Action::Backup(step),
         }) = &operation.status.step
         else {
             return;
         };
         let mut output = StepOutput::default();
-        match step {
-            BackupStep::Save { volumes, .. } => {
-                self.steps.push(format!("save {} on {node}", volumes.join(" ")));
-                let saved = volumes
-                    .iter()
-                    .map(|name| (name.clone(), Some(format!("{name}-{node}"))));
-                output.backup.volumes = saved.collect();
+        let mut save = |node: &NodeId, Save { volumes, .. }: &Save| {
+            self.steps.push(format!("save {} on {node}", volumes.join(" ")));
+            output
+                .backup
+                .volumes
+                .extend(volumes.iter().map(|name| SavedVolume {
+                    name: name.clone(),
+                    node: node.clone(),
+                    snapshot: Some(format!("{name}-{node}")),
+                    bytes: 0,
+                }));
+        };
+        match (node, step) {
+            (Some(node), BackupStep::Save(share)) => save(node, share),
+            (None, BackupStep::SaveTogether(shares)) => {
+                shares.iter().for_each(|(node, share)| save(node, share))
             }
-            BackupStep::Restore { restore, .. } => {
+            (Some(node), BackupStep::Restore { restore, .. }) => {
                 let runs = |task: &Task| self.simulated.seen(task).state == TaskState::Running;
                 let mut tasks = self.simulated.view.tasks();
                 assert!(!tasks.any(|task| runs(task) && task.spec.mounts_volume(&restore.volume)));
@@ -192,6 +201,7 @@ impl Site {
             service: "app".into(),
             volumes: failure.volumes(),
             digest: failure.digest,
+            ..RestoreApp::default()
         };
         disks::start(&mut self.simulated, &OperationSpec::RestoreApp(spec))
     }

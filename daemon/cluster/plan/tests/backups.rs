@@ -1,12 +1,11 @@
-//! Backups and restores as operations, with the test in the part of the boards, and the store after a fire.
+//! Backups and restores as operations, with the test in the part of the boards.
 
 use crate::simulated::{SimulatedCluster, node_id, spec};
-use bramble_plan::{Reports, StepReport, after_fire, check_operation};
+use bramble_plan::{StepReport, check_operation};
 use jiff::SignedDuration;
-use model::backup_secret::{DAMAGED, FAILED, KEEP, SCHEDULE, UNFINISHED};
+use model::backup_secret::{DAMAGED, FAILED, FOREIGN, ID, KEEP, SCHEDULE, UNFINISHED};
 use model::*;
 use state::Transaction;
-use std::collections::BTreeMap;
 
 /// Three boards, with backups set up. The service `db` has its volume on board 2, and board 3 has a twin.
 fn cluster(labels: &[(&str, &str)]) -> SimulatedCluster {
@@ -103,7 +102,7 @@ fn perform(
             Err(reason) => StepEvent::Failed(reason),
         };
         let twins = match &step.action {
-            Action::Backup(BackupStep::Save { twins, .. }) if !twins.is_empty() => " with a twin",
+            Action::Backup(BackupStep::Save(Save { twins, .. })) if !twins.is_empty() => " with a twin",
             _ => "",
         };
         steps.push(format!(
@@ -125,7 +124,12 @@ fn perform(
 fn saves(step: &Step) -> Result<BackupOutput, String> {
     let node = step.node.iter().filter(|node| **node != node_id(1));
     let volumes = node
-        .map(|node| ("db".to_owned(), Some(node.to_string())))
+        .map(|node| SavedVolume {
+            name: "db".to_owned(),
+            node: node.clone(),
+            snapshot: Some(format!("{:0>64}", &node.as_str()[1..])),
+            bytes: 1,
+        })
         .collect();
     Ok(BackupOutput {
         volumes,
@@ -158,14 +162,21 @@ fn a_scheduled_backup_checks_saves_and_prunes_and_records_the_primary_copys_snap
     });
     let expected = "checking on the leader, saving on n1, saving on n2, saving on n3 with a twin, saving the cluster on the leader, pruning on the leader";
     assert_eq!(steps.join(", "), expected);
-    assert_eq!(volume(&simulated).last_backup.unwrap().snapshot, "n2");
+    assert_eq!(
+        volume(&simulated).last_backup.unwrap().snapshot,
+        format!("{:064}", 2)
+    );
     assert_eq!(
         [UNFINISHED, FAILED].map(|name| label(&simulated, name)),
         [None, None]
     );
     assert_eq!(label(&simulated, DAMAGED).unwrap(), "a pack is damaged");
     simulated.pass(SignedDuration::from_hours(23));
-    assert_eq!(open(&simulated), None);
+    let backups = simulated
+        .view
+        .operations()
+        .filter(|one| matches!(one.spec, OperationSpec::Backup(_)));
+    assert_eq!(backups.count(), 1);
 }
 
 #[test]
@@ -216,6 +227,12 @@ fn a_backup_fails_if_only_a_twin_was_saved() {
         }),
     )
     .unwrap();
+    assert_eq!(
+        perform(&mut simulated, saves),
+        [""; 0],
+        "the board may be restarting"
+    );
+    simulated.pass(SignedDuration::from_mins(2));
     assert_eq!(perform(&mut simulated, saves), ["saving on n3 with a twin"]);
     let error = simulated
         .view
@@ -258,49 +275,6 @@ fn a_restore_makes_its_files_the_volume_only_at_its_commit() {
 }
 
 #[test]
-fn after_a_fire_a_volume_is_where_it_was_restored_or_missing_also_by_a_store_of_an_earlier_release() {
-    for (me, is_restored, is_earlier) in [
-        (1, true, false),
-        (1, true, true),
-        (3, true, true),
-        (2, false, false),
-        (2, false, true),
-    ] {
-        let mut simulated = cluster(&[]);
-        if is_earlier {
-            let volume = volume(&simulated);
-            simulated.commit(Transaction::new().remove(volume));
-        } else {
-            start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
-        }
-        simulated.reports = Reports::default();
-        let restored = BTreeMap::from_iter(is_restored.then(|| ("db".to_owned(), VolumeBackup::default())));
-        let changes = after_fire(
-            &simulated.view,
-            &node_id(me),
-            &restored,
-            simulated.now,
-            &mut simulated.rng,
-        );
-        simulated.commit(&changes);
-        let volume = volume(&simulated);
-        let copy = volume
-            .copy_of(&VolumeUser::Service("db".to_owned(), None))
-            .unwrap();
-        let contents = if is_restored {
-            Contents::Files
-        } else {
-            Contents::Missing
-        };
-        assert_eq!(
-            (&copy.node, copy.contents, volume.primary()),
-            (&node_id(me), contents, Some(copy))
-        );
-        assert_eq!(open(&simulated), None);
-    }
-}
-
-#[test]
 fn untrusted_workers_get_no_step_and_are_named_with_their_volumes() {
     let mut simulated = cluster(&[]);
     simulated.edit_node(1, |node| node.membership.role = NodeRole::Manager);
@@ -335,4 +309,149 @@ fn untrusted_workers_get_no_step_and_are_named_with_their_volumes() {
     };
     let refused = start(&mut simulated, OperationSpec::Restore(restore)).unwrap_err();
     assert!(refused.contains("board-2 is a worker that"), "{refused}");
+}
+
+fn set_place(simulated: &mut SimulatedCluster, place: BackupPlace, labels: &[(&str, &str)]) {
+    let labels = labels.iter().chain(&[(backup_secret::REPOSITORY, "sftp:nas:/")]);
+    let spec = SecretSpec {
+        name: place.secret().to_owned(),
+        labels: Some(
+            labels
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+                .collect(),
+        ),
+        data: Some(backup_secret::data("key", &serde_json::Value::Null)),
+        ..SecretSpec::default()
+    };
+    let changes = controlapi::backup_places::set(&simulated.view, "t", spec, simulated.now).unwrap();
+    simulated.commit(&changes);
+    simulated.settle();
+}
+
+/// Answers as boards do that find this repository.
+fn saves_to(repository: &str) -> impl Fn(&Step) -> Result<BackupOutput, String> {
+    move |step| {
+        Ok(BackupOutput {
+            repository: repository.to_owned(),
+            ..saves(step)?
+        })
+    }
+}
+
+#[test]
+fn a_board_that_restarts_during_a_backup_is_waited_for() {
+    let mut simulated = cluster(&[]);
+    let spec = Backup {
+        volumes: vec!["db".to_owned()],
+        ..Backup::default()
+    };
+    let id = start(&mut simulated, OperationSpec::Backup(spec)).unwrap();
+    assert_eq!(
+        open(&simulated).unwrap().status.step.unwrap().node,
+        Some(node_id(2))
+    );
+    simulated.board_is(2, NodeState::Down);
+    simulated.pass(SignedDuration::from_mins(1));
+    simulated.board_is(2, NodeState::Ready);
+    simulated.settle();
+    assert_eq!(
+        perform(&mut simulated, saves),
+        ["saving on n2", "saving on n3 with a twin"]
+    );
+    assert_eq!(
+        simulated.view.operation(&id).unwrap().status.state,
+        OperationState::Done
+    );
+}
+
+#[test]
+fn saved_is_true_only_of_the_repository_that_is_there() {
+    let mut simulated = cluster(&[]);
+    let back_up = |simulated: &mut SimulatedCluster,
+                   answer: &dyn Fn(&Step) -> Result<BackupOutput, String>| {
+        start(simulated, OperationSpec::Backup(Backup::default())).unwrap();
+        perform(simulated, answer);
+        volume(simulated).last_backup.is_some()
+    };
+    let only_finds = |repository: &'static str| {
+        move |_: &Step| {
+            Ok(BackupOutput {
+                repository: repository.to_owned(),
+                ..BackupOutput::default()
+            })
+        }
+    };
+    assert!(back_up(&mut simulated, &saves), "by boards of an earlier release");
+    assert!(back_up(&mut simulated, &only_finds("one")));
+    assert!(!back_up(
+        &mut simulated,
+        &only_finds("another disk at the same path")
+    ));
+    assert!(back_up(&mut simulated, &saves_to("one")));
+    set_place(&mut simulated, BackupPlace::First, &[(ID, "one")]);
+    assert!(volume(&simulated).last_backup.is_some(), "new credentials");
+    set_place(&mut simulated, BackupPlace::First, &[(ID, "two")]);
+    assert_eq!(volume(&simulated).last_backup, None);
+}
+
+#[test]
+fn the_second_place_has_a_state_of_its_own_and_can_become_the_first() {
+    let mut simulated = cluster(&[(SCHEDULE, "CRON_TZ=UTC 0 9 * * *"), (KEEP, "7")]);
+    set_place(&mut simulated, BackupPlace::Second, &[(ID, "two")]);
+    simulated.pass(SignedDuration::from_mins(61));
+    let steps = std::cell::Cell::new(0);
+    perform(&mut simulated, |step| match steps.replace(steps.get() + 1) {
+        // The check, four attempts on boards, the cluster and the pruning.
+        0..7 => Err("the disk is gone".to_owned()),
+        _ => saves_to("two")(step),
+    });
+    let failed = |place| {
+        backup_secret::label(
+            controlapi::backup_places::secret(&simulated.view, place).unwrap(),
+            FAILED,
+        )
+        .is_some()
+    };
+    assert_eq!(BackupPlace::ALL.map(failed), [true, false]);
+    let saved = volume(&simulated).second_backup;
+    assert!(saved.is_some() && volume(&simulated).last_backup.is_none());
+    set_place(&mut simulated, BackupPlace::First, &[(ID, "two")]);
+    assert_eq!(
+        (volume(&simulated).last_backup, volume(&simulated).second_backup),
+        (saved, None)
+    );
+}
+
+#[test]
+fn the_schedule_waits_at_another_clusters_place_until_a_user_has_saved_there() {
+    let mut simulated = cluster(&[
+        (SCHEDULE, "CRON_TZ=UTC 0 9 * * *"),
+        (FOREIGN, "2026-12-01T03:00:00Z"),
+    ]);
+    simulated.pass(SignedDuration::from_mins(61));
+    assert_eq!(open(&simulated), None);
+    start(&mut simulated, OperationSpec::Backup(Backup::default())).unwrap();
+    perform(&mut simulated, saves);
+    assert_eq!(label(&simulated, FOREIGN), None);
+}
+
+#[test]
+fn a_scheduled_backup_is_followed_by_a_rehearsal_once_a_month() {
+    let mut simulated = at_night();
+    let mut nights_with_one = Vec::new();
+    for night in 0..32 {
+        perform(&mut simulated, saves);
+        simulated.pass(SignedDuration::from_hours(1));
+        let tried_at = simulated
+            .view
+            .app("db")
+            .and_then(|app| app.rehearsals.as_ref())
+            .unwrap()
+            .tried_at;
+        nights_with_one.extend((simulated.now.duration_since(tried_at).as_hours() == 0).then_some(night));
+        // The simulation would take each second of the day.
+        simulated.now = simulated.now.checked_add(SignedDuration::from_hours(23)).unwrap();
+        simulated.settle();
+    }
+    assert!(matches!(nights_with_one[..], [0, 30 | 31]), "{nights_with_one:?}");
 }

@@ -9,6 +9,7 @@ mod architectures;
 mod backups;
 mod cost;
 mod data_disks;
+mod disasters;
 mod ending_leader;
 mod fairness;
 mod networks;

@@ -1,7 +1,9 @@
 //! Formats of the store. Each adds objects that earlier releases can't read, so the store takes those only once every manager reads them.
 
 use crate::{Object, View};
-use model::{ClusterKeys, Node, NodeRole, Operation, Protocol};
+use model::{
+    Action, BackupPlace, BackupStep, ClusterKeys, Node, NodeRole, Operation, OperationSpec, Protocol,
+};
 use std::sync::Arc;
 
 /// A format, by the version byte that its log entries and snapshots have. The byte 2 marks a record of the crate `store`.
@@ -25,7 +27,7 @@ pub enum Format {
     Certificates = 8,
     /// Adds what a cluster needs to look after itself: alerts, updates of images, data disks, witnesses.
     Upkeep = 9,
-    /// Adds apps, and the operations on a whole app.
+    /// Adds apps, the operations on a whole app or cluster, and the second place of backups.
     Apps = 10,
 }
 
@@ -77,7 +79,25 @@ fn has_replaced_keys(keys: &ClusterKeys) -> bool {
 
 fn format_of_operation(operation: &Operation) -> Format {
     let progress = operation.status.app.as_ref();
+    let is_of_later_backups = match &operation.spec {
+        OperationSpec::Rehearse(_) | OperationSpec::RestoreLost(_) | OperationSpec::RestoreCluster(_) => true,
+        OperationSpec::RestoreApp(spec) if !spec.snapshots.is_empty() => true,
+        spec => !spec.backup_place().is_first(),
+    };
+    let is_of_later_step = operation.status.step.as_ref().is_some_and(|step| {
+        matches!(
+            step.action,
+            Action::Backup(
+                BackupStep::SaveTogether(_)
+                    | BackupStep::Check {
+                        place: BackupPlace::Second,
+                        ..
+                    }
+            )
+        )
+    });
     match operation.spec.updated_service() {
+        _ if is_of_later_backups || is_of_later_step => Format::Apps,
         // An earlier release would roll back only the first service.
         Some(_) if progress.is_some_and(|progress| !progress.others.is_empty()) => Format::Apps,
         Some(_) => Format::Upkeep,

@@ -60,7 +60,10 @@ impl Transaction {
 
     /// Adds the changes that turn one table into another.
     pub fn add_difference<K: Kind>(&mut self, old: &Table<K>, new: &Table<K>, now: Timestamp) {
-        let mut removed = Vec::new();
+        // Removals come first, as they free their names.
+        for old in crate::changed(old, new).filter_map(|(_, old, new)| old.filter(|_| new.is_none())) {
+            self.remove(K::clone(old));
+        }
         for (_, old, new) in crate::changed(old, new) {
             match (old, new) {
                 (None, Some(new)) => drop(self.create(K::clone(new))),
@@ -69,11 +72,8 @@ impl Transaction {
                     new.meta_mut().updated_at = now;
                     self.update(new);
                 }
-                (old, None) => removed.extend(old),
+                (_, None) => {}
             }
-        }
-        for old in removed {
-            self.remove(K::clone(old));
         }
     }
 

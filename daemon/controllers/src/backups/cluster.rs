@@ -1,13 +1,13 @@
 //! Saving the cluster itself: this manager's membership, with a store from which it can continue alone.
 
 use super::Repository;
-use super::save::run;
+use super::process::run;
 use crate::Backend;
 use crate::lines::Lines;
 use backup::job::Work;
 use backup::{Saved, Saving};
 use fsutil::threads::run_blocking;
-use model::is_being_filled;
+use model::{CLUSTER_PATH, ImageName, SnapshotTag, is_being_filled};
 use node::Node;
 use serde_json::json;
 use std::io::ErrorKind;
@@ -15,17 +15,16 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The path of the cluster in snapshots.
-pub const CLUSTER: &str = "/cluster";
-/// Its name in answers.
+/// The cluster's name in answers.
 const ID: &str = "cluster";
 /// The folder for the copy, below the state folder.
 const FOLDER: &str = "cluster-copy";
 /// Its files and folders.
-const ENTRIES: [&str; 8] = [
+const ENTRIES: [&str; 9] = [
     "about.json",
     "board.json",
     FORMATS,
+    IMAGES,
     "node.json",
     "raft",
     REPLICATED,
@@ -33,9 +32,11 @@ const ENTRIES: [&str; 8] = [
     "tls",
 ];
 /// The file by which a release knows whether it can read the others.
-pub const FORMATS: &str = "formats.json";
-/// The file with the names of replicated volumes, for the restore.
-pub const REPLICATED: &str = "replicated-volumes.json";
+pub(super) const FORMATS: &str = "formats.json";
+/// The file with the names that users have given to images: the copy of the store lacks them.
+pub(super) const IMAGES: &str = "images.json";
+/// The file with the names of replicated volumes, for a restore by release 97078229.
+const REPLICATED: &str = "replicated-volumes.json";
 
 /// The cluster that is to be saved.
 pub(super) struct SavingCluster {
@@ -43,15 +44,24 @@ pub(super) struct SavingCluster {
     folder: PathBuf,
     /// Names of replicated volumes.
     replicated: Vec<String>,
+    images: Vec<ImageName>,
+    tags: Vec<String>,
     repository: Repository,
 }
 
 impl Backend {
-    pub(super) fn saving_cluster(&self, repository: Repository) -> SavingCluster {
+    pub(super) fn saving_cluster(&self, repository: Repository, mut tags: Vec<String>) -> SavingCluster {
         let seen = self.manager().ok().map(|manager| manager.seen());
         let volumes = seen.iter().flat_map(|seen| seen.view.volumes());
         let names = volumes.map(|volume| volume.spec.name.clone());
+        tags.push(SnapshotTag::Services.with(seen.iter().flat_map(|seen| seen.view.services()).count()));
         SavingCluster {
+            images: seen
+                .iter()
+                .flat_map(|seen| seen.view.image_names())
+                .map(|name| (**name).clone())
+                .collect(),
+            tags,
             node: self.node.clone(),
             folder: self.node.config.state_dir.join(FOLDER),
             replicated: names.filter(|name| !is_being_filled(name)).collect(),
@@ -64,20 +74,20 @@ impl SavingCluster {
     /// Writes a copy, saves and removes it.
     pub async fn run(self, lines: &Lines) -> Result<(), String> {
         let job = self.repository.job(Work::Save(Saving {
-            name: CLUSTER.to_owned(),
+            name: CLUSTER_PATH.to_owned(),
             folder: self.folder.clone(),
             entries: ENTRIES.map(str::to_owned).to_vec(),
             host: self.node.config.hostname.clone(),
             is_twin: false,
-            needs_one_moment: false,
-            instead_of: None,
+            tags: self.tags,
         }));
         let (node, folder, replicated) = (self.node, self.folder.clone(), self.replicated);
         let copied = run_blocking(move || {
             empty(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
             node::write_cluster_copy(&node, &folder)
                 .map_err(|error| format!("copying the cluster: {error:#}"))?;
-            let written = atomicfile::write_json(&folder.join(REPLICATED), &replicated);
+            let written = atomicfile::write_json(&folder.join(REPLICATED), &replicated)
+                .and_then(|()| atomicfile::write_json(&folder.join(IMAGES), &self.images));
             written.map_err(|error| format!("copying the cluster: {error}"))
         });
         let copied = copied.await.map_err(|error| error.to_string())?;
@@ -95,17 +105,19 @@ impl SavingCluster {
     }
 }
 
-/// Removes the copy of a daemon before this one that ended during a backup.
+/// Removes the copy of a daemon before this one that ended during a backup or a restore.
 pub async fn remove_left_copy(state: &Path) {
-    match tokio::fs::remove_dir_all(state.join(FOLDER)).await {
-        Err(error) if error.kind() != ErrorKind::NotFound => {
-            tracing::warn!(%error, "removing a backup's leftover copy of the cluster state failed");
+    for folder in [FOLDER, super::fire::FOLDER] {
+        match tokio::fs::remove_dir_all(state.join(folder)).await {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                tracing::warn!(%error, "removing a backup's leftover copy of the cluster state failed");
+            }
+            _ => {}
         }
-        _ => {}
     }
 }
 
-fn empty(folder: &Path) -> std::io::Result<()> {
+pub(super) fn empty(folder: &Path) -> std::io::Result<()> {
     atomicfile::remove_folder(folder)?;
     std::fs::DirBuilder::new().mode(0o700).create(folder)
 }

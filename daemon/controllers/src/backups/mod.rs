@@ -1,41 +1,49 @@
 //! Backups of this board's volumes, and a repository on a disk of this board.
 //!
 //! ```text
-//!  step: the leader asks a board for the work of an operation
+//!  step ── answer: the leader asks boards for the work of an operation
 //!  work ─┬─ process: the job itself
-//!        ├─ save: this board's volumes, one after the other ── pause: containers that use them
+//!        ├─ save: this board's volumes ──────────── moment ─┬─ pause: containers that use them
+//!        ├─ images: those that users have named             └─ meetings: with other boards
 //!        ├─ cluster: a manager's store and keys
 //!        └─ restore: a volume
+//!  fire: this board becomes the manager of a saved cluster
 //! ```
 
+mod answer;
 mod cluster;
+mod fire;
+mod images;
+mod meetings;
+mod moment;
 mod pause;
 mod process;
 mod restore;
 mod save;
 mod step;
 
-pub use cluster::{CLUSTER, FORMATS, REPLICATED, remove_left_copy};
+pub use cluster::remove_left_copy;
 pub use pause::resume_left_paused;
 
 use super::Backend;
 use super::lines::lines;
 use async_trait::async_trait;
-use backup::Depth;
 use backup::folder::Folder;
 use backup::job::{Job, Work};
 use backup::place::{Access, Location, Place, Way, without_password};
+use backup::{Depth, Retention};
 use bytes::Bytes;
 use containers::Cluster as _;
-use model::Node;
+use model::{Node, NodeId, OperationId, RestoreClusterRequest};
 use serde_json::{Value, json};
 use server::Error;
 use server::backend::Stream;
 use server::backend::backups::{BackupAction, BackupRequest, Backups};
 use tokio::sync::Semaphore;
 
-/// The path of volumes in snapshots.
-const VOLUMES: &str = "/volumes";
+/// Admits one memory-heavy job at a time, which is all that a small board can afford.
+static HEAVY: Semaphore = Semaphore::const_new(1);
+const BUSY: &str = "this board is already running a backup job: try again when it is done";
 
 /// The repository that a request names.
 struct Repository {
@@ -93,16 +101,29 @@ impl Backend {
     }
 }
 
+/// The work of a request that checks or removes snapshots.
+fn upkeep(request: BackupRequest) -> Work {
+    match (request.action, request.share) {
+        (BackupAction::Remove, _) => Work::Remove(request.snapshots),
+        (BackupAction::Forget, _) => Work::Forget(Retention {
+            days: request.days,
+            zone: request.zone,
+            cluster: request.cluster,
+            protected: request.protected,
+        }),
+        (_, true) => Work::Check(Depth::Share),
+        (_, false) => Work::Check(Depth::All),
+    }
+}
+
 #[async_trait]
 impl Backups for Backend {
     async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error> {
-        /// Admits one memory-heavy job at a time, which is all that a small board can afford.
-        static HEAVY: Semaphore = Semaphore::const_new(1);
-        let access = Access::read(request.access.reveal()).map_err(Error::Invalid)?;
-        let repository = Repository {
-            place: self.backup_place(&request.repository, access).await?,
-            key: request.key.reveal().clone(),
-        };
+        if request.action == BackupAction::Meet {
+            meetings::end(&request.moment, request.meeting);
+            return Ok(Box::pin(futures::stream::empty()));
+        }
+        let repository = self.repository(&request).await?;
         let (snapshot, path) = (request.snapshot.clone(), request.path.clone());
         match request.action {
             BackupAction::List => return process::output(&repository.job(Work::List)).await,
@@ -120,20 +141,13 @@ impl Backups for Backend {
             true => HEAVY.acquire().await.ok(),
             false => HEAVY.try_acquire().ok(),
         };
-        let Some(turn) = turn else {
-            let text = "this board is already running a backup job: try again when it is done";
-            return Err(Error::Conflict(text.to_owned()));
-        };
+        let turn = turn.ok_or_else(|| Error::Conflict(BUSY.to_owned()))?;
         match request.action {
-            BackupAction::Forget | BackupAction::Check => {
-                let job = repository.job(match (request.action, request.share) {
-                    (BackupAction::Forget, _) => Work::Forget(request.days, request.protected),
-                    (_, true) => Work::Check(Depth::Share),
-                    (_, false) => Work::Check(Depth::All),
-                });
+            BackupAction::Forget | BackupAction::Check | BackupAction::Remove => {
+                let job = repository.job(upkeep(request));
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
-                    let result: Value = save::run(&job, "", &lines).await?;
+                    let result: Value = process::run(&job, "", &lines).await?;
                     // Clients of earlier releases would take "aux" for a volume that was saved.
                     lines.send(&json!({ "result": result })).await
                 }))
@@ -146,20 +160,28 @@ impl Backups for Backend {
                 }))
             }
             BackupAction::Cluster => {
-                let saving = self.saving_cluster(repository);
+                let saving = self.saving_cluster(repository, request.tags);
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
                     saving.run(&lines).await
                 }))
             }
             _ => {
-                let saving = self.saving(&request, repository).await?;
+                let saving = self.saving(request, repository).await?;
                 Ok(lines(move |lines| async move {
                     let _turn = turn;
                     saving.run(&lines).await
                 }))
             }
         }
+    }
+
+    async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error> {
+        self.begin_cluster_restore(request).await
+    }
+
+    fn rejoin(&self, manager: NodeId) {
+        self.rejoin_when_announced(manager);
     }
 
     async fn serve_repository(

@@ -1,10 +1,10 @@
-//! Containers that are paused while a volume is saved.
+//! Containers that are paused while their volumes are saved, and their hooks.
 
 use crate::Backend;
 use exec::local::ContainerList as _;
 use fsutil::threads::run_blocking;
 use futures::future::join_all;
-use model::{LocalContainer, LocalMount, LocalState, container_labels};
+use model::{LocalContainer, LocalState, container_labels};
 use runtime::Runtime;
 use server::Error;
 use std::collections::BTreeSet;
@@ -22,6 +22,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
 /// The containers of this board, by the volumes that they use.
+#[derive(Clone)]
 pub(crate) struct Users {
     runtime: Runtime,
 }
@@ -37,7 +38,7 @@ impl Backend {
 impl Users {
     /// Refuses to replace the files of a volume that processes have open.
     pub async fn refuse(&self, volume: &str) -> Result<(), Error> {
-        let living = self.living(volume).await?;
+        let living = self.living(&[volume.to_owned()]).await?;
         if living.is_empty() {
             return Ok(());
         }
@@ -48,10 +49,10 @@ impl Users {
         )))
     }
 
-    /// Containers whose processes use the volume, paused ones too.
-    pub async fn living(&self, volume: &str) -> Result<Vec<LocalContainer>, Error> {
+    /// Containers whose processes use one of the volumes, paused ones too.
+    pub async fn living(&self, names: &[String]) -> Result<Vec<LocalContainer>, Error> {
         let containers = self.runtime.local().containers().await?;
-        let (volumes, name) = (self.runtime.volumes().clone(), volume.to_owned());
+        let (volumes, names) = (self.runtime.volumes().clone(), names.to_vec());
         let using = run_blocking(move || {
             let living = containers
                 .into_iter()
@@ -60,7 +61,7 @@ impl Users {
                 volumes
                     .used_by(&container.id)
                     .iter()
-                    .any(|used| used.name == name)
+                    .any(|used| names.contains(&used.name))
             };
             living.filter(uses).collect()
         });
@@ -91,14 +92,13 @@ impl Users {
         Paused {
             runtime: self.runtime.clone(),
             noted: noted.into_iter().collect(),
-            exempt_writers: 0,
             containers,
         }
     }
 
-    /// Runs the commands in containers that use the volume which their label `label` names. Returns what went wrong.
-    pub async fn run(&self, label: &str, volume: &str) -> Vec<String> {
-        let using = match self.living(volume).await {
+    /// Runs the command that a label has, once in each container that uses the volumes. Returns what went wrong.
+    pub async fn run(&self, label: &str, volumes: &[String]) -> Vec<String> {
+        let using = match self.living(volumes).await {
             Ok(using) => using,
             Err(error) => return vec![error.to_string()],
         };
@@ -119,20 +119,32 @@ impl Users {
         problems
     }
 
-    /// Pauses those that may write to the volume.
-    pub async fn pause(&self, volume: &str) -> Result<Paused, String> {
-        let mut running = self.living(volume).await.map_err(|error| error.to_string())?;
-        let writes = |mount: &LocalMount| mount.name == volume && mount.writable;
-        // A container that a user has paused stays paused.
-        running.retain(|container| {
-            container.state == LocalState::Running && container.mounts.iter().any(writes)
-        });
-        let writers = running.len();
-        running.retain(|container| {
-            container_labels(&container.task).get(PAUSE).map(String::as_str) != Some("false")
-        });
+    /// The running containers that write to the volumes. A container that a user has paused stays paused.
+    pub async fn writers(&self, volumes: &[String]) -> Result<Writers, String> {
+        let mut running = self.living(volumes).await.map_err(|error| error.to_string())?;
+        let written = |container: &LocalContainer| {
+            let mounts = container
+                .mounts
+                .iter()
+                .filter(|mount| mount.writable && volumes.contains(&mount.name));
+            mounts.map(|mount| mount.name.clone()).collect::<Vec<_>>()
+        };
+        running.retain(|container| container.state == LocalState::Running && !written(container).is_empty());
+        let is_exempt = |container: &LocalContainer| {
+            container_labels(&container.task)
+                .get(PAUSE)
+                .is_some_and(|value| value == "false")
+        };
+        let (exempt, to_pause): (Vec<_>, Vec<_>) = running.into_iter().partition(is_exempt);
+        Ok(Writers {
+            live_volumes: exempt.iter().flat_map(written).collect(),
+            to_pause,
+        })
+    }
+
+    /// Pauses containers.
+    pub async fn pause(&self, running: Vec<LocalContainer>) -> Result<Paused, String> {
         let mut paused = Paused {
-            exempt_writers: writers - running.len(),
             runtime: self.runtime.clone(),
             noted: running.iter().map(|container| container.id.clone()).collect(),
             containers: Vec::new(),
@@ -167,14 +179,19 @@ impl Users {
     }
 }
 
+/// The containers that write to some volumes.
+pub(crate) struct Writers {
+    pub to_pause: Vec<LocalContainer>,
+    /// The volumes with a writer that goes on, because its label says so.
+    pub live_volumes: BTreeSet<String>,
+}
+
 /// Containers that are paused, until [`Self::resume`].
 pub(crate) struct Paused {
     runtime: Runtime,
     /// Ids that the note has for these containers, and for others that have ended meanwhile.
     noted: Vec<String>,
     containers: Vec<LocalContainer>,
-    /// Writers that go on, because their label says so.
-    pub exempt_writers: usize,
 }
 
 impl Paused {

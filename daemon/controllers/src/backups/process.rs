@@ -1,7 +1,11 @@
 //! Backup jobs, each in its own process.
 
+use crate::lines::Lines;
 use backup::job::Job;
 use bytes::{Bytes, BytesMut};
+use futures::future::OptionFuture;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 use server::Error;
 use server::backend::Stream;
 use std::os::unix::process::ExitStatusExt as _;
@@ -15,6 +19,8 @@ use tokio::task::JoinHandle;
 const PROGRAM: &str = "/proc/self/exe";
 /// Bytes of an answer that are passed on at once.
 const CHUNK_SIZE: usize = 64 << 10;
+/// Longest line of a job, in bytes.
+const MAX_LINE: u64 = 16 << 20;
 
 /// The grace period for a stopped job to remove its lock from the repository.
 const GRACE: Duration = Duration::from_secs(5);
@@ -24,9 +30,9 @@ pub(super) struct Process {
     child: Child,
     /// The job exits when this is closed.
     input: ChildStdin,
-    pub out: BufReader<ChildStdout>,
+    out: BufReader<ChildStdout>,
     /// The last line of its standard error: the reason of a failure.
-    reason: JoinHandle<String>,
+    reason: Option<JoinHandle<String>>,
 }
 
 impl Process {
@@ -66,7 +72,7 @@ impl Process {
             child,
             input: job_in,
             out: BufReader::new(out),
-            reason,
+            reason: Some(reason),
         })
     }
 
@@ -75,6 +81,54 @@ impl Process {
         let mut piece = BytesMut::with_capacity(CHUNK_SIZE);
         self.out.read_buf(&mut piece).await?;
         Ok(piece.freeze())
+    }
+
+    /// Sends it a message.
+    pub async fn send(&mut self, message: &[u8]) -> Result<(), String> {
+        let length = u32::try_from(message.len()).map_err(|error| error.to_string())?;
+        let sent = async {
+            self.input.write_u32(length).await?;
+            self.input.write_all(message).await
+        };
+        match sent.await {
+            Ok(()) => Ok(()),
+            Err(_) => Err(self.failure().await),
+        }
+    }
+
+    /// Passes its progress on until it has a result. `id`: what the progress is about, unless the job says so.
+    pub async fn result<T: DeserializeOwned>(&mut self, id: &str, lines: &Lines) -> Result<T, String> {
+        let result = tokio::select! {
+            result = self.pass_on(id.into(), lines) => result?,
+            // A job whose disk hangs prints nothing more, and would block all other backup jobs on this board.
+            () = lines.closed() => return Err("the client disconnected".to_owned()),
+        };
+        serde_json::from_value(result).map_err(|error| format!("reading the result of a backup job: {error}"))
+    }
+
+    async fn pass_on(&mut self, mut id: Value, lines: &Lines) -> Result<Value, String> {
+        loop {
+            let mut line = Vec::new();
+            let read = (&mut self.out).take(MAX_LINE).read_until(b'\n', &mut line).await;
+            if read.map_err(|error| error.to_string())? == 0 {
+                return Err(self.failure().await);
+            }
+            let mut told: Map<String, Value> = serde_json::from_slice(&line).unwrap_or_default();
+            if let Some(result) = told.remove("aux") {
+                return Ok(result);
+            }
+            id = told.remove("id").filter(Value::is_string).unwrap_or(id);
+            told.insert("id".to_owned(), id.clone());
+            lines.send(&told.into()).await?;
+        }
+    }
+
+    /// The reason why it has ended early.
+    async fn failure(&mut self) -> String {
+        let ended = self.end().await;
+        ended
+            .err()
+            .unwrap_or_else(|| "the backup job ended without a result".to_owned())
     }
 
     /// Stops the job and waits for its exit, as it writes and uses memory until then.
@@ -91,17 +145,37 @@ impl Process {
     ///
     /// # Errors
     /// The reason of its failure.
-    pub async fn end(mut self) -> Result<(), String> {
+    pub async fn end(&mut self) -> Result<(), String> {
         let status = self.child.wait().await.map_err(|error| error.to_string())?;
         if status.success() {
             return Ok(());
         }
-        let reason = self.reason.await.unwrap_or_default();
+        let reason = OptionFuture::from(self.reason.take())
+            .await
+            .and_then(Result::ok)
+            .unwrap_or_default();
         Err(match status.signal() {
             Some(9) => "the job was killed, most likely because the board ran out of memory".to_owned(),
             Some(signal) => format!("the job was terminated by signal {signal}: {reason}"),
             None => reason.strip_prefix("bramble: ").unwrap_or(&reason).to_owned(),
         })
+    }
+}
+
+/// Runs a job, and passes its progress on. Its result.
+pub(super) async fn run<T: DeserializeOwned>(job: &Job, id: &str, lines: &Lines) -> Result<T, String> {
+    let mut process = Process::start(job).await.map_err(|error| error.to_string())?;
+    let result = process.result(id, lines).await;
+    process.kill().await;
+    result
+}
+
+/// The same for a job whose progress nobody follows.
+pub(super) async fn run_quietly<T: DeserializeOwned>(job: &Job) -> Result<T, String> {
+    let (lines, ignored) = Lines::ignored();
+    tokio::select! {
+        result = run(job, "", &lines) => result,
+        never = ignored => match never {},
     }
 }
 

@@ -1,7 +1,7 @@
 //! Restoring a volume on this board.
 
-use super::save::run;
-use super::{Repository, VOLUMES};
+use super::Repository;
+use super::process::run;
 use crate::Backend;
 use crate::lines::Lines;
 use backup::Restored;
@@ -37,7 +37,7 @@ impl Backend {
     ) -> Result<Restoring, Error> {
         let name = request.volume.clone();
         model::check_volume_name(&name).map_err(Error::Invalid)?;
-        if !request.path.starts_with(VOLUMES) {
+        if !request.path.starts_with(model::VOLUMES_PATH) {
             return Err(Error::Invalid(format!("{} is not a volume", request.path)));
         }
         if request.replace {

@@ -78,7 +78,7 @@ impl Backend {
         let (users, mut running) = (self.users_of_volumes(), BTreeMap::new());
         for volume in volumes {
             let living = users
-                .living(volume)
+                .living(std::slice::from_ref(volume))
                 .await
                 .map_err(|error| Error::Unavailable(error.to_string()))?;
             running.extend(

@@ -6,6 +6,7 @@
 //! ```
 
 mod followers;
+mod on_leader;
 mod receive;
 pub(crate) mod runner;
 mod send;

@@ -2,10 +2,9 @@
 
 use crate::Backend;
 use containers::Cluster as _;
-use controlapi::Request;
 use futures::StreamExt as _;
 use manager::Manager;
-use model::{Action, Hidden, Node, OperationId, Step, StepEvent, StepOutput, StepRequest};
+use model::{Action, Hidden, Node, OperationId, Step, StepEvent, StepRequest};
 use server::Error;
 use server::backend::Stream;
 use server::backend::operations::Operations as _;
@@ -116,19 +115,26 @@ async fn attempt(
 ) -> Result<StepEvent, Error> {
     // A partitioned leader must not repeat a step that its successor has already passed.
     let cluster = manager.merged().await?;
+    let operation = cluster
+        .operations()
+        .into_iter()
+        .find(|one| one.id == request.operation);
+    let operation = operation.ok_or_else(|| Error::not_found("the operation"))?;
     if let Action::Backup(work) = &step.action {
-        let node = step
-            .node
-            .as_ref()
-            .map(|node| cluster.view.node(node).ok_or_else(unknown_board));
-        let node = node.transpose()?.map(|node| cluster.node(node));
         let report =
             |progress| manager.report_step(&request.operation, request.number, StepEvent::Progress(progress));
-        let done = backend.perform_backup_step(node.as_ref(), (&request.operation, work), report);
+        let done = backend.perform_backup_step(step.node.as_ref(), (&cluster, &operation, work), report);
         return Box::pin(done).await.map(StepEvent::Done);
     }
     let Some(node) = &step.node else {
-        return on_leader(manager, &step.action).await.map(StepEvent::Done);
+        return Box::pin(super::on_leader::perform(
+            manager,
+            &cluster,
+            &operation,
+            &step.action,
+        ))
+        .await
+        .map(StepEvent::Done);
     };
     let node = cluster.view.node(node);
     let node = node.ok_or_else(unknown_board)?;
@@ -146,6 +152,29 @@ async fn attempt(
     Err(Error::Unavailable(format!("the connection to {board} was lost")))
 }
 
+impl Backend {
+    /// The bytes that new volumes may take on another board.
+    pub(crate) async fn room_of(&self, node: &Node) -> Result<u64, Error> {
+        let request = StepRequest {
+            operation: OperationId::generate(&mut rand::rng()),
+            number: 0,
+            action: Action::Measure(Vec::new()),
+            registry_auth: None,
+        };
+        match ask(self, node, &request)
+            .await?
+            .fold(None, async |_, event| event.ok())
+            .await
+        {
+            Some(StepEvent::Done(output)) => Ok(output.room),
+            _ => Err(Error::Unavailable(format!(
+                "{} did not report its free space",
+                node.description.hostname
+            ))),
+        }
+    }
+}
+
 fn unknown_board() -> Error {
     Error::NotFound("the board is not in the cluster".to_owned())
 }
@@ -156,27 +185,4 @@ async fn ask(backend: &Backend, node: &Node, request: &StepRequest) -> Result<St
     Ok(Box::pin(lines.map(|line| {
         serde_json::from_str(&line?).map_err(|error| error.to_string())
     })))
-}
-
-/// Performs a step that names no board.
-async fn on_leader(manager: &Manager, action: &Action) -> Result<StepOutput, Error> {
-    let done = match action {
-        Action::CreateReplicated(id, spec) => {
-            let request = Request::CreateVolume(id.clone(), spec.clone());
-            manager.submit(request).await
-        }
-        Action::RemoveReplicated(id) => match manager.submit(Request::RemoveVolume(id.clone())).await {
-            Err(Error::NotFound(_)) => Ok(()),
-            removed => removed,
-        },
-        other => {
-            return Err(Error::Invalid(format!(
-                "step {other:?} must run on a board, not on the leader"
-            )));
-        }
-    };
-    done.map(|()| StepOutput::default()).map_err(|error| match error {
-        Error::Unavailable(_) => error,
-        error => Error::Conflict(error.to_string()),
-    })
 }

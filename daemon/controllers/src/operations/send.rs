@@ -30,9 +30,13 @@ pub(super) static THREADS: LazyLock<ThreadPool> = LazyLock::new(|| ThreadPool::n
 
 impl Backend {
     /// Adds up the room that volumes take.
-    pub(super) async fn measure(&self, names: Vec<String>) -> Result<StepOutput, Error> {
+    pub(crate) async fn measure(&self, names: Vec<String>) -> Result<StepOutput, Error> {
         self.on_disk(move |volumes| {
-            let mut output = StepOutput::default();
+            let mut output = StepOutput {
+                room: volumes.room(),
+                memory: available_memory().unwrap_or_default(),
+                ..StepOutput::default()
+            };
             for name in &names {
                 let (volume, bytes) = volumes.measure(name)?;
                 output.bytes += bytes;
@@ -41,6 +45,16 @@ impl Backend {
             Ok(output)
         })
         .await
+    }
+
+    /// Removes volumes. The step is retried while containers still have them.
+    pub(super) async fn remove_volumes(&self, names: Vec<String>) -> Result<StepOutput, Error> {
+        let removed = self
+            .on_disk(move |volumes| names.iter().try_for_each(|name| volumes.remove(name, true)))
+            .await;
+        removed
+            .map(|()| StepOutput::default())
+            .map_err(|error| Error::Unavailable(error.to_string()))
     }
 
     /// Sends what has changed in a volume since another board got what it `has`.
@@ -81,4 +95,14 @@ impl Write for Pieces {
     fn flush(&mut self) -> std::io::Result<()> {
         Ok(())
     }
+}
+
+fn available_memory() -> Option<u64> {
+    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
+    let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
+    line.split_whitespace()
+        .next()?
+        .parse::<u64>()
+        .ok()?
+        .checked_mul(1024)
 }

@@ -178,9 +178,13 @@ impl Backend {
                     .cancellable(Box::pin(self.start_containers(&containers)))
                     .await
             }
-            Action::CreateReplicated(..) | Action::RemoveReplicated(_) | Action::Backup(_) => {
-                Err(Error::Invalid("this step must run on the leader".to_owned()))
-            }
+            Action::RemoveVolumes(volumes) => self.remove_volumes(volumes).await,
+            Action::CreateReplicated(..)
+            | Action::RemoveReplicated(_)
+            | Action::Backup(_)
+            | Action::StartRehearsal
+            | Action::EndRehearsal
+            | Action::RemoveNodes(_) => Err(Error::Invalid("this step must run on the leader".to_owned())),
         }
     }
 

@@ -77,8 +77,18 @@ async fn report(backend: &Backend, conflicts: &Conflicts) {
             let message = format!(
                 "data disk {disk} has a volume {volume}, but this board has another volume of that name"
             );
+            let folder = backend
+                .node
+                .config
+                .state_dir
+                .join(fsutil::data_disks::FOLDER)
+                .join(disk)
+                .join("volumes")
+                .join(volume);
             Condition::new(ConditionKind::DiskConflict, message).advise(format!(
-                "to use the disk's files, remove the other volume: docker volume rm {board}/{volume}"
+                "compare the disk's files in {}. To keep the board's volume, remove that folder; to use the disk's files, remove the other \
+                 volume: docker volume rm {board}/{volume}",
+                folder.display()
             ))
         };
         let mut conditions = disks::conditions(&disks);

@@ -166,6 +166,12 @@ kinds! {
     BackupDamaged = "backup-damaged", Warning;
     /// Backups leave out the volumes of a worker that is not trusted.
     BackupLeftOut = "backup-left-out", Warning;
+    /// Volumes are on the disk that has their only backups.
+    BackupSharesDisk = "backup-shares-disk", Warning;
+    /// The place of backups has those of another cluster, and the schedule waits for a user's decision.
+    BackupOfOtherCluster = "backup-of-other-cluster", Warning;
+    /// An app did not become healthy on its last backup.
+    RehearsalFailed = "rehearsal-failed", Warning;
     /// Volumes have files and no backup.
     NoBackup = "no-backup", Hint;
     /// An order of a route's certificate failed, or no certificate can be issued at present.

@@ -1,17 +1,78 @@
 //! Backups and restores as operations, and the cluster's backup settings.
 
-use crate::NodeId;
+use crate::{NodeId, ServiceId, SnapshotTag, VolumeId};
 use serde::{Deserialize, Serialize};
 use serde_with::skip_serializing_none;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The route of the Engine API at which a board works on a repository. Requests to it carry the repository's key.
 pub const BACKUP_WORK_ROUTE: &str = "/bramble/board/backup";
 
-/// The secret with the key of the backup repository. Its labels have the settings, and the state of the schedule.
+/// The route of the Engine API that reads and sets the places of backups.
+pub const BACKUP_SETTINGS_ROUTE: &str = "/bramble/backup";
+
+/// One of the places that get all backups. Each has a repository, a secret and a state of its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum BackupPlace {
+    /// The place that restores use by default. Its secret has the schedule of both.
+    #[default]
+    First,
+    /// An additional place.
+    Second,
+}
+
+impl BackupPlace {
+    /// Both, in order.
+    pub const ALL: [Self; 2] = [Self::First, Self::Second];
+
+    /// The name of its secret.
+    pub fn secret(self) -> &'static str {
+        match self {
+            Self::First => backup_secret::NAME,
+            Self::Second => "bramble-backup-second",
+        }
+    }
+
+    /// The place whose secret has this name.
+    pub fn of_secret(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|place| place.secret() == name)
+    }
+
+    /// True of the first place.
+    pub fn is_first(&self) -> bool {
+        *self == Self::First
+    }
+
+    /// The error for a place that is not set up.
+    pub fn missing(self) -> &'static str {
+        match self {
+            Self::First => {
+                "no backups are set up: run bramble backup init to choose their location and create their key"
+            }
+            Self::Second => "backups have no second place: add one with bramble backup init --second PLACE",
+        }
+    }
+
+    /// Follows the word "backup" in titles and messages.
+    pub fn suffix(self) -> &'static str {
+        match self {
+            Self::First => "",
+            Self::Second => " at the second place",
+        }
+    }
+}
+
+/// The secret with the key of a backup repository. Its labels have the settings, and the state of the schedule.
 pub mod backup_secret {
-    /// Its name.
+    use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+    /// Its name, for the first place.
     pub const NAME: &str = "bramble-backup";
+    /// The ID of the repository that was last seen there.
+    pub const ID: &str = "bramble.backup.id";
+    /// The time of another cluster's last backup there, until a user decides that this cluster's backups go there too.
+    pub const FOREIGN: &str = "bramble.backup.foreign";
     /// The repository's place.
     pub const REPOSITORY: &str = "bramble.backup.repository";
     /// The schedule, as cron has it.
@@ -28,18 +89,109 @@ pub mod backup_secret {
     pub const FAILURES: &str = "bramble.backup.failures";
     /// The damage that the last check has found.
     pub const DAMAGED: &str = "bramble.backup.damaged";
+
+    /// The secret's data: the key and, on a second line, the server's credentials.
+    pub fn data(key: &str, access: &serde_json::Value) -> crate::Hidden<String> {
+        let text = match access.is_null() {
+            true => key.to_owned(),
+            false => format!("{key}\n{access}"),
+        };
+        crate::Hidden::new(BASE64_STANDARD.encode(text))
+    }
+
+    /// The key and the server's credentials in a secret's data.
+    pub fn key_and_access(secret: &crate::Secret) -> Option<(String, serde_json::Value)> {
+        let data = BASE64_STANDARD.decode(secret.spec.data.as_ref()?.reveal()).ok()?;
+        let text = String::from_utf8(data).ok()?;
+        let (key, access) = text.split_once('\n').unwrap_or((&text, ""));
+        Some((key.to_owned(), serde_json::from_str(access).unwrap_or_default()))
+    }
+
+    /// A label of the secret.
+    pub fn label<'s>(secret: &'s crate::Secret, name: &str) -> Option<&'s str> {
+        secret.spec.labels.as_ref()?.get(name).map(String::as_str)
+    }
 }
 
 /// A backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct Backup {
-    /// The volumes to save. Without any: all of them, and the cluster itself.
+    /// The volumes or apps to save; the plan adds the other volumes of their apps. Without any: all volumes, and the cluster itself.
     pub volumes: Vec<String>,
     /// True if no container is paused.
     pub live: bool,
     /// True if a share of the repository is checked first, and old backups are removed afterwards.
     pub nightly: bool,
+    /// The place that gets the backup.
+    #[serde(skip_serializing_if = "BackupPlace::is_first")]
+    pub place: BackupPlace,
+}
+
+/// An app as its backups describe it.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct SavedApp {
+    /// Its name.
+    pub name: String,
+    /// The number of its version.
+    pub version: Option<u32>,
+    /// Its services and containers, each with its name and image.
+    pub members: BTreeMap<ServiceId, (String, String)>,
+    /// The volumes that it can't do without.
+    pub volumes: Vec<String>,
+    /// True if one of these can't be saved now, so that the others don't make a complete backup.
+    pub is_partial: bool,
+}
+
+impl SavedApp {
+    /// The tags of its snapshots.
+    pub fn tags(&self) -> impl Iterator<Item = String> {
+        let runs = self
+            .members
+            .values()
+            .map(|(name, image)| SnapshotTag::Runs.with(format!("{name}={image}")));
+        let version = self.version.map(|number| SnapshotTag::Version.with(number));
+        [SnapshotTag::App.with(&self.name)]
+            .into_iter()
+            .chain(version)
+            .chain(runs)
+    }
+}
+
+/// One board's share of a backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Save {
+    /// The volumes to save; an empty list means all of the board's volumes, and its named images.
+    pub volumes: Vec<String>,
+    /// The board's volumes whose primary copy is on another board.
+    pub twins: Vec<String>,
+    /// As in [`Backup`].
+    pub live: bool,
+    /// The apps on the board. The volumes of each are saved at one moment.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<SavedApp>,
+    /// The volumes that the board has saved already, together with other boards.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub done: Vec<String>,
+}
+
+/// The replacement of a replicated volume whose copies are all lost by a new one with its backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct RestoreLost {
+    /// Its name.
+    pub volume: String,
+    /// Its ID: the user's consent is for this volume.
+    pub lost: VolumeId,
+    /// The snapshot's ID.
+    pub snapshot: String,
+    /// The place that has the snapshot.
+    pub place: BackupPlace,
+    /// The board that fills the new volume; the plan chooses one if it is empty.
+    pub node: NodeId,
 }
 
 /// The restore of a volume.
@@ -61,21 +213,20 @@ pub struct Restore {
     pub replace: bool,
     /// True if it may do so even though the snapshot has lost files.
     pub partial: bool,
+    /// The place that has the snapshot.
+    #[serde(skip_serializing_if = "BackupPlace::is_first")]
+    pub place: BackupPlace,
 }
 
 /// A step on the backup repository. The leader asks the board by its route for backups, which boards of earlier releases have too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupStep {
     /// Saves volumes of the board.
-    #[serde(rename_all = "PascalCase")]
-    Save {
-        /// The volumes to save; an empty list means all of the board's volumes.
-        volumes: Vec<String>,
-        /// The board's volumes whose primary copy is on another board.
-        twins: Vec<String>,
-        /// As in [`Backup`].
-        live: bool,
-    },
+    Save(Save),
+    /// Saves apps whose volumes are on several boards, at one moment. The leader keeps the boards in step.
+    SaveTogether(Vec<(NodeId, Save)>),
+    /// Loads the image of this name from the snapshot with this ID.
+    LoadImage(String, String),
     /// Saves the cluster itself.
     SaveCluster,
     /// Reads the repository back, or today's share of it.
@@ -83,6 +234,9 @@ pub enum BackupStep {
     Check {
         /// True for the share.
         share: bool,
+        /// The repository's place.
+        #[serde(default, skip_serializing_if = "BackupPlace::is_first")]
+        place: BackupPlace,
     },
     /// Removes backups but those of so many days.
     Forget(usize),
@@ -100,12 +254,29 @@ pub enum BackupStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct BackupOutput {
-    /// The volumes that the board has attempted, each with the id of its snapshot if that is whole.
-    pub volumes: Vec<(String, Option<String>)>,
+    /// The volumes that boards have attempted.
+    pub volumes: Vec<SavedVolume>,
+    /// The ID of the repository; empty if no board of this release has saved anything.
+    pub repository: String,
     /// What was not saved, is damaged, or was not restored.
     pub failures: Vec<String>,
     /// Of a check: the volumes whose last backup has lost files.
     pub damaged: Vec<String>,
+}
+
+/// A board's attempt to save a volume.
+#[skip_serializing_none]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct SavedVolume {
+    /// The volume's name.
+    pub name: String,
+    /// The board.
+    pub node: NodeId,
+    /// The ID of the snapshot, if that is whole.
+    pub snapshot: Option<String>,
+    /// The size of its files.
+    pub bytes: u64,
 }
 
 /// How far a backup has come.
@@ -118,4 +289,12 @@ pub struct BackupStatus {
     pub attempted: BTreeSet<String>,
     /// What was not saved, and why.
     pub failures: Vec<String>,
+    /// The apps that were saved on several boards together.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub together: BTreeSet<String>,
+    /// The volumes that each board has saved in those steps.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub done: BTreeMap<NodeId, Vec<String>>,
+    /// The steps that were repeated because a board was away.
+    pub retries: u32,
 }

@@ -35,7 +35,7 @@ impl Step {
 /// The work of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// Adds up the files of these volumes.
+    /// Adds up the files of these volumes, and reports the board's room.
     Measure(Vec<String>),
     /// Pulls these images.
     Pull(Vec<String>),
@@ -58,6 +58,14 @@ pub enum Action {
     RemoveReplicated(VolumeId),
     /// Works on the backup repository.
     Backup(BackupStep),
+    /// Creates a rehearsal's network and services.
+    StartRehearsal,
+    /// Removes them, if they exist.
+    EndRehearsal,
+    /// Removes these local volumes once no container has them.
+    RemoveVolumes(Vec<String>),
+    /// Removes these nodes from the cluster, unless they are up.
+    RemoveNodes(Vec<NodeId>),
 }
 
 /// Volumes whose files are copied.
@@ -160,6 +168,10 @@ pub fn size_in_words(bytes: u64) -> String {
 pub struct StepOutput {
     /// Of [`Action::Measure`]: the room that the files take.
     pub bytes: u64,
+    /// Of [`Action::Measure`]: the bytes that new volumes may take.
+    pub room: u64,
+    /// Of [`Action::Measure`]: the bytes of memory that are available.
+    pub memory: u64,
     /// Of [`Action::Measure`]: the volumes' labels.
     pub labels: Labels,
     /// Of [`Action::Stop`]: the standalone containers that ran.

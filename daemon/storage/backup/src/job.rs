@@ -1,29 +1,36 @@
 //! Work on a repository in a process of its own: `bramble backup-job`, which the daemon starts.
 //!
 //! The process returns its memory when it exits, is the OOM killer's first choice, and runs at idle priority unless containers are
-//! waiting for it. The job is the first line of standard input. When the daemon closes that, or dies, the process releases its lock and
-//! exits. Standard output carries lines of JSON, or a file's content. Errors go to standard error.
+//! waiting for it. The job is the first line of standard input, and messages follow, each after its length in four bytes. When the daemon
+//! closes the input, or dies, the process releases its lock and exits.
+//! Standard output carries lines of JSON, or a file's content. Errors go to standard error.
 
 use crate::check::Depth;
 use crate::error::Error;
 use crate::folder::Folder;
 use crate::kind::Kind;
+use crate::moment::Moment;
 use crate::place::{Place, Way};
 use crate::progress::Report;
 use crate::repository::{create, files, open, open_prepared, prepare};
-use crate::save::Saving;
+use crate::retention::Retention;
+use crate::save::{Saved, Saving};
 use crate::ssh::Ssh;
 use crate::storage::Storage;
-use rustix::process::{getpid, nice};
+use rustic_core::jiff::Timestamp;
+use rustix::process::{getpid, setpriority_process};
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::io::Write as _;
+use std::io::{Cursor, Read, Write as _};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 /// Processors that a job uses at most. For each it reads and compresses a part of a file in memory.
 const PROCESSORS: usize = 2;
+/// The lowest priority.
+const IDLE: i32 = 19;
 
 /// A job. It contains the repository's key, so it can't be logged.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,10 +54,16 @@ pub enum Work {
     List,
     /// Saves a folder.
     Save(Saving),
+    /// Saves folders at one moment. After their first pass, each message is an [`Order`], and is answered.
+    SaveMoment(Vec<Saving>),
+    /// Saves the messages as one file, up to an empty message.
+    SaveStream(Saving),
     /// Looks for damage, and repairs what can be repaired.
     Check(Depth),
-    /// Removes all snapshots but the last of each day for so many days, and those with these ids.
-    Forget(usize, Vec<String>),
+    /// Removes old snapshots.
+    Forget(Retention),
+    /// Removes the snapshots with these IDs.
+    Remove(Vec<String>),
     /// Writes what is below a snapshot's path into an empty folder.
     Restore {
         /// The snapshot's id.
@@ -79,6 +92,28 @@ pub enum Work {
     },
 }
 
+/// The next call of a [`Moment`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// [`Moment::catch_up`]
+    CatchUp,
+    /// [`Moment::prepare`]
+    Prepare,
+    /// [`Moment::read_paused`]
+    ReadPaused,
+    /// [`Moment::finish`]. Its answer is the job's result.
+    Finish(Vec<String>),
+}
+
+/// The answer to the other orders.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Standing {
+    /// The folders that have changed during the last pass.
+    pub changed: Vec<String>,
+    /// [`Moment::falls_short`]
+    pub falls_short: bool,
+}
+
 /// Does the job that standard input has.
 ///
 /// # Errors
@@ -92,22 +127,80 @@ pub fn run() -> Result<(), Error> {
             "bramble backup-job is meant to be started by the daemon: {error}"
         ))
     })?;
-    // Containers are paused while a snapshot replaces an earlier pass.
-    let is_urgent = matches!(&job.work, Work::Save(saving) if saving.instead_of.is_some());
-    yield_to_others(is_urgent);
+    yield_to_others();
     match carry_out(&job)? {
         Some(result) => write_line(&json!({ "aux": result })),
         None => Ok(()),
     }
 }
 
-/// Ends the process once standard input is closed.
-fn exit_with_daemon(storage: Arc<Storage>) {
+/// Passes the daemon's messages on, and ends the process once standard input is closed.
+fn follow_daemon(storage: Arc<Storage>, messages: SyncSender<Vec<u8>>) {
     std::thread::spawn(move || {
-        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        let (mut input, mut length) = (std::io::stdin().lock(), [0; 4]);
+        while input.read_exact(&mut length).is_ok() {
+            let (length, mut message) = (u64::from(u32::from_be_bytes(length)), Vec::new());
+            match (&mut input).take(length).read_to_end(&mut message) {
+                Ok(read) if read as u64 == length => drop(messages.send(message)),
+                _ => break,
+            }
+        }
         storage.abandon_lock();
         std::process::exit(1);
     });
+}
+
+/// The daemon's messages as a stream, which an empty message ends.
+struct Messages(Option<Receiver<Vec<u8>>>, Cursor<Vec<u8>>);
+
+impl Read for Messages {
+    fn read(&mut self, bytes: &mut [u8]) -> std::io::Result<usize> {
+        loop {
+            let read = self.1.read(bytes)?;
+            let Some(messages) = self.0.as_ref().filter(|_| read == 0 && !bytes.is_empty()) else {
+                return Ok(read);
+            };
+            self.1 = Cursor::new(messages.recv().map_err(std::io::Error::other)?);
+            self.0.take_if(|_| self.1.get_ref().is_empty());
+        }
+    }
+}
+
+fn obey(mut moment: Moment, orders: &Receiver<Vec<u8>>) -> Result<Vec<Saved>, Error> {
+    let mut changed = Vec::new();
+    loop {
+        let falls_short = moment.falls_short();
+        write_line(&json!({ "aux": Standing { changed, falls_short } }))?;
+        let order = serde_json::from_slice(&orders.recv().unwrap_or_default());
+        changed =
+            match order.map_err(|error| Error::Failed(format!("reading the daemon's order: {error}")))? {
+                Order::CatchUp => moment.catch_up()?,
+                Order::Prepare => moment.prepare().map(|()| Vec::new())?,
+                Order::ReadPaused => {
+                    // The threads of the pass inherit this thread's priority.
+                    let _ = setpriority_process(None, 0);
+                    let read = moment.read_paused();
+                    let _ = setpriority_process(None, IDLE);
+                    read?
+                }
+                Order::Finish(reasons) => return moment.finish(&reasons),
+            };
+    }
+}
+
+fn create_or_open(job: &Job) -> Result<Value, Error> {
+    Ok(match open(&job.place, &job.key, Report::default()) {
+        Err(Error::NoRepository(_)) => {
+            let id = create(&job.place, &job.key)?.id();
+            let is_risky = match &job.place.way {
+                Way::Folder(folder) => Folder::new(folder).is_on_system_disk(),
+                Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => false,
+            };
+            json!({ "Created": true, "Opens": true, "OnSystemDisk": is_risky, "Id": id })
+        }
+        Err(Error::WrongKey(_)) => json!({ "Created": false, "Opens": false }),
+        there => json!({ "Created": false, "Opens": true, "Id": there?.id() }),
+    })
 }
 
 fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
@@ -116,33 +209,34 @@ fn carry_out(job: &Job) -> Result<Option<Value>, Error> {
         let _ = write_line(&json!({ "progressDetail": { "current": current, "total": total } }));
     });
     let report = report.on_waiting(|reason| drop(write_line(&json!({ "waiting": reason }))));
+    let report = report.on_begin(|path| {
+        drop(write_line(
+            &json!({ "id": path.strip_prefix(model::VOLUMES_PATH) }),
+        ))
+    });
+    let (sender, messages) = sync_channel(1);
     let open_with = |report| {
         let prepared = prepare(&job.place, report)?;
-        exit_with_daemon(prepared.0.clone());
+        follow_daemon(prepared.0.clone(), sender.clone());
         open_prepared(prepared, &job.key)
     };
     let opened = || open_with(report.clone());
     Ok(Some(match &job.work {
-        Work::Create => match open(&job.place, &job.key, Report::default()) {
-            Err(Error::NoRepository(_)) => {
-                create(&job.place, &job.key)?;
-                let is_risky = match &job.place.way {
-                    Way::Folder(folder) => Folder::new(folder).is_on_system_disk(),
-                    Way::Rest(..) | Way::S3(_) | Way::Sftp(_) => false,
-                };
-                json!({ "Created": true, "Opens": true, "OnSystemDisk": is_risky })
-            }
-            Err(Error::WrongKey(_)) => json!({ "Created": false, "Opens": false }),
-            there => there.map(|_| json!({ "Created": false, "Opens": true }))?,
-        },
+        Work::Create => create_or_open(job)?,
         Work::Access => access(&job.place).map_err(|error| Error::Storage {
             place: job.place.name.clone(),
             reason: error.to_string(),
         })?,
         Work::List => json!(opened()?.snapshots()?),
         Work::Save(saving) => json!(opened()?.save(saving)?),
+        Work::SaveMoment(savings) => json!(obey(opened()?.begin_moment(savings.clone())?, &messages)?),
+        // The daemon reads no progress while it writes the stream.
+        Work::SaveStream(saving) => json!(
+            open_with(Report::default())?.save_stream(saving, Messages(Some(messages), Cursor::default()))?
+        ),
+        Work::Remove(ids) => json!(opened()?.remove(ids)?),
         Work::Check(depth) => json!(opened()?.check(*depth)?),
-        Work::Forget(days, protected) => json!(opened()?.forget(*days, protected)?),
+        Work::Forget(retention) => json!(opened()?.forget(retention, Timestamp::now())?),
         Work::Restore {
             snapshot,
             path,
@@ -180,10 +274,8 @@ fn write_line(line: &Value) -> Result<(), Error> {
 }
 
 /// None of this is needed for the job itself.
-fn yield_to_others(is_urgent: bool) {
-    if !is_urgent {
-        let _ = nice(19);
-    }
+fn yield_to_others() {
+    let _ = setpriority_process(None, IDLE);
     let _ = std::fs::write("/proc/self/oom_score_adj", "900");
     if let Ok(all) = sched_getaffinity(Some(getpid())) {
         let mut some = CpuSet::new();

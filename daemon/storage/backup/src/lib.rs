@@ -1,8 +1,10 @@
 //! Backups in restic's format: repositories, and what is saved to them and restored from them.
 //!
 //! ```text
-//!  job ── repository ─┬─ save ── source (files that are read)
-//!                     ├─ snapshots (listing) ── order (in which they were made)
+//!  job ── repository ─┬─ moment ─┬─ save ── source (files that are read) ── selection
+//!                     │          ├─ watch, open_files (what has changed since a pass)
+//!                     │          └─ graft (merges the passes)
+//!                     ├─ snapshots (listing) ── order (in which they were made), retention (which are old)
 //!                     ├─ check, prune ─┬─ damage (files that snapshots have lost)
 //!                     │                └─ index (repairs) ── packs (their format) ── cipher
 //!                     ├─ lock: restic's locks, which all of these take
@@ -25,11 +27,14 @@ mod damage;
 mod empty_tree;
 mod error;
 pub mod folder;
+mod graft;
 mod index;
 pub mod job;
 mod kind;
 mod lock;
 mod metadata;
+mod moment;
+mod open_files;
 mod packs;
 pub mod place;
 mod problems;
@@ -39,8 +44,10 @@ mod repository;
 mod requests;
 mod rest;
 mod restore;
+mod retention;
 mod s3;
 mod save;
+mod selection;
 pub mod server;
 mod sftp;
 mod snapshots;
@@ -50,15 +57,17 @@ mod storage;
 mod target;
 mod tries;
 mod unfinished;
+mod watch;
 
 pub use check::{Checked, Depth};
 pub use error::Error;
+pub use moment::Moment;
 pub use progress::Report;
 pub use prune::Forgotten;
 pub use repository::{Opened, create, open};
 pub use restore::{Content, Restored};
+pub use retention::Retention;
 pub use save::{Saved, Saving};
-pub use snapshots::Snapshot;
 
 #[cfg(test)]
 mod tests;

@@ -1,20 +1,97 @@
-//! Owners, modes, times and attributes of restored files, and files that are none: links, devices, pipes.
+//! Owners, modes, times and attributes of files, and files without content: links, devices, pipes.
 
 use crate::problems::Problems;
 use crate::target::Target;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use rustic_core::jiff::Timestamp;
-use rustic_core::repofile::{Metadata, NodeType};
+use rustic_core::repofile::{Metadata, Node, NodeType};
 use rustix::fs::{
-    AtFlags, CWD, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, llistxattr,
+    AtFlags, CWD, FileType, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags, chownat, lgetxattr, llistxattr,
     llistxattr_query, lremovexattr, lsetxattr, mknodat, syncfs, utimensat,
 };
+use serde_json::{Value, json};
 use std::fs::File;
 use std::io::Result;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{MetadataExt as _, symlink};
 use std::path::Path;
 
 /// Modes are stored as Go has them: these bits are elsewhere in Linux.
 const SPECIAL_BITS: [(u32, u32); 3] = [(1 << 23, 0o4000), (1 << 22, 0o2000), (1 << 20, 0o1000)];
+/// The kernel's limit for the value of an attribute.
+const MAX_ATTRIBUTE: usize = 64 << 10;
+/// The bits of Go's modes for each type of file.
+const FOLDER_BIT: u32 = 1 << 31;
+const LINK_BIT: u32 = 1 << 27;
+const DEVICE_BIT: u32 = 1 << 26;
+const PIPE_BIT: u32 = 1 << 25;
+const SOCKET_BIT: u32 = 1 << 24;
+const CHARACTER_BIT: u32 = 1 << 21;
+
+/// Describes an entry of a folder, without following a link. `rustic_core` can only describe whole trees.
+pub(crate) fn read(path: &Path) -> Result<Node> {
+    let facts = path.symlink_metadata()?;
+    let device = facts.rdev();
+    let (kind, type_bits) = match FileType::from_raw_mode(facts.mode()) {
+        FileType::Directory => (NodeType::Dir, FOLDER_BIT),
+        FileType::Symlink => (NodeType::from_link(&path.read_link()?), LINK_BIT),
+        FileType::BlockDevice => (NodeType::Dev { device }, DEVICE_BIT),
+        FileType::CharacterDevice => (NodeType::Chardev { device }, DEVICE_BIT | CHARACTER_BIT),
+        FileType::Fifo => (NodeType::Fifo, PIPE_BIT),
+        FileType::Socket => (NodeType::Socket, SOCKET_BIT),
+        FileType::RegularFile | FileType::Unknown => (NodeType::File, 0),
+    };
+    let special = SPECIAL_BITS.iter().filter(|(_, linux)| facts.mode() & linux != 0);
+    let modified = facts.modified().ok().and_then(|time| time.try_into().ok());
+    let links = if facts.is_dir() { 0 } else { facts.nlink() };
+    let meta = Metadata {
+        mode: Some(special.fold(facts.mode() & 0o777 | type_bits, |mode, (go, _)| mode | go)),
+        mtime: modified,
+        // With the time of access, each backup would change all trees.
+        atime: modified,
+        ctime: changed_at(&facts),
+        uid: Some(facts.uid()),
+        gid: Some(facts.gid()),
+        inode: facts.ino(),
+        device_id: if links > 1 { facts.dev() } else { 0 },
+        size: if facts.is_file() { facts.len() } else { 0 },
+        links,
+        // `rustic_core` does not export the type of attributes.
+        extended_attributes: serde_json::from_value(attributes(path).into())?,
+        ..Metadata::default()
+    };
+    Ok(Node::new_node(path.file_name().unwrap_or_default(), kind, meta))
+}
+
+/// The time of the last change of a file's content or properties.
+pub(crate) fn changed_at(facts: &std::fs::Metadata) -> Option<Timestamp> {
+    Timestamp::new(facts.ctime(), facts.ctime_nsec().try_into().ok()?).ok()
+}
+
+/// The names of a file's attributes; none where the file system has no attributes.
+fn attribute_names(path: &Path) -> Vec<Vec<u8>> {
+    let mut names = match llistxattr_query(path) {
+        Ok(length @ 1..) => vec![0_u8; length],
+        _ => return Vec::new(),
+    };
+    let length = llistxattr(path, &mut names[..]).unwrap_or_default();
+    let names = names[..length].split(|byte| *byte == 0);
+    names
+        .filter(|name| !name.is_empty())
+        .map(<[u8]>::to_vec)
+        .collect()
+}
+
+/// A file's attributes, as restic writes them.
+fn attributes(path: &Path) -> Vec<Value> {
+    let read = |name: Vec<u8>| {
+        let mut value = vec![0_u8; MAX_ATTRIBUTE];
+        let length = lgetxattr(path, &*name, &mut value[..]).ok()?;
+        Some(
+            json!({ "name": String::from_utf8_lossy(&name), "value": BASE64_STANDARD.encode(&value[..length]) }),
+        )
+    };
+    attribute_names(path).into_iter().filter_map(read).collect()
+}
 
 /// Makes a link, a device, a pipe or a socket.
 pub(crate) fn create_special(place: &Path, kind: &NodeType) -> Result<()> {
@@ -67,13 +144,10 @@ pub(crate) fn set(target: &Target, meta: &Metadata, is_link: bool, problems: &Pr
 
 /// Removes attributes that the file is not to have. The kernel may have set some by itself, such as SELinux's, and keeps those.
 fn remove_other_attributes(place: &Path, meta: &Metadata) {
-    // Nothing where the file system has no attributes.
-    let mut names = vec![0_u8; llistxattr_query(place).unwrap_or_default()];
-    let length = llistxattr(place, &mut names[..]).unwrap_or_default();
-    for name in names[..length].split(|byte| *byte == 0) {
+    for name in attribute_names(place) {
         let mut wanted = meta.extended_attributes.iter();
-        if !name.is_empty() && !wanted.any(|wanted| wanted.name.as_bytes() == name) {
-            let _ = lremovexattr(place, name);
+        if !wanted.any(|wanted| wanted.name.as_bytes() == name) {
+            let _ = lremovexattr(place, &*name);
         }
     }
 }

@@ -97,6 +97,25 @@ impl Opened {
         Ok((entry.ok_or_else(too_large)?, sealed.into()))
     }
 
+    /// Seals a tree that is compressed with zstd. A repository of restic's first version gets it uncompressed.
+    pub(crate) fn seal_packed_tree(
+        &self,
+        id: Id,
+        packed: &[u8],
+        plain_length: usize,
+    ) -> Result<SealedBlob, Error> {
+        if self.repository.config().version < 2 {
+            let plain = zstd::decode_all(packed).map_err(|error| Error::Failed(error.to_string()))?;
+            return self.seal_blob(BlobType::Tree, &plain);
+        }
+        let sealed = self.cipher.seal(packed)?;
+        let lengths = u32::try_from(sealed.len())
+            .ok()
+            .zip(u32::try_from(plain_length).ok());
+        let entry = lengths.and_then(|(length, plain)| entry(id, BlobType::Tree, 0, length, Some(plain)));
+        Ok((entry.ok_or_else(too_large)?, sealed.into()))
+    }
+
     /// Writes a pack. The caller adds it to the index.
     pub(crate) fn add_pack(&self, blobs: Vec<SealedBlob>) -> Result<IndexPack, Error> {
         let (mut content, mut entries) = (Vec::new(), Vec::new());

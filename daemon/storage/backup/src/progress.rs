@@ -9,13 +9,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const STEP: u64 = 64 << 20;
 
 type OnProgress = dyn Fn(u64, u64) + Send + Sync;
-type OnWaiting = dyn Fn(&str) + Send + Sync;
+type OnText = dyn Fn(&str) + Send + Sync;
 
 /// Takes the number of bytes that are done, and of all: 0 while that is not known.
 #[derive(Clone, Default)]
 pub struct Report {
     progress: Option<Arc<OnProgress>>,
-    waiting: Option<Arc<OnWaiting>>,
+    waiting: Option<Arc<OnText>>,
+    subject: Option<Arc<OnText>>,
 }
 
 impl Report {
@@ -23,7 +24,7 @@ impl Report {
     pub fn new(hear: impl Fn(u64, u64) + Send + Sync + 'static) -> Self {
         Self {
             progress: Some(Arc::new(hear)),
-            waiting: None,
+            ..Self::default()
         }
     }
 
@@ -32,6 +33,19 @@ impl Report {
     pub fn on_waiting(mut self, hear: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.waiting = Some(Arc::new(hear));
         self
+    }
+
+    /// Also reports the path that the following progress is about.
+    #[must_use]
+    pub fn on_begin(mut self, hear: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        self.subject = Some(Arc::new(hear));
+        self
+    }
+
+    pub(crate) fn begin(&self, path: &str) {
+        if let Some(hear) = &self.subject {
+            hear(path);
+        }
     }
 
     pub(crate) fn waiting(&self, reason: &str) {

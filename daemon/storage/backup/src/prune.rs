@@ -5,11 +5,14 @@ use crate::error::Error;
 use crate::kind::Kind;
 use crate::lock::{Mode, SHORT_WAIT};
 use crate::repository::Opened;
-use crate::snapshots::{DAMAGED, in_order, is_own, old};
-use rustic_core::jiff::Span;
+use crate::retention::Retention;
+use crate::snapshots::{DAMAGED, in_order, is_own};
+use model::Snapshot;
+use rustic_core::jiff::{Span, Timestamp};
 use rustic_core::repofile::{BlobType, SnapshotFile};
 use rustic_core::{LimitOption, PruneOptions};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 
 /// Bounds of the days for which unused packs stay, so that an interrupted backup resumes with what it has uploaded. Between them it is the
@@ -27,12 +30,34 @@ pub struct Forgotten {
 }
 
 impl Opened {
-    /// Removes all of our snapshots but the last of each day for so many days and the `protected` ones, and what only they had. Does
-    /// nothing while the repository is in use.
+    /// Removes the snapshots that are old at this time, and what only they had. Does nothing while the repository is in use.
     ///
     /// # Errors
     /// If the repository can't be read or written.
-    pub fn forget(&self, days: usize, protected: &[String]) -> Result<Forgotten, Error> {
+    pub fn forget(&self, retention: &Retention, now: Timestamp) -> Result<Forgotten, Error> {
+        self.remove_chosen(retention.days, |all| retention.old(all, now))
+    }
+
+    /// The same for the snapshots with these IDs, unless other programs made them.
+    ///
+    /// # Errors
+    /// If the repository can't be read or written.
+    pub fn remove(&self, ids: &[String]) -> Result<Forgotten, Error> {
+        let named = |all: &[Snapshot]| {
+            all.iter()
+                .map(|one| &one.id)
+                .filter(|id| ids.contains(id))
+                .cloned()
+                .collect()
+        };
+        self.remove_chosen(0, named)
+    }
+
+    fn remove_chosen(
+        &self,
+        days: usize,
+        choose: impl Fn(&[Snapshot]) -> BTreeSet<String>,
+    ) -> Result<Forgotten, Error> {
         let _lock = match self.lock(Mode::Exclusive, SHORT_WAIT) {
             Err(Error::Locked { holder, .. }) => {
                 return Ok(Forgotten {
@@ -46,8 +71,7 @@ impl Opened {
         let mut damaged = self.own_snapshots()?;
         damaged.retain(|snapshot| snapshot.tags.contains(DAMAGED));
         self.settle_losses(damaged)?;
-        let mut old = old(&in_order(self.own_snapshots()?.iter()), days);
-        old.retain(|id| !protected.contains(id));
+        let old = choose(&in_order(self.own_snapshots()?.iter()));
         for id in old.iter().filter_map(|id| id.parse().ok()) {
             self.storage.discard(Kind::Snapshot, &id)?;
         }

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Size of the files that hold the data, in bytes. About six of them are in memory while a backup is made.
-const PACK_SIZE: u32 = 8 << 20;
+pub(crate) const PACK_SIZE: u32 = 8 << 20;
 
 /// A repository that is open.
 pub struct Opened {
@@ -51,6 +51,11 @@ impl Opened {
             report,
             max_lock_wait: Duration::MAX,
         })
+    }
+
+    /// The repository's ID.
+    pub fn id(&self) -> String {
+        self.repository.config().id.to_hex().to_string()
     }
 
     /// Another handle, for the calls of `rustic_core` that consume theirs or write packs. It derives no key, so it is cheap.

@@ -1,20 +1,20 @@
 //! Files to be saved, read by `rustic_core`, which only logs those that can't be read.
 
 use crate::empty_tree::EMPTY_TREE;
-use crate::error::{Error, explain};
-use crate::metadata::sync;
+use crate::error::Error;
+use crate::metadata::{self, changed_at, sync};
 use crate::problems::Problems;
+use crate::selection::Selection;
+use crate::watch::{FolderId, Watch};
 use rustic_core::jiff::{SignedDuration, Timestamp};
-use rustic_core::repofile::NodeType;
-use rustic_core::{
-    Excludes, LocalSource, LocalSourceFilterOptions, LocalSourceSaveOptions, ReadSource, ReadSourceEntry,
-    ReadSourceOpen, RusticError, RusticResult,
-};
+use rustic_core::repofile::Node;
+use rustic_core::{ReadSource, ReadSourceEntry, ReadSourceOpen, RusticError, RusticResult};
 use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
+use std::collections::btree_map;
+use std::ffi::OsString;
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result, Take};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -23,14 +23,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 pub(crate) const TICK: SignedDuration = SignedDuration::from_millis(50);
 
 /// True if a file changed after reading began, or just before. Timestamps in the future come from clock skew and are ignored.
-fn is_recent(changed: Timestamp, begun: Timestamp, now: Timestamp) -> bool {
+pub(crate) fn is_recent(changed: Timestamp, begun: Timestamp, now: Timestamp) -> bool {
     begun.duration_since(changed) <= TICK && changed <= now
-}
-
-/// True if an entry was removed after its folder was read. `rustic_core` gives the cause only as text.
-fn is_gone(error: &str) -> bool {
-    let mut gone = [Errno::NOENT, Errno::NOTDIR].into_iter();
-    gone.any(|errno| error.contains(&std::io::Error::from(errno).to_string()))
 }
 
 /// Opens a file below a folder; none if it is gone. A program may have put a link or a pipe in its place, or a link in that of a folder above
@@ -49,37 +43,61 @@ pub(crate) fn open(folder: &File, path: &Path) -> Result<Option<File>> {
     }
 }
 
-/// Entries of a folder that have one of some names, and all that is in them.
+/// Selected entries of a folder.
 ///
 /// A file that was changed just before may change once more without a newer time. Its time of change is that of the reading instead, so the
 /// next reading finds that it is another one.
 #[derive(Clone)]
 pub(crate) struct Source {
-    all: Arc<LocalSource>,
     folder: PathBuf,
     opened: Arc<File>,
-    names: Vec<String>,
+    selection: Selection,
     begun: Timestamp,
+    /// The last time at which the folder's file system was synced.
+    pub synced: Timestamp,
+    watch: Option<Watch>,
     problems: Problems,
     has_collision: Arc<AtomicBool>,
 }
 
 impl Source {
-    /// Those of `folder`; `problems` gets what can't be read.
+    /// The entries of `folder` with these names; `problems` gets what can't be read.
     pub fn new(folder: &Path, names: &[String], problems: Problems) -> std::result::Result<Self, Error> {
-        let all = walk(folder).map_err(|error| Error::Failed(explain(&error)))?;
         let failed = |error: std::io::Error| Error::Failed(format!("reading {}: {error}", folder.display()));
-        // What programs write by way of memory has a newer time only once the card has got what they wrote before.
-        sync(folder).map_err(failed)?;
-        Ok(Self {
+        let mut source = Self {
             opened: Arc::new(File::open(folder).map_err(failed)?),
             begun: Timestamp::now(),
-            all: Arc::new(all),
+            synced: Timestamp::now(),
             folder: folder.to_owned(),
-            names: names.to_vec(),
+            selection: Selection::whole(names),
+            watch: None,
             problems,
             has_collision: Arc::default(),
-        })
+        };
+        source.sync().map_err(failed).map(|()| source)
+    }
+
+    /// A write through a mapping gives its file a newer time only if the page was on the card before.
+    pub fn sync(&mut self) -> Result<()> {
+        let begun = Timestamp::now();
+        sync(&self.folder).map(|()| self.synced = begun)
+    }
+
+    /// Has a watch follow all that is read.
+    pub fn watched_by(self, watch: &Watch) -> Self {
+        Self {
+            watch: Some(watch.clone()),
+            ..self
+        }
+    }
+
+    /// A later pass over other entries of the same folder.
+    pub fn select(&self, selection: Selection) -> Self {
+        Self {
+            selection,
+            begun: Timestamp::now(),
+            ..self.clone()
+        }
     }
 
     /// True if a file was read that has the same id as an empty folder ([`crate::empty_tree`]).
@@ -87,25 +105,30 @@ impl Source {
         self.has_collision.load(Relaxed)
     }
 
-    /// True if anything has changed since this was made: then what was read meanwhile is of different moments.
+    /// True if a selected entry has changed since the last sync, by a look at all of them.
     pub fn has_changed(&self) -> bool {
-        let mut paths: Vec<PathBuf> = self.names.iter().map(|name| self.folder.join(name)).collect();
-        while let Some(path) = paths.pop() {
-            // Of what is gone, its folder tells.
-            let Ok(meta) = path.symlink_metadata() else {
-                continue;
-            };
-            let part = i32::try_from(meta.ctime_nsec()).unwrap_or_default();
-            let changed = Timestamp::new(meta.ctime(), part).unwrap_or(self.begun);
-            if is_recent(changed, self.begun, Timestamp::now()) {
-                return true;
-            }
-            if meta.is_dir() {
+        let mut changes = self.look().filter_map(|facts| changed_at(&facts));
+        changes.any(|changed| is_recent(changed, self.synced, Timestamp::now()))
+    }
+
+    /// The facts of all that is below the selected names. Of an entry that is gone, its folder tells.
+    fn look(&self) -> impl Iterator<Item = std::fs::Metadata> {
+        let mut paths: Vec<PathBuf> = self
+            .selection
+            .entries
+            .keys()
+            .map(|name| self.folder.join(name))
+            .collect();
+        std::iter::from_fn(move || {
+            let path = paths.pop()?;
+            let facts = path.symlink_metadata().ok();
+            if facts.as_ref().is_some_and(std::fs::Metadata::is_dir) {
                 let entries = std::fs::read_dir(&path).into_iter().flatten().flatten();
                 paths.extend(entries.map(|entry| entry.path()));
             }
-        }
-        false
+            Some(facts)
+        })
+        .flatten()
     }
 
     fn look_for_collision(&self, path: &Path) {
@@ -118,24 +141,54 @@ impl Source {
         }
     }
 
-    fn is_wanted(&self, path: &Path) -> bool {
-        let below = path.strip_prefix(&self.folder).ok();
-        let name = below.and_then(|below| below.components().next());
-        name.is_some_and(|name| {
-            self.names
-                .iter()
-                .any(|wanted| name.as_os_str() == wanted.as_str())
-        })
+    /// Notes an error, unless the entry was merely removed after its folder was listed.
+    fn tolerate<T>(&self, below: &Path, result: Result<T>) -> Option<T> {
+        let note = |error: &std::io::Error| {
+            if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) {
+                self.problems
+                    .note(format!("{}: {error}", self.folder.join(below).display()));
+            }
+        };
+        result.inspect_err(note).ok()
     }
-}
 
-fn walk(folder: &Path) -> RusticResult<LocalSource> {
-    LocalSource::new(
-        LocalSourceSaveOptions::default(),
-        &Excludes::default(),
-        &LocalSourceFilterOptions::default(),
-        &[folder],
-    )
+    /// Lists what is selected of a folder.
+    fn enter(&self, below: PathBuf, mut selection: Selection) -> Level {
+        let id = self.watch.as_ref().and_then(|watch| watch.add_folder(&below));
+        if selection.is_whole {
+            let listed = self.tolerate(&below, std::fs::read_dir(self.folder.join(&below)));
+            let entries = listed
+                .into_iter()
+                .flatten()
+                .map_while(|entry| self.tolerate(&below, entry));
+            let whole = entries.map(|entry| (entry.file_name(), selection.clone()));
+            selection.entries = whole.collect();
+        }
+        Level {
+            below,
+            id,
+            entries: selection.entries.into_iter(),
+        }
+    }
+
+    fn entry(&self, below: &Path, mut node: Node) -> ReadSourceEntry<Opening> {
+        let is_new = |changed| is_recent(changed, self.synced, Timestamp::now());
+        if node.is_file() && node.meta.ctime.is_none_or(is_new) {
+            node.meta.ctime = Some(self.begun);
+        }
+        if node.is_file() && node.meta.size == EMPTY_TREE.len() as u64 {
+            self.look_for_collision(below);
+        }
+        let path = self.folder.join(below);
+        let open = Some(Opening {
+            folder: self.opened.clone(),
+            below: below.to_owned(),
+            size: node.meta.size,
+            path: path.clone(),
+            problems: self.problems.clone(),
+        });
+        ReadSourceEntry { path, node, open }
+    }
 }
 
 impl ReadSource for Source {
@@ -143,26 +196,31 @@ impl ReadSource for Source {
     type Iter = Entries;
 
     fn size(&self) -> RusticResult<Option<u64>> {
-        let mut size = 0;
-        for path in self.names.iter().map(|name| self.folder.join(name)) {
-            if path.exists() {
-                size += walk(&path)?.size()?.unwrap_or_default();
-            }
-        }
-        Ok(Some(size))
+        let sizes = self
+            .look()
+            .filter(std::fs::Metadata::is_file)
+            .map(|facts| facts.len());
+        Ok(Some(sizes.fold(0, u64::saturating_add)))
     }
 
     fn entries(&self) -> Entries {
         Entries {
-            all: self.all.entries(),
+            levels: vec![self.enter(PathBuf::new(), self.selection.clone())],
             source: self.clone(),
         }
     }
 }
 
-/// Entries as they are found.
+/// A folder whose entries are being read.
+struct Level {
+    below: PathBuf,
+    id: Option<FolderId>,
+    entries: btree_map::IntoIter<OsString, Selection>,
+}
+
+/// The entries in the order of restic's trees, each folder before its content.
 pub(crate) struct Entries {
-    all: <LocalSource as ReadSource>::Iter,
+    levels: Vec<Level>,
     source: Source,
 }
 
@@ -172,38 +230,21 @@ impl Iterator for Entries {
     fn next(&mut self) -> Option<Self::Item> {
         let source = &self.source;
         loop {
-            match self.all.next()? {
-                Ok(mut entry) if source.is_wanted(&entry.path) => {
-                    let changed = &mut entry.node.meta.ctime;
-                    let is_new = |changed| is_recent(changed, source.begun, Timestamp::now());
-                    if entry.node.node_type == NodeType::File && changed.is_none_or(is_new) {
-                        *changed = Some(source.begun);
-                    }
-                    let below = entry.path.strip_prefix(&source.folder).unwrap_or(&entry.path);
-                    if entry.node.is_file() && entry.node.meta.size == EMPTY_TREE.len() as u64 {
-                        source.look_for_collision(below);
-                    }
-                    let open = entry.open.map(|_| Opening {
-                        folder: source.opened.clone(),
-                        below: below.to_owned(),
-                        size: entry.node.meta.size,
-                        path: entry.path.clone(),
-                        problems: source.problems.clone(),
-                    });
-                    return Some(Ok(ReadSourceEntry {
-                        path: entry.path,
-                        node: entry.node,
-                        open,
-                    }));
-                }
-                Ok(_) => {}
-                Err(error) => {
-                    let text = explain(&error);
-                    if !is_gone(&text) {
-                        source.problems.note(text);
-                    }
-                }
+            let level = self.levels.last_mut()?;
+            let Some((name, selection)) = level.entries.next() else {
+                self.levels.pop();
+                continue;
+            };
+            let (below, id) = (level.below.join(name), level.id);
+            let Some(node) = source.tolerate(&below, metadata::read(&source.folder.join(&below))) else {
+                continue;
+            };
+            if node.is_dir() {
+                self.levels.push(source.enter(below.clone(), selection));
+            } else if let Some((watch, folder)) = source.watch.as_ref().zip(id) {
+                watch.add_file(node.meta.inode, folder);
             }
+            return Some(Ok(source.entry(&below, node)));
         }
     }
 }
@@ -282,10 +323,15 @@ mod tests {
 
     #[test]
     fn only_removed_entries_are_left_out_silently() {
-        let text = |errno: Errno| format!("reading a/b: {}", std::io::Error::from(errno));
-        assert!(is_gone(&text(Errno::NOENT)));
+        let dir = tempfile::tempdir().unwrap();
+        let is_gone = |errno: Errno| {
+            let source = Source::new(dir.path(), &[], Problems::default()).unwrap();
+            source.tolerate::<()>(Path::new("a/b"), Err(errno.into()));
+            source.problems.lines().is_empty()
+        };
+        assert!(is_gone(Errno::NOENT));
         for errno in [Errno::MFILE, Errno::NFILE, Errno::NOSPC, Errno::IO] {
-            assert!(!is_gone(&text(errno)), "{errno}");
+            assert!(!is_gone(errno), "{errno}");
         }
     }
 

@@ -3,6 +3,7 @@
 mod cheap_key;
 mod damage;
 mod locks;
+mod moments;
 mod sftp;
 
 use super::*;
@@ -36,6 +37,18 @@ const KEY: &str = "a key";
 #[must_use]
 fn skip_without_restic() -> bool {
     verdict::skip_without(&[("restic", "restic")])
+}
+
+impl Opened {
+    /// Prunes at a time when today's snapshots are no longer recent.
+    fn forget_later(&self, days: usize, protected: &[String]) -> Result<Forgotten, Error> {
+        let retention = Retention {
+            days,
+            protected: protected.to_vec(),
+            ..Retention::default()
+        };
+        self.forget(&retention, Timestamp::now() + SignedDuration::from_hours(72))
+    }
 }
 
 /// A board with a volume, and a disk for its backups.
@@ -73,8 +86,7 @@ impl Board {
             entries: vec!["_data".to_owned()],
             host: "home-1".to_owned(),
             is_twin: false,
-            needs_one_moment: true,
-            instead_of: None,
+            tags: Vec::new(),
         }
     }
 
@@ -227,13 +239,10 @@ fn everything_that_a_volume_may_have_comes_back() {
         assert_eq!(&value[..length], b"\0kept");
     }
 
-    // Once more, in place of the first: nothing has changed, and hardly anything is added.
-    let again = Saving {
-        instead_of: Some(saved.id),
-        ..board.saving()
-    };
-    assert!(board.open().save(&again).unwrap().added < 4096);
+    // Once more: nothing has changed, and hardly anything is added.
+    assert!(board.save().added < 4096);
     let opened = board.open();
+    assert_eq!(opened.remove(&[saved.id]).unwrap().removed, 1);
     assert_eq!(opened.snapshots().unwrap().len(), 1);
     let last = opened.snapshots().unwrap().pop().unwrap();
     let content = opened.content(&last.id).unwrap();
@@ -311,36 +320,6 @@ fn a_full_disk_is_said_and_older_snapshots_stay() {
     assert!(!board.path("back/_data/large").exists());
 }
 
-/// A program changes a file meanwhile.
-#[test]
-fn files_that_change_while_they_are_saved_are_noticed_and_read_again() {
-    let board = Board::new();
-    let file = board.path("db/_data/file");
-    fs::write(&file, "as it was").unwrap();
-    let slow = board.open_with(move |_| fs::write(&file, "changed"));
-    let first = slow.save(&board.saving()).unwrap();
-    assert!(first.changed);
-    let marks = || {
-        Vec::from_iter(
-            board
-                .open()
-                .snapshots()
-                .unwrap()
-                .iter()
-                .map(|snapshot| snapshot.incomplete),
-        )
-    };
-    assert_eq!(marks(), [true], "the power may be cut before the second pass");
-    let again = Saving {
-        instead_of: Some(first.id),
-        ..board.saving()
-    };
-    assert!(!board.open().save(&again).unwrap().changed);
-    assert_eq!(marks(), [false]);
-    board.restore("back");
-    assert_eq!(fs::read(board.path("back/_data/file")).unwrap(), b"changed");
-}
-
 /// Bytes that can't be compressed.
 fn noise(bytes: usize) -> Vec<u8> {
     let mut noise = vec![0; bytes];
@@ -361,7 +340,7 @@ fn an_interrupted_backup_resumes_with_its_uploads_after_a_prune() {
             }
         };
         board.open_with(line).save(&board.saving()).unwrap_err();
-        board.open().forget(1, &[]).unwrap();
+        board.open().forget_later(1, &[]).unwrap();
         assert!(board.save().added < 10_000, "{fails_at:?}");
         assert_eq!(board.restore("back"), Restored::default());
     }
@@ -454,9 +433,9 @@ fn old_snapshots_go_and_what_others_need_stays() {
     let protected = [board.save().id];
     fs::write(board.path("db/_data/file"), "two").unwrap();
     board.save();
-    assert_eq!(board.open().forget(3, &protected).unwrap().removed, 0);
-    assert_eq!(board.open().forget(3, &[]).unwrap().removed, 1);
-    assert_eq!(board.open().forget(3, &[]).unwrap().removed, 0);
+    assert_eq!(board.open().forget_later(3, &protected).unwrap().removed, 0);
+    assert_eq!(board.open().forget_later(3, &[]).unwrap().removed, 1);
+    assert_eq!(board.open().forget_later(3, &[]).unwrap().removed, 0);
     board.restore("back");
     assert_eq!(fs::read(board.path("back/_data/file")).unwrap(), b"two");
 }
@@ -473,7 +452,7 @@ fn snapshots_of_other_programs_stay() {
     }
     opened.repository.save_snapshots(others).unwrap();
     board.save();
-    assert_eq!(board.open().forget(1, &[]).unwrap().removed, 1);
+    assert_eq!(board.open().forget_later(1, &[]).unwrap().removed, 1);
     assert_eq!(board.open().snapshots().unwrap().len(), 2);
 }
 
@@ -499,6 +478,6 @@ fn a_snapshot_of_a_time_to_come_is_not_the_newest_for_ever() {
     for (folder, removed) in [("first", 2), ("second", 0)] {
         board.restore(folder);
         assert_eq!(fs::read(board.path(folder).join("_data/file")).unwrap(), b"three");
-        assert_eq!(board.open().forget(1, &[]).unwrap().removed, removed);
+        assert_eq!(board.open().forget_later(1, &[]).unwrap().removed, removed);
     }
 }

@@ -27,6 +27,7 @@
 //!          └─ mount (for a container: device, fill)
 //! ```
 
+pub mod backup_groups;
 mod create;
 mod device;
 mod fill;

@@ -82,12 +82,14 @@ impl Volumes {
         }
     }
 
-    /// Discards files of volumes that went elsewhere so long ago.
+    /// Discards files of volumes that went elsewhere so long ago, and all such files on a disk that is nearly full.
     ///
     /// # Errors
     /// If they can't be removed.
     pub fn discard_moved(&self, age: Duration) -> Result<()> {
         for folder in self.homes().flat_map(|home| folders(&moved(&home))) {
+            let is_full = fsutil::space::Space::of(&folder).is_some_and(|space| space.is_nearly_full());
+            let age = if is_full { Duration::ZERO } else { age };
             // Without the marker, the files may not exist elsewhere.
             if aside::is_older(&folder.join(NOTE), age).unwrap_or(false) {
                 tracing::info!(folder = %folder.display(), "discarding the old files of a moved volume");

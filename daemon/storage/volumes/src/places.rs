@@ -86,6 +86,15 @@ impl Volumes {
         Ok(disk.map_or_else(|| self.shared.volumes.clone(), |disk| disk.folder.join(FOLDER)))
     }
 
+    /// The bytes that new volumes may take where they go by default.
+    pub fn room(&self) -> u64 {
+        let space = self
+            .home_on(None)
+            .ok()
+            .and_then(|home| home.ancestors().find_map(fsutil::space::Space::of));
+        space.map_or(0, |space| space.free.saturating_sub(space.reserve()))
+    }
+
     /// The data disk that has a folder which is in a folder of volumes.
     pub(crate) fn disk_at(&self, folder: &Path) -> Option<String> {
         let mut disks = data_disks::all(&self.shared.state);

@@ -4,8 +4,8 @@ use super::Stream;
 use crate::Error;
 use async_trait::async_trait;
 use bytes::Bytes;
-use model::{Hidden, OperationId};
-use serde::Deserialize;
+use model::{ClusterMark, Hidden, NodeId, OperationId, RestoreClusterRequest, SavedApp};
+use serde::{Deserialize, Serialize};
 
 /// Work on a backup repository that a board is asked for.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -45,6 +45,36 @@ pub struct BackupRequest {
     pub operation: Option<OperationId>,
     /// Waits for the board's other work on backups, instead of failing.
     pub queue: bool,
+    /// The apps on this board. The volumes of each are saved at one moment.
+    pub apps: Vec<SavedApp>,
+    /// Volumes that are saved already.
+    pub done: Vec<String>,
+    /// Saves this board's named images too.
+    pub images: bool,
+    /// Tags for new snapshots.
+    pub tags: Vec<String>,
+    /// The ID of a moment at which several boards save. Only the volumes of the apps are saved then.
+    pub moment: String,
+    /// The outcome of a meeting of those boards.
+    pub meeting: Meeting,
+    /// The time zone of the days.
+    pub zone: String,
+    /// The cluster whose old snapshots are removed.
+    pub cluster: Option<ClusterMark>,
+    /// IDs of the snapshots to remove.
+    pub snapshots: Vec<String>,
+}
+
+/// A point at which the boards that save at one moment wait for each other.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub struct Meeting {
+    /// Its number, from 1.
+    pub number: u32,
+    /// True if files have changed on a board during its last pass.
+    pub has_changed: bool,
+    /// True if a board's share of the backup is incomplete.
+    pub falls_short: bool,
 }
 
 /// Kinds of work on a backup repository.
@@ -72,6 +102,10 @@ pub enum BackupAction {
     File,
     /// Lists one folder.
     Folder,
+    /// Removes chosen snapshots.
+    Remove,
+    /// Ends a meeting. Needs no repository.
+    Meet,
 }
 
 /// Backups of this board's volumes.
@@ -79,6 +113,10 @@ pub enum BackupAction {
 pub trait Backups: Send + Sync {
     /// Works on a repository. The answer comes as lines of JSON, or is a file's content.
     async fn work_on_backups(&self, request: BackupRequest) -> Result<Stream<Bytes>, Error>;
+    /// Makes this board the manager of a saved cluster, and restarts its daemon. Returns the operation that restores the rest.
+    async fn restore_cluster(&self, request: RestoreClusterRequest) -> Result<OperationId, Error>;
+    /// Has this board give up its cluster, once the restored manager with this ID is there to be joined.
+    fn rejoin(&self, manager: NodeId);
     /// Answers a request of restic's REST protocol for the file of a repository that is in a folder of this board.
     async fn serve_repository(
         &self,

@@ -363,6 +363,11 @@ pub fn backup_work(request: &Value) -> Call<Stream<String>> {
         .lines(MAX_LINE)
 }
 
+/// Has a board give up its cluster for the restored one that has this manager.
+pub fn rejoin(manager: &model::NodeId) -> Call<()> {
+    Call::new(Method::POST, model::REJOIN_ROUTE).body(manager)
+}
+
 /// A board's disks.
 pub fn disks() -> Call<Vec<model::DataDisk>> {
     Call::new(Method::GET, model::BOARD_DISKS_ROUTE).json()

@@ -172,6 +172,12 @@ fn data(status: &AppStatus) -> Vec<String> {
         ));
         lines.push(String::new());
     }
+    if status.volumes.iter().any(|volume| volume.last_backup.is_some()) {
+        lines.push(model::Rehearsals::summary(
+            status.app.rehearsals.as_ref(),
+            &|time| ago(time, Timestamp::now()),
+        ));
+    }
     let name = &status.app.name;
     lines.extend(
         status

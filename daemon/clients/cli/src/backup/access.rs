@@ -3,7 +3,6 @@
 use crate::question;
 use clap::{Args, ValueEnum};
 use client::ApiClient;
-use client::socket;
 use serde_json::{Value, json};
 use workflows::backup::{Settings, repository};
 
@@ -44,18 +43,6 @@ impl S3Options {
             "BucketLookup": bucket_lookup,
         }))
     }
-}
-
-/// Prompts for the credentials that a repository's server needs. A disk and a REST server need none.
-///
-/// # Errors
-/// If there is no answer, or the server cannot be reached.
-pub fn ask_access(repository: &str, options: &S3Options) -> anyhow::Result<Value> {
-    client::runtime()?.block_on(async {
-        let mut settings = Settings::new(repository.to_owned(), String::new());
-        ask(&ApiClient::new(socket()), &mut settings, options).await?;
-        Ok(settings.access)
-    })
 }
 
 /// Prompts for the credentials, and adds them to the settings.

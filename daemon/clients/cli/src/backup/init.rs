@@ -3,16 +3,34 @@
 use super::access::{S3Options, ask};
 use super::key;
 use crate::question;
-use anyhow::bail;
+use anyhow::Context as _;
 use client::ApiClient;
+use model::BackupPlace;
+use model::backup_secret::FOREIGN;
 use serde_json::Value;
-use workflows::backup::repository::{SetUp, set_up, settings_for};
+use workflows::backup::Settings;
+use workflows::backup::repository::{open, settings_for};
 
 /// Sets the cluster's backup repository.
 ///
 /// # Errors
 /// If the repository cannot be used. Nothing is changed then.
-pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) -> anyhow::Result<()> {
+pub(super) async fn init(
+    api_client: &ApiClient,
+    place: &str,
+    s3: &S3Options,
+    which: BackupPlace,
+) -> anyhow::Result<()> {
+    if (which, place) == (BackupPlace::Second, "off") {
+        let second = Settings::of(api_client, which).await?;
+        second.remove(api_client).await?;
+        println!(
+            "No more backups go to {}. Those that are there open with the key {}",
+            second.public_location(),
+            second.key
+        );
+        return Ok(());
+    }
     let repository = match place.starts_with('/') {
         true => {
             let info: Value = api_client.get("/info").await?;
@@ -20,26 +38,47 @@ pub(super) async fn init(api_client: &ApiClient, place: &str, s3: &S3Options) ->
         }
         false => place.to_owned(),
     };
-    let mut settings = settings_for(api_client, repository.clone()).await?;
+    let mut settings = settings_for(api_client, which, repository.clone()).await?;
     ask(api_client, &mut settings, s3).await?;
     let ask_key = || {
         question::ask(&format!(
             "There is already a repository at {repository}. Enter its key: "
         ))
     };
-    let outcome = set_up(api_client, &mut settings, ask_key).await?;
-    match outcome {
-        SetUp::NeedsKey => bail!("wrong key for this repository; nothing was changed"),
-        SetUp::Created { .. } => println!(
+    let opened = open(api_client, &mut settings, ask_key)
+        .await?
+        .context("wrong key for this repository; nothing was changed")?;
+    let stranger = opened.of_others.as_ref().and_then(|listing| listing.stranger());
+    settings
+        .labels
+        .extend(stranger.map(|last| (FOREIGN.to_owned(), last.time.clone())));
+    settings.store(api_client).await?;
+    if let Some(listing) = &opened.of_others {
+        println!(
+            "{repository} has the backups of another cluster. Nothing was written there, and no scheduled backup starts yet.\n"
+        );
+        super::restore_cluster::print_states(&listing.snapshots);
+        println!(
+            "\nTo bring that cluster back on these boards: bramble restore --cluster {}",
+            settings.public_location()
+        );
+        println!("To keep this cluster, and save it beside the other one: bramble backup");
+        return Ok(());
+    }
+    match (opened.is_new, which) {
+        (true, BackupPlace::First) => println!(
             "Backups go to {repository}. Their key:\n\n    {}\n\n{}",
             settings.key,
             key::KEEP
         ),
-        SetUp::Adopted { .. } => {
-            println!("Backups go to {repository}, which already contains backups: see bramble backup ls");
+        (true, BackupPlace::Second) => println!(
+            "Backups also go to {repository}, with the same key. Print the sheet again: bramble backup sheet"
+        ),
+        (false, _) => {
+            println!("Backups go to {repository}, which already contains backups: see bramble backup ls")
         }
     }
-    if let SetUp::Created { on_system_disk: true } | SetUp::Adopted { on_system_disk: true } = outcome {
+    if opened.is_on_system_disk {
         println!(
             "\nThis folder is on the board's own card: if the card fails, the backups are lost too. If you \
              meant to mount a disk there, remove the folder, mount the disk, and run this command again."

@@ -12,6 +12,6 @@ boards are lost, yours is the only copy.";
 ///
 /// # Errors
 /// If there is no answer.
-pub fn ask_key(question: &str) -> anyhow::Result<String> {
+pub(super) fn ask_key(question: &str) -> anyhow::Result<String> {
     Ok(typed(&ask(question)?))
 }

@@ -1,7 +1,6 @@
-//! Lost replicated volumes: finds them, the boards that may have newer data than the backups, and where to restore them. Pure.
+//! Lost replicated volumes: finds them, and the boards that may have newer data than the backups. Pure.
 
-use model::{CopyState, Node, NodeId, NodeState, ReplicatedVolume, Service, VolumeCopy, restored_for};
-use serde_json::{Value, json};
+use model::{Node, NodeId, NodeState, ReplicatedVolume};
 use std::collections::BTreeSet;
 use workflows::volume::Known;
 
@@ -46,16 +45,6 @@ pub(super) fn is_undecided(all: &[Known], nodes: &[Node]) -> bool {
     copies.any(|copy| state(nodes, &copy.node) == Some(NodeState::Unknown))
 }
 
-/// Names of the volumes that a board can open now.
-pub(super) fn can_be_opened<'a>(all: &'a [Known], nodes: &[Node]) -> BTreeSet<&'a str> {
-    let is_there = |copy: &VolumeCopy| {
-        copy.state == CopyState::InStep && state(nodes, &copy.node) == Some(NodeState::Ready)
-    };
-    let volumes = all.iter().map(|one| &one.volume);
-    let volumes = volumes.filter(|volume| volume.copies.iter().any(is_there));
-    volumes.map(|volume| volume.spec.name.as_str()).collect()
-}
-
 /// The volumes whose data is only on boards that are down or removed.
 pub(super) fn lost<'a>(all: &'a [Known], nodes: &[Node]) -> Vec<&'a ReplicatedVolume> {
     let is_gone = |id: &NodeId| state(nodes, id).is_none_or(|state| state == NodeState::Down);
@@ -69,59 +58,11 @@ pub(super) fn lost<'a>(all: &'a [Known], nodes: &[Node]) -> Vec<&'a ReplicatedVo
     all.iter().filter(is_lost).map(|known| &known.volume).collect()
 }
 
-/// Names of unusable volumes left by an earlier attempt: they are lost too, or the volumes that they were to replace are no longer lost.
-pub(super) fn useless<'a>(all: &'a [Known], lost: &[&ReplicatedVolume]) -> Vec<&'a str> {
-    let is_lost = |id: &str| lost.iter().any(|volume| volume.id.as_str() == id);
-    let left = all.iter().filter(|one| {
-        restored_for(&one.volume.spec.name)
-            .is_some_and(|before| !is_lost(before) || is_lost(one.volume.id.as_str()))
-    });
-    left.map(|one| one.volume.spec.name.as_str()).collect()
-}
-
-/// The container that keeps the new volume open. It is placed on a board that can run all services that use the lost volume, with their
-/// other volumes.
-pub(super) fn container(new: &str, lost: &str, services: &[Service], there: &BTreeSet<&str>) -> Value {
-    let (mut names, mut users) = (BTreeSet::from([lost]), Vec::new());
-    let mut rest: Vec<&Service> = services.iter().collect();
-    loop {
-        let uses_one = |service: &&Service| {
-            let mut volumes = service.spec.task_template.volumes();
-            volumes.any(|name| names.contains(name))
-        };
-        let (found, others): (Vec<_>, Vec<_>) = rest.into_iter().partition(uses_one);
-        if found.is_empty() {
-            break;
-        }
-        for service in &found {
-            names.extend(service.spec.task_template.volumes());
-        }
-        users.extend(found.into_iter().map(|service| &service.spec.task_template));
-        rest = others;
-    }
-    let placements = users.iter().filter_map(|task| task.placement.as_ref());
-    let constraints = placements.flat_map(|placement| placement.constraints.iter().flatten());
-    let constraints: BTreeSet<String> = constraints.map(|one| format!("constraint:{one}")).collect();
-    let mut images = users
-        .iter()
-        .filter_map(|task| task.container_spec.as_ref()?.image.as_deref());
-    let mounted = names.into_iter().filter(|name| there.contains(name));
-    let mounts = std::iter::once(new).chain(mounted).map(|name| {
-        json!({
-            "Type": "volume", "Source": name, "Target": format!("/volumes/{name}"), "VolumeOptions": { "NoCopy": true },
-        })
-    });
-    json!({
-        "Image": images.next(),
-        "Env": constraints,
-        "HostConfig": { "NetworkMode": "none", "Mounts": mounts.collect::<Vec<_>>() },
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::{ContainerSpec, Mount, Placement, VolumeReport, restoring_name};
+    use model::{CopyState, VolumeCopy};
+    use model::{VolumeReport, restoring_name};
 
     #[test]
     fn only_volumes_without_a_board_are_lost() {
@@ -173,7 +114,6 @@ mod tests {
         let lost = lost(&all, &nodes);
         let names: Vec<&str> = lost.iter().map(|volume| volume.spec.name.as_str()).collect();
         assert_eq!(names, ["db", "web", &restoring("web")]);
-        assert_eq!(useless(&all, &lost), [restoring("web"), restoring("files")]);
         assert!(is_undecided(&all, &nodes), "the silent board may have files");
         assert!(!is_undecided(&all[..2], &nodes));
     }
@@ -213,50 +153,5 @@ mod tests {
         assert!(text.contains("newer files: home-1. If"), "{text}");
         assert_eq!(told(&volume(&["old-card", "removed"], None)), "");
         assert!(told(&volume(&[], Some(3))).contains("docker info"));
-
-        let all = [&["off"][..], &["old-card", "new-card"]].map(|boards| Known {
-            volume: volume(boards, None),
-            reports: Vec::new(),
-        });
-        assert_eq!(can_be_opened(&all, &nodes), BTreeSet::from(["old-card+new-card"]));
-    }
-
-    #[test]
-    fn a_volume_is_restored_where_all_that_uses_it_can_run() {
-        let service = |volumes: &[&str], constraint: &str| {
-            let mounts = volumes.iter().map(|name| Mount {
-                kind: Some("volume".to_owned()),
-                source: Some((*name).to_owned()),
-                ..Mount::default()
-            });
-            let mut service = Service::default();
-            service.spec.task_template.container_spec = Some(ContainerSpec {
-                image: Some(format!("image-of-{}", volumes[0])),
-                mounts: Some(mounts.collect()),
-                ..ContainerSpec::default()
-            });
-            service.spec.task_template.placement = Some(Placement {
-                constraints: Some(vec![constraint.to_owned()]),
-                ..Placement::default()
-            });
-            service
-        };
-        let services = [
-            service(&["files", "web"], "node.labels.disk==ssd"),
-            service(&["db", "files", "cache"], "node.labels.room==attic"),
-            service(&["other"], "node.labels.room==cellar"),
-        ];
-        let there = BTreeSet::from(["web", "other"]);
-        let made = container("new", "db", &services, &there);
-        assert_eq!(made["Image"], "image-of-db");
-        let constraints = [
-            "constraint:node.labels.disk==ssd",
-            "constraint:node.labels.room==attic",
-        ];
-        assert_eq!(made["Env"], json!(constraints));
-        let mounts = made["HostConfig"]["Mounts"].as_array().unwrap().iter();
-        let mounted: Vec<&Value> = mounts.map(|mount| &mount["Source"]).collect();
-        assert_eq!(mounted, ["new", "web"]);
-        assert!(container("new", "unused", &services, &there)["Image"].is_null());
     }
 }

@@ -1,46 +1,48 @@
 //! `bramble backup`, and restores from its repositories.
 
 mod access;
+mod forget;
 mod init;
 mod key;
+mod list;
 mod lost;
 mod older_leader;
 mod restore;
-mod restore_all;
+mod restore_app;
+mod restore_cluster;
 mod restore_lost;
 mod restore_steps;
 mod run;
 mod schedule;
 
-pub use access::{S3Options, ask_access};
-pub use key::ask_key;
-pub use restore::{RestoreVolume, restore};
-pub use restore_all::{replicated_steps, restore_all};
+pub use restore::{Restore, restore};
 
-use crate::terminal::size;
+use crate::operation::carry_out;
+use access::S3Options;
 use clap::{Args, Subcommand};
 use client::ApiClient;
-use model::is_being_filled;
+use model::{BackupPlace, OperationSpec, Rehearse};
 use std::path::PathBuf;
-use workflows::backup::{Settings, Snapshot};
-use workflows::volume::Known;
+use workflows::backup::snapshots::Listing;
+use workflows::backup::{Settings, sheet};
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
   bramble backup init /mnt/usb/backups        first, create a repository on a disk mounted on this board
   bramble backup                              back up all volumes of all boards, and the cluster itself
-  bramble backup db photos                    back up two volumes
+  bramble backup immich db                    back up an app, and the app that has the volume db
   bramble backup --schedule 03:00 --keep 14   back up everything nightly, and keep 14 days of backups
   bramble backup --schedule off               turn the schedule off
   bramble backup ls                           list the backups
   bramble backup check                        verify all backups, and report and repair damage
-  bramble backup key                          show the repository's key
+  bramble backup rehearse immich              prove an app's backup, by running a copy of the app on it
+  bramble backup sheet                        show the key, and all else to print and keep
   bramble restore --volume db --as db-old     restore a volume (see bramble restore --help)
 
-Containers keep running while their volume is saved. If they changed files meanwhile, they are paused for a
-few seconds while the changes are saved, so each backup is consistent. Backups are in restic's format, and
-restic can read them with the same key. The managers run the backup, so it continues if this command is
-killed: see bramble operation ls. Ctrl-C cancels the backup.";
+All volumes of an app are saved at one moment, also on several boards. Its containers keep running, and are
+only paused while the last changes are read. Backups are in restic's format, and restic can read them with
+the same key. The managers run the backup, so it continues if this command is killed: see bramble operation
+ls. Ctrl-C cancels the backup.";
 
 const INIT: &str = "\
 Examples:
@@ -50,6 +52,8 @@ Examples:
   bramble backup init s3:https://s3.eu-central-1.amazonaws.com/BUCKET/home
                                                   a folder in an existing bucket of an S3 server
   bramble backup init rest:http://nas:8000/       a restic REST server (rest-server)
+  bramble backup init --second PLACE              a second place, which gets all backups too
+  bramble backup init --second off                no second place any more
 
 The command prints the repository's key. Write it down: if all boards are lost, the backups cannot be read
 without it.";
@@ -69,13 +73,44 @@ const KEY: &str = "\
 Example:
   bramble backup key";
 
+const SHEET: &str = "\
+Example:
+  bramble backup sheet > sheet.txt";
+
+const REHEARSE: &str = "\
+Example:
+  bramble backup rehearse immich
+
+Restores the app's last backup beside the app, on a board that has room. A copy of the app runs on those
+files, without ports, routes, devices, folders of the board or a way to any network. It has to become
+healthy, and is then removed. With a schedule, each app is rehearsed once a month.";
+
+const FORGET: &str = "\
+Examples:
+  bramble backup forget photos-old        the backups of a volume or image that you have removed
+  bramble backup forget --other-clusters  the backups that other clusters have left at the first place";
+
+/// The option that chooses a place.
+#[derive(Args, Clone, Copy, Default)]
+struct Place {
+    /// Use the second place of backups.
+    #[arg(long)]
+    second: bool,
+}
+
+impl From<Place> for BackupPlace {
+    fn from(place: Place) -> Self {
+        if place.second { Self::Second } else { Self::First }
+    }
+}
+
 /// `bramble backup`
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct Backup {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Volumes to back up [default: all volumes and the cluster itself].
+    /// Apps or volumes to back up [default: all volumes, named images and the cluster itself].
     volumes: Vec<String>,
     /// Never pause containers; the files in a backup may then be inconsistent.
     #[arg(long, conflicts_with = "pause")]
@@ -107,23 +142,50 @@ enum Command {
         place: String,
         #[command(flatten)]
         s3: S3Options,
+        #[command(flatten)]
+        which: Place,
     },
     /// List the backups.
     #[command(after_help = LS)]
-    Ls,
+    Ls(Place),
     /// Verify all backups, and report and repair damage.
     #[command(after_help = CHECK)]
     Check,
     /// Show the repository's key.
     #[command(after_help = KEY)]
     Key,
+    /// Show all that you need after the loss of all boards, for printing.
+    #[command(after_help = SHEET)]
+    Sheet,
+    /// Prove an app's last backup, by running a copy of the app on it.
+    #[command(after_help = REHEARSE)]
+    Rehearse {
+        /// The app.
+        app: String,
+        #[command(flatten)]
+        which: Place,
+    },
+    /// Remove all backups of volumes or images that no longer exist.
+    #[command(after_help = FORGET)]
+    Forget(forget::Forget),
 }
 
 pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     let api_client = ApiClient::find(backup.api.clone())?;
     match backup.command {
-        Some(Command::Init { place, s3 }) => init::init(&api_client, &place, &s3).await,
-        Some(Command::Ls) => list(&api_client).await,
+        Some(Command::Init { place, s3, which }) => init::init(&api_client, &place, &s3, which.into()).await,
+        Some(Command::Ls(which)) => list::list(&api_client, which.into()).await,
+        Some(Command::Sheet) => print_sheet(&api_client).await,
+        Some(Command::Forget(arguments)) => forget::run(&api_client, &arguments).await,
+        Some(Command::Rehearse { app, which }) => {
+            let spec = Rehearse {
+                app,
+                place: which.into(),
+            };
+            carry_out(&api_client, &OperationSpec::Rehearse(spec))
+                .await
+                .map(drop)
+        }
         Some(Command::Check) => run::check(&api_client).await,
         Some(Command::Key) => {
             let settings = Settings::read(&api_client).await?;
@@ -137,96 +199,26 @@ pub(crate) async fn run(backup: Backup) -> anyhow::Result<()> {
     }
 }
 
-/// All snapshots of the cluster and its volumes, the oldest first. Warns of unreadable snapshots.
-async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Vec<Snapshot>> {
+async fn print_sheet(api_client: &ApiClient) -> anyhow::Result<()> {
+    let sheet = sheet::read(api_client).await?;
+    println!(
+        "Bramble: keep this sheet away from the boards. Its key opens all files and passwords of the cluster.\n"
+    );
+    for (caption, value) in [("Key".to_owned(), sheet.key)].into_iter().chain(sheet.facts) {
+        println!("{caption}: {value}");
+    }
+    println!("\nIf all boards are lost:");
+    for (number, step) in (1..).zip(sheet.steps) {
+        println!("{number}. {step}");
+    }
+    Ok(())
+}
+
+/// Lists a repository. Warns of unreadable snapshots.
+async fn snapshots(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Listing> {
     let listing = workflows::backup::snapshots::list(api_client, settings).await?;
     for id in &listing.unreadable {
         eprintln!("skipping unreadable snapshots/{id}: bramble backup check removes it if it is damaged");
     }
-    Ok(listing.snapshots)
-}
-
-async fn list(api_client: &ApiClient) -> anyhow::Result<()> {
-    let settings = Settings::read(api_client).await?;
-    let all = snapshots(api_client, &settings).await?;
-    let widest = |of: fn(&Snapshot) -> &str| all.iter().map(|one| of(one).chars().count()).max();
-    let volume = widest(Snapshot::volume).unwrap_or_default().max(6);
-    let board = widest(|one| &one.host).unwrap_or_default().max(5);
-    match all.is_empty() {
-        true => println!("There are no backups yet: run bramble backup to create them."),
-        false => println!(
-            "{:<8}  {:<20}  {:<volume$}  {:<board$}  SIZE",
-            "ID", "TIME", "VOLUME", "BOARD"
-        ),
-    }
-    for one in &all {
-        println!(
-            "{:<8}  {:<20}  {:<volume$}  {:<board$}  {}{}",
-            one.id.get(..8).unwrap_or_default(),
-            format!("{}Z", one.time.get(..19).unwrap_or_default()),
-            one.volume(),
-            one.host,
-            size(one.size),
-            one.twin
-                .then_some("twin: another board had the volume")
-                .into_iter()
-                .chain(one.defect())
-                .map(|mark| format!("  {mark}"))
-                .collect::<String>()
-        );
-    }
-    let replicated = workflows::volume::replicated(api_client)
-        .await
-        .unwrap_or_default();
-    let unsaved = without_backup(&replicated, &all);
-    if !unsaved.is_empty() {
-        println!(
-            "\nThere is no backup of {} yet. Run bramble backup to make one.",
-            unsaved.join(", ")
-        );
-    }
-    println!("\n{}: {}", settings.repository, schedule::describe(&settings));
-    Ok(())
-}
-
-/// Names of the replicated volumes that may have files, but no backup.
-fn without_backup<'a>(replicated: &'a [Known], backups: &[Snapshot]) -> Vec<&'a str> {
-    let volumes = replicated.iter().map(|one| &one.volume);
-    let unsaved = volumes.filter(|volume| {
-        let name = volume.spec.name.as_str();
-        !volume.is_new && !is_being_filled(name) && backups.iter().all(|one| one.volume() != name)
-    });
-    unsaved.map(|volume| volume.spec.name.as_str()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use model::{ReplicatedVolume, restoring_name};
-
-    #[test]
-    fn a_person_sees_which_replicated_volumes_were_never_saved() {
-        let known = |name: &str, is_new| {
-            let mut volume = ReplicatedVolume {
-                is_new,
-                ..ReplicatedVolume::default()
-            };
-            volume.spec.name = name.to_owned();
-            Known {
-                volume,
-                ..Known::default()
-            }
-        };
-        let all = [
-            known("db", false),
-            known("web", false),
-            known("never-opened", true),
-            known(&restoring_name(&"v".repeat(25).into()), false),
-        ];
-        let backup = Snapshot {
-            path: "/volumes/web".to_owned(),
-            ..Snapshot::default()
-        };
-        assert_eq!(without_backup(&all, &[backup]), ["db"]);
-    }
+    Ok(listing)
 }

@@ -1,12 +1,13 @@
-//! `bramble restore --volume`: restores a volume, or one of its files, from a backup. [`restore_lost`] handles `--lost`.
+//! The options of `bramble restore` for backups, and `--volume`, which restores a volume or one of its files.
 
+use super::access::S3Options;
 use super::restore_steps::{restore_at, tell_problems, warn_of_defects};
-use super::{older_leader, restore_lost, snapshots};
+use super::{older_leader, restore_app, restore_cluster, restore_lost, snapshots};
 use crate::operation::carry_out;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use client::{ApiClient, Upload};
-use model::{BACKUP_WORK_ROUTE, LocalVolume, Node, OperationSpec, Restore};
+use model::{BACKUP_WORK_ROUTE, BackupPlace, LocalVolume, Node, OperationSpec};
 use serde_json::{Value, json};
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -16,17 +17,35 @@ use workflows::backup::Settings;
 use workflows::backup::restore::{Wanted, choose, locate};
 use workflows::backup::snapshots::read_request;
 
-/// Options of `bramble restore` for volumes.
+/// Options of `bramble restore` for backups.
 #[derive(Args)]
-pub struct RestoreVolume {
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
+pub struct Restore {
     /// Volume to restore from a backup.
     #[arg(long, value_name = "VOLUME", value_parser = volume_name, group = "from-backup")]
     volume: Option<String>,
     /// Restore the last backups of all replicated volumes whose boards are lost.
-    #[arg(long, conflicts_with_all = ["volume", "name", "cluster"], group = "from-backup")]
+    #[arg(long, group = "from-backup")]
     lost: bool,
+    /// App whose volumes all go back to one moment.
+    #[arg(long, value_name = "APP", group = "from-backup")]
+    app: Option<String>,
+    /// Do not ask for confirmation.
+    #[arg(long, conflicts_with_all = ["volume", "cluster"], requires = "from-backup")]
+    yes: bool,
+    /// Repository from which to restore the whole cluster, as given to bramble backup init.
+    #[arg(long, value_name = "PLACE", group = "from-backup")]
+    cluster: Option<String>,
+    /// Volume to skip, for example because no board has room for it. Can be repeated.
+    #[arg(long, value_name = "VOLUME", requires = "cluster")]
+    without: Vec<String>,
+    #[command(flatten)]
+    s3: S3Options,
+    /// Restore from the second place of backups.
+    #[arg(long, conflicts_with = "cluster", requires = "from-backup")]
+    second: bool,
     /// Backup to restore, by ID or ID prefix [default: the last complete backup].
-    #[arg(long, value_name = "ID", requires = "volume")]
+    #[arg(long, value_name = "ID", requires = "from-backup", conflicts_with = "lost")]
     snapshot: Option<String>,
     /// Name for the restored volume [default: its original name].
     #[arg(long = "as", value_name = "NAME", requires = "volume", value_parser = volume_name)]
@@ -55,10 +74,10 @@ fn volume_name(text: &str) -> Result<String, String> {
     model::check_volume_name(text).map(|()| text.to_owned())
 }
 
-impl RestoreVolume {
-    /// True if volumes are to be restored.
+impl Restore {
+    /// True if something is to be restored from a backup.
     pub fn is_asked(&self) -> bool {
-        self.volume.is_some() || self.lost
+        self.volume.is_some() || self.lost || self.app.is_some() || self.cluster.is_some()
     }
 
     fn wanted(&self) -> Wanted<'_> {
@@ -70,27 +89,53 @@ impl RestoreVolume {
             partial: self.partial,
             board: self.board.as_deref(),
             is_for_file: self.file.is_some(),
+            place: if self.second {
+                BackupPlace::Second
+            } else {
+                BackupPlace::First
+            },
         }
     }
 }
 
-/// Restores a volume, or all that are lost.
+/// Restores what the options name.
 ///
 /// # Errors
 /// If a volume cannot be restored. No partial volume is left.
-pub fn restore(arguments: &RestoreVolume) -> anyhow::Result<()> {
+pub fn restore(arguments: &Restore) -> anyhow::Result<()> {
     client::runtime()?.block_on(run(arguments))
 }
 
-async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
+async fn run(arguments: &Restore) -> anyhow::Result<()> {
     let api_client = ApiClient::find(arguments.api.clone())?;
-    if arguments.lost {
-        return Box::pin(restore_lost::run(&api_client)).await;
-    }
     let wanted = arguments.wanted();
+    if arguments.lost {
+        return Box::pin(restore_lost::run(&api_client, wanted.place, arguments.yes)).await;
+    }
+    if let Some(app) = &arguments.app {
+        return Box::pin(restore_app::run(
+            &api_client,
+            app,
+            (wanted.snapshot, wanted.place),
+            arguments.yes,
+        ))
+        .await;
+    }
+    if let Some(place) = &arguments.cluster {
+        return Box::pin(restore_cluster::run(
+            &api_client,
+            (place, &arguments.s3),
+            wanted.snapshot,
+            &arguments.without,
+        ))
+        .await;
+    }
     let (source, name) = (wanted.volume, wanted.name());
-    let settings = Settings::read(&api_client).await?;
-    let all = snapshots(&api_client, &settings).await?;
+    let settings = Settings::of(&api_client, wanted.place).await?;
+    let listing = snapshots(&api_client, &settings).await?;
+    let all = wanted
+        .snapshot
+        .map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let volumes: Vec<LocalVolume> = match api_client.get("/bramble/local-volumes").await {
         Err(error) if client::is_unknown_route(&error) => {
@@ -119,7 +164,7 @@ async fn run(arguments: &RestoreVolume) -> anyhow::Result<()> {
 }
 
 /// Returns false if files are lost.
-async fn perform(api_client: &ApiClient, settings: &Settings, spec: Restore) -> anyhow::Result<bool> {
+async fn perform(api_client: &ApiClient, settings: &Settings, spec: model::Restore) -> anyhow::Result<bool> {
     match carry_out(api_client, &OperationSpec::Restore(spec.clone())).await {
         Err(error) if client::is_unknown_route(&error) => {}
         ended => return Ok(ended?.status.error.is_none()),
@@ -192,7 +237,7 @@ mod tests {
     #[test]
     fn the_socket_can_be_named_wherever_volumes_come_back() {
         let others = ["name", "cluster"].map(|name| Arg::new(name).long(name));
-        let command = RestoreVolume::augment_args(Command::new("restore").args(others));
+        let command = Restore::augment_args(Command::new("restore").args(others));
         for (words, is_taken) in [("--volume db", true), ("--lost", true), ("--name x", false)] {
             let line = format!("restore --api /socket {words}");
             let read = command.clone().try_get_matches_from(line.split(' '));

@@ -1,27 +1,41 @@
 //! `bramble backup` and `bramble backup check`: they start an operation, and follow it.
 
 use super::{Backup, older_leader, snapshots};
-use crate::operation::carry_out;
+use crate::operation::{Cancelled, carry_out};
 use client::ApiClient;
 use model::OperationSpec;
 use workflows::backup::Settings;
 
-/// Saves the volumes that were asked for.
+/// Saves the volumes that were asked for, at each place.
 ///
 /// # Errors
 /// If one of them could not be saved, or none of that name is there. All others are saved.
 pub(super) async fn run(api_client: &ApiClient, backup: &Backup) -> anyhow::Result<()> {
-    let settings = Settings::read(api_client).await?;
+    let mut failures = Vec::new();
+    for settings in Settings::all(api_client).await? {
+        match save_to(api_client, &settings, backup).await {
+            // A user who cancels a backup wants no other to begin.
+            Err(error) if error.is::<Cancelled>() => return Err(error),
+            saved => failures.extend(saved.err()),
+        }
+    }
+    let last = failures.pop();
+    failures.iter().for_each(|error| eprintln!("{error:#}"));
+    last.map_or(Ok(()), Err)
+}
+
+async fn save_to(api_client: &ApiClient, settings: &Settings, backup: &Backup) -> anyhow::Result<()> {
     // Said once, and not of each volume of each board: the disk is not there, or the key is another one.
-    snapshots(api_client, &settings).await?;
+    snapshots(api_client, settings).await?;
     let spec = model::Backup {
         volumes: backup.volumes.clone(),
         live: backup.live,
         nightly: backup.scheduled,
+        place: settings.place,
     };
     match carry_out(api_client, &OperationSpec::Backup(spec.clone())).await {
         Err(error) if client::is_unknown_route(&error) => {
-            older_leader::back_up(api_client, &settings, &spec).await
+            older_leader::back_up(api_client, settings, &spec).await
         }
         ended => ended.map(drop),
     }

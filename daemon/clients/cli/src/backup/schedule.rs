@@ -37,8 +37,20 @@ fn zone(link: &Path) -> Option<String> {
 }
 
 /// Describes the schedule for the user.
-pub(super) fn describe(settings: &Settings) -> String {
-    let label = |name: &str| settings.labels.get(name).map(String::as_str);
+fn describe(settings: &Settings) -> String {
+    describe_place(settings, settings)
+}
+
+/// The same with the state of a place. `first` has the schedule of both.
+pub(super) fn describe_place(first: &Settings, place: &Settings) -> String {
+    let label = |name: &str| {
+        let owner = if [SCHEDULE, KEEP].contains(&name) {
+            first
+        } else {
+            place
+        };
+        owner.labels.get(name).map(String::as_str)
+    };
     let Some(schedule) = label(SCHEDULE) else {
         return "no schedule (bramble backup --schedule 03:00)".to_owned();
     };

@@ -2,10 +2,7 @@
 
 mod accept_outdated;
 mod choose;
-mod kept_open;
 mod moving;
-
-pub(crate) use kept_open::{discard, keep_open, remove, when_closed};
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};

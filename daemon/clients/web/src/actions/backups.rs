@@ -8,11 +8,11 @@ use crate::refusal::{Refusal, at, mistake, of_workflow};
 use axum::http::Method;
 use client::ApiClient;
 use model::errdefs::Error;
-use model::{BACKUP_WORK_ROUTE, Backup, OperationSpec};
+use model::{BACKUP_WORK_ROUTE, Backup, BackupPlace, OperationSpec, Rehearse};
 use serde_json::{Value, json};
-use workflows::backup::repository::{self, SetUp};
+use workflows::backup::fire::{self, Choice};
 use workflows::backup::restore::{self, Wanted};
-use workflows::backup::{Settings, schedule, snapshots};
+use workflows::backup::{Settings, key, repository, schedule, snapshots};
 
 /// The time of the nightly backup that a new repository gets.
 pub(crate) const USUAL_TIME: &str = "03:00";
@@ -20,7 +20,19 @@ pub(crate) const USUAL_TIME: &str = "03:00";
 pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refusal> {
     let client = &context.admin_client()?;
     let spec = match form.act() {
-        "set-up" | "introduce" => return Box::pin(set_up(client, form)).await,
+        "set-up" | "introduce" | "share" => return Box::pin(set_up(client, form)).await,
+        "restore-cluster" => return Box::pin(restore_cluster(client, form)).await,
+        "end-second" => {
+            let second = Settings::of(client, BackupPlace::Second)
+                .await
+                .map_err(of_workflow)?;
+            second.remove(client).await.map_err(of_workflow)?;
+            return Ok("No more backups go to the second place. Those that are there stay.".into());
+        }
+        "rehearse" => OperationSpec::Rehearse(Rehearse {
+            app: form.required("volume")?.to_owned(),
+            ..Rehearse::default()
+        }),
         "schedule" => return schedule(client, form).await,
         "unschedule" => {
             schedule::set(client, None, None).await.map_err(of_workflow)?;
@@ -37,15 +49,28 @@ pub(super) async fn act(context: &Context, form: &Fields) -> Result<Reply, Refus
             let name = path.rsplit('/').next().unwrap_or(path);
             return Ok(Reply::File(name.to_owned(), file.into_body()));
         }
-        "run" => OperationSpec::Backup(Backup {
-            volumes: form.optional("volume").into_iter().collect(),
-            ..Backup::default()
-        }),
+        "run" => return Box::pin(back_up(context, client, form)).await,
         "check" => OperationSpec::CheckBackups,
         "restore" | "replace" => return Box::pin(restore(context, client, form)).await,
         _ => return Err(form.unknown().into()),
     };
     Ok(operation::start(context, spec).await?)
+}
+
+/// Starts a backup for each place, and shows the first.
+async fn back_up(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+    let backup = |place| {
+        OperationSpec::Backup(Backup {
+            volumes: form.optional("volume").into_iter().collect(),
+            place,
+            ..Backup::default()
+        })
+    };
+    let reply = operation::start(context, backup(BackupPlace::First)).await?;
+    if Settings::of(client, BackupPlace::Second).await.is_ok() {
+        operation::start(context, backup(BackupPlace::Second)).await?;
+    }
+    Ok(reply)
 }
 
 async fn schedule(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
@@ -103,25 +128,31 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
         )));
     }
     let zone = zone(form)?;
-    let mut settings = repository::settings_for(client, repository)
+    let place = BackupPlace::of_secret(form.text("secret-name")).unwrap_or_default();
+    let repository = fire::locate(client, &repository).await.map_err(refusal)?;
+    let mut settings = repository::settings_for(client, place, repository)
         .await
         .map_err(refusal)?;
     settings.access = access;
-    let outcome = repository::set_up(client, &mut settings, || Ok(form.text("key").to_owned())).await;
-    let (message, next) = match outcome.map_err(refusal)? {
-        SetUp::NeedsKey => {
-            return Err(at("key")(Error::invalid(
-                "This place already has backups. Enter their key.",
-            )));
-        }
-        SetUp::Adopted { .. } => (
+    let opened = repository::open(client, &mut settings, || Ok(form.text("key").to_owned())).await;
+    let opened = opened.map_err(refusal)?;
+    let opened = opened
+        .ok_or_else(|| at("key")(Error::invalid("This place already has backups. Enter their key.")))?;
+    if let Some(listing) = opened.of_others.filter(|_| form.act() != "share") {
+        return Ok(Reply::Shown(html::repository::choice_of_cluster(
+            &listing.snapshots,
+            &settings.access,
+            zone,
+        )));
+    }
+    settings.store(client).await.map_err(refusal)?;
+    let (message, next) = match (opened.is_new, opened.is_on_system_disk) {
+        (false, _) => (
             "Backups are set up, with those that were there.",
             link(&["backups"]),
         ),
-        SetUp::Created {
-            on_system_disk: false,
-        } => ("Backups are set up.", link(&["backups", "key"])),
-        SetUp::Created { on_system_disk: true } => (
+        (true, false) => ("Backups are set up.", link(&["backups", "key"])),
+        (true, true) => (
             "Backups are set up, but on the board's own card: if the card fails, they are lost too.",
             link(&["backups", "key"]),
         ),
@@ -132,6 +163,38 @@ async fn set_up(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
             .map_err(of_workflow)?;
     }
     Ok(Reply::Go(message.to_owned(), next))
+}
+
+/// The form has the repository, unless that is the cluster's place already.
+async fn restore_cluster(client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {
+    let typed = form.optional("kind").map(|_| repository(form)).transpose()?;
+    let begun = async {
+        let settings = match typed {
+            Some((location, access)) => {
+                let mut settings = Settings::new(
+                    fire::locate(client, &location).await?,
+                    key::typed(form.text("key")),
+                );
+                settings.access = access;
+                settings
+            }
+            None => Settings::read(client).await?,
+        };
+        let listing = snapshots::list(client, &settings).await?;
+        let state = fire::choose(&listing.snapshots, Some(form.text("state")))?;
+        let choice = Choice {
+            state,
+            is_default: false,
+            without: &[],
+        };
+        fire::begin(client, &settings, choice, listing.cluster.as_ref()).await
+    };
+    let id = begun.await.map_err(of_workflow)?;
+    let message = "The cluster is coming back. This board restarts its service first, and you may have to sign in with the old cluster's password.";
+    Ok(Reply::Go(
+        message.to_owned(),
+        link(&["activity", "operation", id.as_str()]),
+    ))
 }
 
 async fn restore(context: &Context, client: &ApiClient, form: &Fields) -> Result<Reply, Refusal> {

@@ -59,6 +59,7 @@ pub(super) async fn on_update(context: &Context, id: &str, form: &Fields) -> Res
                 service,
                 digest,
                 volumes,
+                ..RestoreApp::default()
             })
         }
         "dismiss" => {

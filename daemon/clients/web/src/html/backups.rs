@@ -10,11 +10,11 @@ use crate::lookups::Query;
 use crate::place::link;
 use crate::view::View;
 use maud::{Markup, html};
-use model::backup_secret::{KEEP, NAME, REPOSITORY, SCHEDULE};
-use model::{ConditionKind, Labels, Secret, SubjectKind};
+use model::backup_secret::{FOREIGN, KEEP, NAME, REPOSITORY, SCHEDULE};
+use model::{BackupPlace, ConditionKind, Labels, Secret, SubjectKind};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use workflows::backup::Snapshot;
+use workflows::backup::{Snapshot, without_login};
 
 pub(super) const TO: &str = "/act/backups";
 pub(super) const ABOVE: Option<(&str, &str)> = Some(("#/backups", "Backups"));
@@ -34,14 +34,22 @@ pub(super) fn place(view: &View<'_>, rest: &[&str]) -> Option<Markup> {
                 Ok(Some(labels)) => (overview(view, labels)),
                 Ok(None) => {
                     p.note { "No backups are set up. If a card fails, its files are lost." }
-                    @if view.is_admin() { (repository::choices(view, true)) }
+                    @if view.is_admin() { p { "Are these new boards, after the old ones were lost? Enter the old place and its key below." } }
+                    @if view.is_admin() { (repository::choices(view, BackupPlace::First, true)) }
                 }
                 Err(note) => (note),
             }
         },
         _ if !view.is_admin() => return None,
         ["place"] => {
-            html! { (head("Another place for backups", ABOVE, html! {})) (repository::choices(view, false)) }
+            html! { (head("Another place for backups", ABOVE, html! {})) (repository::choices(view, BackupPlace::First, false)) }
+        }
+        ["second"] => {
+            html! {
+                (head("A second place for backups", ABOVE, html! {}))
+                p { "It gets all backups too, with the same key. A place outside your home survives a fire." }
+                (repository::choices(view, BackupPlace::Second, false))
+            }
         }
         ["key"] => repository::key(view),
         ["volume", name, rest @ ..] => {
@@ -76,11 +84,20 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
     let is_shown = |condition: &model::Condition| {
         condition.subject.kind == SubjectKind::Backups && condition.kind != ConditionKind::NoBackup
     };
+    let secrets = view.secrets().unwrap_or_default();
+    let second = secrets
+        .iter()
+        .find(|secret| secret.spec.name == BackupPlace::Second.secret());
+    let second_place = second.and_then(|secret| model::backup_secret::label(secret, REPOSITORY));
     html! {
         (conditions::section(view, "attention", false, &is_shown))
+        @if view.is_admin() && label(FOREIGN).is_some() && let Ok(mut all) = snapshots(view) {
+            ({ all.reverse(); Target(TO, &[]).form("stranger-form", "card fields", repository::offer(&all, &|time| view.time(time))) })
+        }
         div.card #facts {
             dl.facts {
                 @if let Some(place) = label(REPOSITORY).filter(|_| view.is_admin()) { (fact("Place", &without_login(place))) }
+                @if let Some(place) = second_place.filter(|_| view.is_admin()) { (fact("Second place", &without_login(place))) }
                 (fact("Schedule", &schedule))
             }
             @if view.is_admin() {
@@ -89,22 +106,13 @@ fn overview(view: &View<'_>, labels: &Labels) -> Markup {
                     (Target(TO, &[("zone", view.zone)]).fields("schedule-form", fields, ("schedule", "Save")))
                     @if daily.is_some() { (Target(TO, &[]).buttons("unschedule", &[("unschedule", "Turn nightly backups off")])) }
                 }))
-                p.ports { a href="#/backups/key" { "Show the key" } a href="#/backups/place" { "Use another place" } }
+                p.ports { a href="#/backups/key" { "Show the key" } a href="#/backups/place" { "Use another place" } @if second.is_none() { a href="#/backups/second" { "Add a second place" } } }
+                @if second.is_some() { (Target(TO, &[]).buttons("second", &[("end-second", "Stop using the second place")])) }
             }
         }
         (activity::under_way(view))
         @if view.is_admin() { (section("saved", "What is saved", saved(view))) }
     }
-}
-
-/// A repository's location without the user and password of its URL.
-fn without_login(repository: &str) -> String {
-    let parts = repository
-        .split_once("://")
-        .and_then(|(scheme, rest)| Some((scheme, rest.rsplit_once('@')?.1)));
-    parts.map_or(repository.to_owned(), |(scheme, rest)| {
-        format!("{scheme}://{rest}")
-    })
 }
 
 /// All snapshots, the newest first.
@@ -141,12 +149,13 @@ fn saved(view: &View<'_>) -> Markup {
     html! {
         @if all.is_empty() { p.none { "Nothing yet." } } @else {
             ul.rows {
-                @for (path, (newest, number)) in by_path {
+                @for (newest, number) in by_path.into_values() {
                     li.row {
                         div {
-                            h3 { @match path.strip_prefix("/volumes/") {
-                                Some(name) => { a.name href=(link(&["backups", "volume", name])) { (name) } }
-                                None => "The cluster's apps, secrets and settings",
+                            h3 { @match (newest.volume(), newest.image()) {
+                                (Some(name), _) => { a.name href=(link(&["backups", "volume", name])) { (name) } }
+                                (_, Some(name)) => { "The image " (name) }
+                                _ => "The cluster's apps, secrets and settings",
                             } }
                             p.quiet { "Last on " (time(view, newest)) " · " (count(number, "backup")) }
                             @if let Some(defect) = newest.defect() { (parts::state(Level::Warm, defect)) }

@@ -54,7 +54,7 @@ fn answer(query: &Query) -> Option<Value> {
     Some(match query {
         Query::Versions(_) => json!([version(2, EVIL), version(1, "")]),
         Query::Removed => json!([EVIL]),
-        Query::BackupKey => json!(EVIL),
+        Query::BackupSheet => json!(EVIL),
         Query::Snapshots(_) => json!([{ "Id": "b1", "Path": format!("/volumes/{EVIL}"), "Host": EVIL }]),
         Query::Folder(..) => {
             json!({ "Entries": [{ "Name": EVIL, "Kind": "file" }, { "Name": EVIL, "Kind": "folder" }] })

@@ -2,22 +2,24 @@
 
 use super::backups::{ABOVE, TO};
 use super::forms::{Target, check_box, input, select};
-use super::parts::{fold, head, section};
+use super::parts::{fact, fold, head, section};
 use super::storage;
 use crate::actions::backups::USUAL_TIME;
 use crate::lookups::Query;
 use crate::view::View;
 use maud::{Markup, html};
-use model::DiskState;
+use model::{BackupPlace, DiskState, Snapshot, Timestamp};
 use serde_json::Value;
+use workflows::backup::fire;
+use workflows::backup::sheet::Sheet;
 
 /// A form for each kind of place. `is_first`: the cluster has no schedule to keep.
-pub(super) fn choices(view: &View<'_>, is_first: bool) -> Markup {
+pub(super) fn choices(view: &View<'_>, which: BackupPlace, is_first: bool) -> Markup {
     let form = |kind: &str, summary: &str, fields: Markup| {
         let fields = html! {
             (fields)
             (input("Key", "key").kind("password").hint("Only if this place already has backups"))
-            (check_box(&format!("Back up every night at {USUAL_TIME}"), "nightly", is_first))
+            @if which.is_first() { (check_box(&format!("Back up every night at {USUAL_TIME}"), "nightly", is_first)) }
         };
         let button = if kind == "sftp" {
             ("introduce", "Connect")
@@ -27,20 +29,36 @@ pub(super) fn choices(view: &View<'_>, is_first: bool) -> Markup {
         fold(
             kind,
             summary,
-            Target(TO, &[("kind", kind), ("zone", view.zone)]).fields(
-                &format!("{kind}-form"),
-                fields,
-                button,
-            ),
+            Target(
+                TO,
+                &[
+                    ("kind", kind),
+                    ("zone", view.zone),
+                    ("secret-name", which.secret()),
+                ],
+            )
+            .fields(&format!("{kind}-form"), fields, button),
         )
     };
     let disks = storage::data_disks(view).unwrap_or_default();
-    let usable = disks.iter().filter(|disk| disk.state == DiskState::InUse);
+    let usable = disks
+        .iter()
+        .filter(|disk| matches!(disk.state, DiskState::InUse | DiskState::OtherCluster));
     let disks: Vec<(String, String)> = usable
         .filter_map(|disk| {
+            // The board gives another cluster's disk its folder when it adopts the disk.
+            let path = disk
+                .path
+                .clone()
+                .unwrap_or(format!("/disks/{}", disk.name.as_ref()?));
+            let remark = match disk.state {
+                DiskState::OtherCluster => ", of another cluster",
+                _ if disk.volumes.is_empty() => "",
+                _ => ", beside volumes that it would take with it",
+            };
             Some((
-                format!("{}:{}/backups", disk.board, disk.path.as_ref()?),
-                format!("{} on {}", disk.summary(), disk.board),
+                format!("{}:{path}/backups", disk.board),
+                format!("{} on {}{remark}", disk.summary(), disk.board),
             ))
         })
         .collect();
@@ -87,13 +105,54 @@ pub(crate) fn introduction(access: &Value, fingerprint: &str) -> Markup {
     }
 }
 
+/// The fields that offer the saved states of another cluster. `all`: the repository's snapshots, the oldest first.
+pub(super) fn offer(all: &[Snapshot], time: &dyn Fn(Timestamp) -> String) -> Markup {
+    let states = fire::states(all).into_iter().map(|state| {
+        (
+            &state.id,
+            format!("{}, {}", time(state.timestamp()), fire::describe(state)),
+        )
+    });
+    let states: Vec<(&String, String)> = states.collect();
+    let states: Vec<(&str, &str)> = states
+        .iter()
+        .map(|(id, text)| (id.as_str(), text.as_str()))
+        .collect();
+    html! {
+        p { "This place has the backups of another cluster. Its apps, settings and files can come back on these boards. Switch all boards on first." }
+        (select("Its state on", "state", &states, fire::choose(all, None).map_or("", |state| &state.id)))
+        button.first name="act" value="restore-cluster" { "Restore that cluster" }
+    }
+}
+
+/// The second step for a place that has another cluster's backups.
+pub(crate) fn choice_of_cluster(all: &[Snapshot], access: &Value, zone: &str) -> Markup {
+    let time = |time: Timestamp| {
+        time.in_tz(zone)
+            .map(|time| time.strftime("%Y-%m-%d %H:%M").to_string())
+            .unwrap_or_default()
+    };
+    html! {
+        div.fields data-plan {
+            (offer(all, &time))
+            input type="hidden" name="access" value=(access.to_string());
+            button name="act" value="share" { "Keep this cluster, and back it up there too" }
+        }
+    }
+}
+
 pub(super) fn key(view: &View<'_>) -> Markup {
     html! {
         (head("The key of your backups", ABOVE, html! {}))
         div.card {
-            p { "Write this key down, and keep it away from the boards. If all boards are lost, the backups cannot be read without it." }
-            @match view.get::<String>(Query::BackupKey) {
-                Ok(key) => { pre.text #key { (key) } }
+            p { "Print this page or write it down, and keep it away from the boards. If all boards are lost, the backups cannot be read without the key." }
+            @match view.get::<Sheet>(Query::BackupSheet) {
+                Ok(sheet) => {
+                    pre.text #key { (sheet.key) }
+                    dl.facts { @for (caption, value) in &sheet.facts { (fact(caption, value)) } }
+                    h2 { "If all boards are lost" }
+                    ol { @for step in &sheet.steps { li { (step) } } }
+                }
                 Err(note) => (note),
             }
             a.button.first href="#/backups" { "I have written it down" }

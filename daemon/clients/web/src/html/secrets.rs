@@ -44,7 +44,7 @@ fn label<'a>(secret: &'a Secret, name: &str) -> Option<&'a str> {
 fn list(view: &View<'_>, all: &[Secret], of_logins: bool) -> Markup {
     // Those of backups and apps are managed in their own places.
     let is_users = |secret: &&Secret| {
-        secret.spec.name != model::backup_secret::NAME && label(secret, apps::APP_LABEL).is_none()
+        model::BackupPlace::of_secret(&secret.spec.name).is_none() && label(secret, apps::APP_LABEL).is_none()
     };
     let mut shown: Vec<&Secret> = all
         .iter()

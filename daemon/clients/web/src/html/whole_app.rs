@@ -24,6 +24,7 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
         section.card #whole-app {
             @if is_whole { p { (status.survival()) } }
             @if !status.volumes.is_empty() { dl.facts { @for volume in &status.volumes { (fact(&volume.name, &place(view, volume))) } } }
+            @if status.volumes.iter().any(|volume| volume.last_backup.is_some()) { (proof(view, &status)) }
             @if view.is_admin() && !is_whole { (recovery(view, &status)) }
             @if view.may_deploy() { (run_buttons(target, &status)) }
             @if view.is_admin() && is_whole {
@@ -31,6 +32,14 @@ pub(super) fn card(view: &View<'_>, app: &App<'_>) -> Markup {
                 @if !status.risks.is_empty() && status.containers.is_empty() { (protection(target, &status)) }
             }
         }
+    }
+}
+
+fn proof(view: &View<'_>, status: &AppStatus) -> Markup {
+    let buttons = [("run", "Back up now"), ("rehearse", "Rehearse a restore")];
+    html! {
+        p #proof { (model::Rehearsals::summary(status.app.rehearsals.as_ref(), &|time| format!("on {}", view.time(time)))) }
+        @if view.is_admin() { (Target(super::backups::TO, &[("volume", &status.app.name)]).buttons("prove", &buttons)) }
     }
 }
 

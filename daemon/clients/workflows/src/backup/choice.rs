@@ -6,7 +6,7 @@ use model::{LocalCopy, LocalVolume};
 
 /// The backups of a volume, the oldest first.
 fn of_volume<'a>(all: &'a [Snapshot], name: &str) -> anyhow::Result<Vec<&'a Snapshot>> {
-    let found: Vec<&Snapshot> = all.iter().filter(|one| one.volume() == name).collect();
+    let found: Vec<&Snapshot> = all.iter().filter(|one| one.volume() == Some(name)).collect();
     ensure!(
         !found.is_empty(),
         "there is no backup of a volume {name}: see bramble backup ls"

@@ -1,15 +1,17 @@
-//! The cluster's backup repository: its setup, its schedule, its snapshots, and the plan of a restore.
+//! The cluster's backup repository: its setup, its schedule, its snapshots, and the plans of restores.
 
 pub mod choice;
+pub mod fire;
 pub mod key;
 pub mod repository;
 pub mod restore;
 pub mod schedule;
 mod settings;
+pub mod sheet;
 pub mod snapshots;
 
-pub use settings::Settings;
-pub use snapshots::Snapshot;
+pub use model::Snapshot;
+pub use settings::{Settings, without_login};
 
 use client::ApiClient;
 use serde::Deserialize;

@@ -1,26 +1,22 @@
 //! Creates a repository, or adopts an existing one.
 
-use super::settings::{self, Settings};
+use super::Settings;
+use super::snapshots::{self, Listing};
 use super::{job, key};
 use client::ApiClient;
+use model::BackupPlace;
+use model::backup_secret::ID;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The outcome of [`set_up`].
-#[derive(Debug, PartialEq, Eq)]
-pub enum SetUp {
-    /// The repository is new: the user must write its key down.
-    Created {
-        /// True if its folder is on the board's system disk.
-        on_system_disk: bool,
-    },
-    /// The repository already existed, and is the cluster's now.
-    Adopted {
-        /// True if its folder is on the board's system disk.
-        on_system_disk: bool,
-    },
-    /// A repository exists there, and the key does not open it. Nothing was changed.
-    NeedsKey,
+/// A repository that [`open`] has found or created.
+pub struct Opened {
+    /// True if it is new: the user must write its key down.
+    pub is_new: bool,
+    /// True if its folder is on the board's system disk.
+    pub is_on_system_disk: bool,
+    /// Its snapshots, if they are all of other clusters.
+    pub of_others: Option<Listing>,
 }
 
 /// The result of contacting an SFTP server.
@@ -40,42 +36,64 @@ struct Made {
     opens: bool,
     #[serde(default)]
     on_system_disk: bool,
+    /// Release 97078229 does not report it.
+    id: Option<String>,
 }
 
-/// Settings for a repository, without credentials. The key is new, unless the repository is the cluster's already.
+/// Settings for a repository, without credentials. The key is new, unless the repository is one of the cluster's already. A second
+/// place gets the key of the first, so that one sheet of paper opens both.
 ///
 /// # Errors
 /// If the kernel gives no random bytes.
-pub async fn settings_for(api_client: &ApiClient, repository: String) -> anyhow::Result<Settings> {
-    let key = match Settings::read(api_client).await {
-        Ok(before) if before.repository == repository => before.key,
-        _ => key::new()?,
+pub async fn settings_for(
+    api_client: &ApiClient,
+    place: BackupPlace,
+    repository: String,
+) -> anyhow::Result<Settings> {
+    let known = match place {
+        BackupPlace::First => Settings::all(api_client).await.unwrap_or_default(),
+        BackupPlace::Second => Settings::all(api_client).await?,
     };
-    Ok(Settings::new(repository, key))
+    let same = known.iter().find(|known| known.repository == repository);
+    let key = match same.or(known.first().filter(|_| !place.is_first())) {
+        Some(known) => known.key.clone(),
+        None => key::new()?,
+    };
+    let mut settings = Settings::new(repository, key);
+    settings.place = place;
+    Ok(settings)
 }
 
-/// Makes a repository the cluster's, and creates it if necessary. `ask_key` is called if a repository exists there with another key.
+/// Opens a repository, or creates it, and completes the settings for [`Settings::store`]. `ask_key` is called if a repository exists
+/// there with another key. None if that key is wrong too.
 ///
 /// # Errors
-/// If the repository cannot be used. Nothing is changed then.
-pub async fn set_up(
+/// If the repository cannot be used.
+pub async fn open(
     api_client: &ApiClient,
     settings: &mut Settings,
     ask_key: impl FnOnce() -> anyhow::Result<String>,
-) -> anyhow::Result<SetUp> {
-    let made = create(api_client, settings).await?;
+) -> anyhow::Result<Option<Opened>> {
+    let mut made = create(api_client, settings).await?;
     if !made.opens {
         settings.key = key::typed(&ask_key()?);
-        if settings.key.is_empty() || !create(api_client, settings).await?.opens {
-            return Ok(SetUp::NeedsKey);
+        if !settings.key.is_empty() {
+            made = create(api_client, settings).await?;
         }
     }
-    settings::keep(api_client, settings).await?;
-    let on_system_disk = made.on_system_disk;
-    Ok(match made.created {
-        true => SetUp::Created { on_system_disk },
-        false => SetUp::Adopted { on_system_disk },
-    })
+    if !made.opens {
+        return Ok(None);
+    }
+    settings.labels.extend(made.id.map(|id| (ID.to_owned(), id)));
+    let listing = match made.created {
+        true => None,
+        false => Some(snapshots::list(api_client, settings).await?),
+    };
+    Ok(Some(Opened {
+        is_new: made.created,
+        is_on_system_disk: made.on_system_disk,
+        of_others: listing.filter(|listing| listing.stranger().is_some()),
+    }))
 }
 
 async fn create(api_client: &ApiClient, settings: &Settings) -> anyhow::Result<Made> {

@@ -4,7 +4,10 @@ use super::{Settings, Snapshot, choice, snapshots};
 use crate::volume;
 use anyhow::{Context as _, bail, ensure};
 use client::ApiClient;
-use model::{LocalCopy, LocalVolume, Node, NodeState, REPLICATED, Restore, Volume};
+use model::{
+    AppSnapshot, AppStatus, BackupPlace, LocalCopy, LocalVolume, Node, NodeState, REPLICATED, Restore,
+    RestoreApp, SnapshotTag, Volume,
+};
 use serde_json::Value;
 
 /// A restore as the user asks for it.
@@ -24,6 +27,8 @@ pub struct Wanted<'a> {
     pub board: Option<&'a str>,
     /// True if only a file is read from the backup.
     pub is_for_file: bool,
+    /// The place that has the backup.
+    pub place: BackupPlace,
 }
 
 impl Wanted<'_> {
@@ -38,7 +43,7 @@ impl Wanted<'_> {
 /// # Errors
 /// If there is no such snapshot, or no board to restore it on.
 pub async fn plan(api_client: &ApiClient, wanted: &Wanted<'_>) -> anyhow::Result<Restore> {
-    let listing = snapshots::list(api_client, &Settings::read(api_client).await?).await?;
+    let listing = snapshots::list(api_client, &Settings::of(api_client, wanted.place).await?).await?;
     let nodes: Vec<Node> = api_client.get("/nodes").await?;
     let volumes: Vec<LocalVolume> = api_client.get("/bramble/local-volumes").await?;
     let local = volumes.iter().find(|local| local.name == wanted.volume);
@@ -120,8 +125,75 @@ pub async fn locate<'a>(
         instead_of: replaced.map(|copy| copy.node.clone()),
         replace: wanted.replace,
         partial: wanted.partial,
+        place: wanted.place,
     };
     Ok((spec, node))
+}
+
+/// The restore of all volumes of an app to one moment: that of the snapshot with this ID, or else the last complete one. Returns one of
+/// the snapshots too.
+///
+/// # Errors
+/// If the app has no such backup, or has lost a board.
+pub async fn plan_app(
+    api_client: &ApiClient,
+    name: &str,
+    snapshot: Option<&str>,
+    place: BackupPlace,
+) -> anyhow::Result<(RestoreApp, Snapshot)> {
+    let apps: Vec<AppStatus> = api_client.get(model::APPS_ROUTE).await?;
+    let app = apps
+        .iter()
+        .find(|status| status.app.name == name)
+        .with_context(|| format!("app {name} not found: see bramble app ls"))?;
+    ensure!(
+        app.lost_boards.is_empty(),
+        "{name} has lost a board: bramble app continue {name} BOARD restores it on another"
+    );
+    let listing = snapshots::list(api_client, &Settings::of(api_client, place).await?).await?;
+    let all = snapshot.map_or_else(|| listing.candidates(), |_| listing.snapshots.clone());
+    let mut usable: Vec<&Snapshot> = all.iter().collect();
+    if let Some(id) = snapshot {
+        let chosen = all
+            .iter()
+            .find(|one| one.id.starts_with(id))
+            .with_context(|| format!("no backup has the id {id}: see bramble backup ls"))?;
+        usable.retain(|one| one.tag(SnapshotTag::Moment) == chosen.tag(SnapshotTag::Moment));
+    }
+    // A volume that was added after the backup stays as it is.
+    let saved = app
+        .volumes
+        .iter()
+        .filter(|volume| usable.iter().any(|one| one.volume() == Some(&volume.name)));
+    let volumes: Vec<String> = saved.clone().map(|volume| volume.name.clone()).collect();
+    let found = model::last_moment(&usable, &volumes).with_context(|| {
+        format!("{name} has no such complete backup of one moment: see bramble backup ls, and restore single volumes with --volume")
+    })?;
+    let nodes: Vec<Node> = api_client.get("/nodes").await?;
+    let on_board = |(volume, snapshot): (&model::AppVolume, &&Snapshot)| AppSnapshot {
+        volume: volume.name.clone(),
+        node: volume
+            .boards
+            .first()
+            .and_then(|board| Node::named(&nodes, board))
+            .map(|node| node.id.clone())
+            .unwrap_or_default(),
+        snapshot: snapshot.id.clone(),
+        time: snapshot.timestamp(),
+    };
+    let spec = RestoreApp {
+        service: app
+            .services
+            .first()
+            .or(app.container_services.first())
+            .cloned()
+            .with_context(|| format!("{name} was removed: deploy it first"))?,
+        digest: String::new(),
+        snapshots: saved.zip(&found).map(on_board).collect(),
+        volumes,
+        place,
+    };
+    Ok((spec, found.first().map(|one| (*one).clone()).unwrap_or_default()))
 }
 
 fn is_lost(copy: &LocalCopy, nodes: &[Node]) -> bool {

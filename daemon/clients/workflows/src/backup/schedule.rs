@@ -4,7 +4,7 @@ use super::settings::Settings;
 use anyhow::{Context as _, bail};
 use client::ApiClient;
 use model::Labels;
-use model::backup_secret::{FAILED, FAILURES, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::backup_secret::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
 
 /// Default retention, in days.
 const DEFAULT_DAYS: usize = 14;
@@ -29,7 +29,7 @@ pub async fn set(
 ///
 /// Without `keep`, the retention is unchanged: a shorter default would make the next backup delete backups that the user still wants.
 fn change_labels(labels: &mut Labels, schedule: Option<String>, keep: Option<usize>) {
-    for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED] {
+    for label in [SCHEDULE, LAST, FAILED, FAILURES, UNFINISHED, FOREIGN] {
         labels.remove(label);
     }
     if let Some(schedule) = schedule {

@@ -3,51 +3,12 @@
 use super::{Settings, job};
 use anyhow::Context as _;
 use client::ApiClient;
-use serde::{Deserialize, Serialize};
+use model::{CLUSTER_PATH, Cluster, ClusterMark, Snapshot};
 use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Timeout for listing the backups, which is the first read: a hung disk never responds.
 const LIST_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// A snapshot of a volume.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(rename_all = "PascalCase", default)]
-pub struct Snapshot {
-    /// Its ID.
-    pub id: String,
-    /// Its time, as in RFC 3339.
-    pub time: String,
-    /// The board that made it.
-    pub host: String,
-    /// `/cluster`, or `/volumes/NAME`.
-    pub path: String,
-    /// The size of its files, in bytes.
-    pub size: u64,
-    /// True if files could not be read, or changed during the backup.
-    pub incomplete: bool,
-    /// True if the repository has lost some of its files.
-    pub damaged: bool,
-    /// True if another board had the volume's primary copy.
-    pub twin: bool,
-    /// True if nothing but its ID is known.
-    pub unreadable: bool,
-}
-
-impl Snapshot {
-    /// What the backup lacks, if anything.
-    pub fn defect(&self) -> Option<&'static str> {
-        let damaged = self.damaged.then_some("damaged: some files are lost");
-        damaged.or(self
-            .incomplete
-            .then_some("incomplete: some files could not be read, or changed during the backup"))
-    }
-
-    /// The volume's name, or a placeholder for the cluster itself.
-    pub fn volume(&self) -> &str {
-        self.path.strip_prefix("/volumes/").unwrap_or("(cluster)")
-    }
-}
 
 /// The contents of a repository.
 pub struct Listing {
@@ -55,6 +16,38 @@ pub struct Listing {
     pub snapshots: Vec<Snapshot>,
     /// The IDs of snapshots that cannot be read.
     pub unreadable: Vec<String>,
+    /// The cluster that has listed them.
+    pub cluster: Option<ClusterMark>,
+}
+
+impl Listing {
+    /// True unless another cluster made the snapshot.
+    pub fn is_own(&self, snapshot: &Snapshot) -> bool {
+        self.cluster.as_ref().is_none_or(|cluster| cluster.made(snapshot))
+    }
+
+    /// The snapshots that a restore chooses from: another cluster's only of volumes that this cluster has not saved.
+    pub fn candidates(&self) -> Vec<Snapshot> {
+        let own: std::collections::BTreeSet<&str> = self
+            .snapshots
+            .iter()
+            .filter(|one| self.is_own(one))
+            .map(|one| &*one.path)
+            .collect();
+        self.snapshots
+            .iter()
+            .filter(|one| self.is_own(one) || !own.contains(&*one.path))
+            .cloned()
+            .collect()
+    }
+
+    /// The last backup of another cluster, if this cluster has never saved itself here.
+    pub fn stranger(&self) -> Option<&Snapshot> {
+        let states = || self.snapshots.iter().filter(|one| one.path == CLUSTER_PATH);
+        states()
+            .next_back()
+            .filter(|_| !states().any(|one| self.is_own(one)))
+    }
 }
 
 /// Lists a repository.
@@ -69,11 +62,31 @@ pub async fn list(api_client: &ApiClient, settings: &Settings) -> anyhow::Result
     let unreadable = snapshots.iter().filter(|one| one.unreadable);
     let unreadable = unreadable.map(|one| one.id.clone()).collect();
     // Users may back up other computers to the same repository.
-    snapshots.retain(|one| one.path == "/cluster" || one.path.starts_with("/volumes/"));
+    snapshots.retain(|one| one.path == CLUSTER_PATH || one.volume().or(one.image()).is_some());
     Ok(Listing {
         snapshots,
         unreadable,
+        cluster: api_client
+            .get::<Cluster>("/swarm")
+            .await
+            .ok()
+            .map(|cluster| ClusterMark::of(&cluster)),
     })
+}
+
+/// Removes snapshots, and frees the space that only they took.
+///
+/// # Errors
+/// If the repository is in use, or cannot be written.
+pub async fn remove(api_client: &ApiClient, settings: &Settings, ids: &[&str]) -> anyhow::Result<()> {
+    let request = settings.request("remove", json!({ "Snapshots": ids, "Queue": true }));
+    let answer: Value = api_client.work(model::BACKUP_WORK_ROUTE, &request).await?;
+    match answer["result"]["LockedBy"].as_str() {
+        Some(holder) => {
+            anyhow::bail!("the repository is in use by {holder}, so nothing was removed: try again later")
+        }
+        None => Ok(()),
+    }
 }
 
 /// The `Entries` of a folder in a volume's snapshot, and the number of `More` that are left out. `path` is relative to the volume.

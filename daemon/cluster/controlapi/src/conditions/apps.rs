@@ -1,10 +1,26 @@
 //! Conditions of whole apps.
 
 use crate::ClusterView;
-use model::{AppStatus, Condition, ConditionKind, Subject, SubjectKind};
+use model::{App, AppStatus, Condition, ConditionKind, Subject, SubjectKind};
+
+pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
+    let failed = cluster.view.apps().filter_map(|app| failed_rehearsal(app));
+    failed.chain(at_risk(cluster)).collect()
+}
+
+fn failed_rehearsal(app: &App) -> Option<Condition> {
+    let (name, rehearsals) = (&app.name, app.rehearsals.as_ref()?);
+    let message = format!("its backup failed a rehearsal: {}", rehearsals.failure.as_ref()?);
+    let advice = format!("run bramble backup {name}, then bramble backup rehearse {name}");
+    Some(
+        Condition::new(ConditionKind::RehearsalFailed, message)
+            .about(Subject::new(SubjectKind::App, name, ""))
+            .advise(advice),
+    )
+}
 
 /// Protected apps that would not survive the loss of a board.
-pub(super) fn conditions(cluster: &ClusterView) -> Vec<Condition> {
+fn at_risk(cluster: &ClusterView) -> Vec<Condition> {
     let is_watched = |name: &str| {
         let mut open = cluster
             .view

@@ -1,9 +1,9 @@
 //! Conditions of backups. The leader records the state of scheduled backups in the labels of the backup secret.
 
-use crate::ClusterView;
+use crate::{ClusterView, backup_places};
 use model::{
-    Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp, backup_secret,
-    first_names, is_being_filled,
+    BackupPlace, Condition, ConditionKind, Contents, LocalVolume, Node, Secret, Subject, Timestamp,
+    backup_secret, first_names, is_being_filled, is_of_rehearsal,
 };
 use spec::Schedule;
 use std::sync::Arc;
@@ -14,16 +14,25 @@ const START_GRACE: i64 = 600;
 const DURATION_LIMIT: i64 = 24 * 3600;
 
 pub(super) fn conditions(cluster: &ClusterView) -> impl Iterator<Item = Condition> {
-    let secret = cluster
-        .view
-        .secrets()
-        .find(|secret| secret.spec.name == backup_secret::NAME);
-    let left_out = secret.map(|_| left_out(cluster)).unwrap_or_default();
-    let found = [
-        secret.and_then(|secret| of_schedule(cluster, secret)),
-        secret.and_then(|secret| of_damage(secret)),
-        of_unsaved_volumes(cluster, secret.is_some(), &left_out),
-    ];
+    let secret = |place| backup_places::secret(&cluster.view, place);
+    let first = secret(BackupPlace::First);
+    let left_out = first.map(|_| left_out(cluster)).unwrap_or_default();
+    let mut found = vec![of_unsaved_volumes(cluster, BackupPlace::First, &left_out)];
+    for (place, (own, first)) in BackupPlace::ALL
+        .into_iter()
+        .filter_map(|place| Some((place, secret(place).zip(first)?)))
+    {
+        let of_schedule = of_other_cluster(own).or_else(|| of_schedule(cluster, place, own, first));
+        found.extend([
+            of_schedule,
+            of_damage(place, own),
+            of_shared_disk(cluster, place, own),
+        ]);
+    }
+    // One hint is enough while both places lack volumes.
+    if found[0].is_none() && secret(BackupPlace::Second).is_some() {
+        found[0] = of_unsaved_volumes(cluster, BackupPlace::Second, &left_out);
+    }
     found
         .into_iter()
         .flatten()
@@ -58,11 +67,51 @@ fn of_untrusted_worker(node: &Node, volumes: &[String]) -> Condition {
     Condition::new(ConditionKind::BackupLeftOut, text).advise(node.trust_advice())
 }
 
-fn of_damage(secret: &Secret) -> Option<Condition> {
+fn of_other_cluster(secret: &Secret) -> Option<Condition> {
+    let time: Timestamp = backup_secret::label(secret, backup_secret::FOREIGN)?
+        .parse()
+        .ok()?;
+    let text = format!(
+        "scheduled backups wait: their place has the backups of another cluster, last saved on {}",
+        time.strftime("%Y-%m-%d")
+    );
+    let advice = "after a loss of all boards, bring that cluster back with bramble restore --cluster; otherwise run bramble backup";
+    Some(Condition::new(ConditionKind::BackupOfOtherCluster, text).advise(advice))
+}
+
+/// The local volumes that are on the disk of a place, and have no backup at the other place.
+fn of_shared_disk(cluster: &ClusterView, place: BackupPlace, secret: &Secret) -> Option<Condition> {
+    let disk = model::disk_of_path(backup_secret::label(secret, backup_secret::REPOSITORY)?)?;
+    let shares = |volume: &&Arc<LocalVolume>| {
+        let elsewhere = if place.is_first() {
+            &volume.second_backup
+        } else {
+            &volume.last_backup
+        };
+        let is_there = volume
+            .primary()
+            .is_some_and(|copy| copy.data_disk.as_deref() == Some(disk));
+        is_there && elsewhere.is_none() && !is_of_rehearsal(&volume.name)
+    };
+    let names: Vec<String> = cluster
+        .view
+        .local_volumes()
+        .filter(shares)
+        .map(|volume| volume.name.clone())
+        .collect();
+    let text = format!(
+        "these volumes are on {disk}, beside their only backups: {}",
+        first_names(&names)
+    );
+    let advice = "move them to another disk (bramble volume move), or add a second place (bramble backup init --second)";
+    (!names.is_empty()).then(|| Condition::new(ConditionKind::BackupSharesDisk, text).advise(advice))
+}
+
+fn of_damage(place: BackupPlace, secret: &Secret) -> Option<Condition> {
     let damage = secret.spec.labels.as_ref()?.get(backup_secret::DAMAGED)?;
     let condition = Condition::new(
         ConditionKind::BackupDamaged,
-        format!("the last check found damage: {damage}"),
+        format!("the last check{} found damage: {damage}", place.suffix()),
     );
     Some(
         condition
@@ -70,13 +119,23 @@ fn of_damage(secret: &Secret) -> Option<Condition> {
     )
 }
 
-fn of_schedule(cluster: &ClusterView, secret: &Secret) -> Option<Condition> {
+/// `first`: the secret with the schedule.
+fn of_schedule(
+    cluster: &ClusterView,
+    place: BackupPlace,
+    secret: &Secret,
+    first: &Secret,
+) -> Option<Condition> {
+    let schedule = backup_secret::label(first, backup_secret::SCHEDULE);
+    if schedule.is_none() && !place.is_first() {
+        return None;
+    }
     let label = |name: &str| secret.spec.labels.as_ref()?.get(name);
     let last: Option<Timestamp> = label(backup_secret::LAST).and_then(|last| last.parse().ok());
     if let Some(reason) = label(backup_secret::FAILED) {
         let failed = Condition::new(
             ConditionKind::BackupFailed,
-            format!("the last scheduled backup failed: {reason}"),
+            format!("the last scheduled backup{} failed: {reason}", place.suffix()),
         );
         return Some(
             failed
@@ -84,44 +143,52 @@ fn of_schedule(cluster: &ClusterView, secret: &Secret) -> Option<Condition> {
                 .advise("fix the cause, then run bramble backup"),
         );
     }
-    let schedule = Schedule::parse(label(backup_secret::SCHEDULE)?).ok()?;
+    let schedule = Schedule::parse(schedule?).ok()?;
     let began = last.unwrap_or(secret.meta.updated_at);
     let (due, limit) = match label(backup_secret::UNFINISHED) {
         Some(_) => (began, DURATION_LIMIT),
+        // It waits for the backup at the other place, or for the restore of the cluster.
+        None if cluster.view.operations().any(|one| !one.status.state.has_ended()) => {
+            (schedule.after(began)?, DURATION_LIMIT)
+        }
         None => (schedule.after(began)?, START_GRACE),
     };
     (cluster.seconds_since(due) > limit).then(|| {
-        let overdue = Condition::new(ConditionKind::BackupOverdue, "the scheduled backup is overdue");
+        let overdue = Condition::new(
+            ConditionKind::BackupOverdue,
+            format!("the scheduled backup{} is overdue", place.suffix()),
+        );
         overdue.since(due).advise("run bramble backup")
     })
 }
 
 fn of_unsaved_volumes(
     cluster: &ClusterView,
-    is_set_up: bool,
+    place: BackupPlace,
     left_out: &[(Arc<Node>, Vec<String>)],
 ) -> Option<Condition> {
     let local = plan::with_unstored::<LocalVolume>(&cluster.view, &cluster.reports.unstored);
     let has_files = |volume: &LocalVolume| {
         !volume.is_folder()
+            && !is_of_rehearsal(&volume.name)
             && volume
                 .primary()
                 .is_some_and(|copy| copy.contents == Contents::Files)
     };
-    let local = local
-        .values()
-        .filter(|volume| has_files(volume) && volume.last_backup.is_none());
-    let replicated = cluster
-        .view
-        .volumes()
-        .filter(|volume| volume.last_backup.is_none() && !is_being_filled(&volume.spec.name));
+    let local = local.values().filter(|volume| {
+        has_files(volume) && [&volume.last_backup, &volume.second_backup][place as usize].is_none()
+    });
+    let replicated = cluster.view.volumes().filter(|volume| {
+        [&volume.last_backup, &volume.second_backup][place as usize].is_none()
+            && !is_being_filled(&volume.spec.name)
+    });
     let names = local
         .map(|volume| &volume.name)
         .chain(replicated.map(|volume| &volume.spec.name));
     let mut names: Vec<String> = names.cloned().collect();
     names.retain(|name| left_out.iter().all(|(_, names)| !names.contains(name)));
     names.sort();
-    let (text, advice) = match is_set_up {
+    let (text, advice) = match backup_places::secret(&cluster.view, place).is_some() {
         false => (
             "these volumes have no backup",
             "set up backups with bramble backup init",
@@ -135,7 +202,7 @@ fn of_unsaved_volumes(
     (!names.is_empty()).then(|| {
         Condition::new(
             ConditionKind::NoBackup,
-            format!("{text}: {}", first_names(&names)),
+            format!("{text}{}: {}", place.suffix(), first_names(&names)),
         )
         .advise(advice)
     })

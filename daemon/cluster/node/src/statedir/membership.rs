@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use tokio::sync::watch;
 
 /// The file's name.
-pub(super) const FILE: &str = "node.json";
+pub(crate) const FILE: &str = "node.json";
 /// Files and folders of a membership, beside `node.json`.
 pub(super) const PARTS: [&str; 6] = ["tls", "raft", "agent", "seal.key", "lock", copies::FOLDER];
 /// The key of encrypted networks; a board that leaves makes a new one.

@@ -32,6 +32,8 @@ const PART: &str = ".part";
 const RESTORE: &str = "set-aside/restore";
 /// The same, once the current membership is out of the way.
 const RESTORING: &str = "set-aside/restoring";
+/// Exists if the current membership is to be set aside at the next start.
+const ABANDON: &str = "set-aside/abandon";
 /// The number of memberships kept: most are small, but a manager's includes the store.
 pub const MAX_KEPT: usize = 5;
 
@@ -139,6 +141,10 @@ pub fn settle(state: &Path, now: Timestamp) -> anyhow::Result<()> {
             steps::take(state, &steps)?;
         }
     }
+    if state.join(ABANDON).exists() {
+        put(state, &about_now(state, Reason::Replaced, now))?;
+        steps::take(state, &[Step::Remove(ABANDON.into())])?;
+    }
     if let Some(name) = read_name(state, RESTORE) {
         if state.join(FOLDER).join(&name).join(ABOUT).exists() {
             // Trimmed afterwards, as the membership to restore may be the oldest.
@@ -195,6 +201,14 @@ pub fn list(state: &Path) -> anyhow::Result<Vec<SetAside>> {
 pub fn request_restore(state: &Path, name: &str) -> anyhow::Result<()> {
     known(state, name)?;
     steps::take(state, &[Step::Write(RESTORE.into(), name.into())])
+}
+
+/// Has the next start set the current membership aside, so that the board looks for the cluster on its card again.
+///
+/// # Errors
+/// If the disk can't be written.
+pub fn request_abandon(state: &Path) -> anyhow::Result<()> {
+    steps::take(state, &[Step::Write(ABANDON.into(), Vec::new())])
 }
 
 /// Permanently removes a set-aside membership or store by name.

@@ -15,12 +15,30 @@ pub(crate) struct AppData {
     pub replicated: Vec<Arc<ReplicatedVolume>>,
 }
 
+impl AppData {
+    /// The names of the volumes that backups save, sorted.
+    pub(crate) fn saved_volumes(&self) -> Vec<String> {
+        let is_saved = |local: &&LocalData| {
+            !local.is_folder()
+                && local
+                    .copy
+                    .as_ref()
+                    .is_some_and(|copy| copy.contents != Contents::Device)
+        };
+        let local = self.local.iter().filter(is_saved).map(|local| &local.name);
+        let used = self.replicated.iter().filter(|volume| !volume.is_new);
+        let names: BTreeSet<&String> = local.chain(used.map(|volume| &volume.spec.name)).collect();
+        names.into_iter().cloned().collect()
+    }
+}
+
 /// A local volume or folder.
 pub(crate) struct LocalData {
     pub name: String,
     /// The copy that the app uses; none until a task has created it.
     pub copy: Option<LocalCopy>,
     pub last_backup: Option<VolumeBackup>,
+    pub second_backup: Option<VolumeBackup>,
 }
 
 impl LocalData {
@@ -100,6 +118,9 @@ fn local(
             copy: copy.cloned(),
             last_backup: volume
                 .and_then(|volume| volume.last_backup.clone())
+                .filter(|_| is_primary),
+            second_backup: volume
+                .and_then(|volume| volume.second_backup.clone())
                 .filter(|_| is_primary),
         })
 }

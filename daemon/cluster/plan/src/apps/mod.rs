@@ -10,8 +10,20 @@ use crate::board_constraints;
 use crate::draft::Draft;
 use model::{App, AppSpec, AppVersion, Service};
 use state::Format;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// All apps that have members, by name. A rehearsal's copy of an app is none.
+pub(crate) fn all(draft: &Draft<'_>) -> BTreeMap<String, Vec<Arc<Service>>> {
+    let mut services = draft.services();
+    services.retain(|service| !model::is_of_rehearsal(service.app()));
+    services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
+    let mut all: BTreeMap<String, Vec<Arc<Service>>> = BTreeMap::new();
+    for service in services {
+        all.entry(service.app().to_owned()).or_default().push(service);
+    }
+    all
+}
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
     let mut versions = draft.newest_versions();
@@ -32,6 +44,7 @@ fn current(draft: &Draft<'_>, name: &str, deployed: Option<AppVersion>, members:
         deployed,
         ..draft.app(name)
     };
+    app.rehearsals.take_if(|_| members.is_empty());
     let mut services = members
         .iter()
         .filter(|member| member.standalone.is_none())

@@ -27,12 +27,9 @@ pub fn app_statuses(
 ) -> Vec<AppStatus> {
     let draft = Draft::new(view, reports, now, rng);
     let mut versions = draft.newest_versions();
-    let mut members: BTreeMap<String, Vec<Arc<Service>>> =
-        versions.keys().map(|name| (name.clone(), Vec::new())).collect();
-    let mut services = draft.services();
-    services.sort_by(|a, b| a.spec.name.cmp(&b.spec.name));
-    for service in services {
-        members.entry(service.app().to_owned()).or_default().push(service);
+    let mut members = super::all(&draft);
+    for name in versions.keys() {
+        members.entry(name.clone()).or_default();
     }
     let wanted = members.iter().filter(|(name, _)| is_wanted(name));
     wanted
@@ -49,6 +46,7 @@ pub(crate) fn status(
     let data = data::of(draft, members);
     let (containers, services): (Vec<_>, Vec<_>) =
         members.iter().partition(|member| member.standalone.is_some());
+    let container_services = containers.iter().map(|container| container.id.clone()).collect();
     let containers: Vec<String> = containers
         .iter()
         .map(|container| container.spec.name.clone())
@@ -79,6 +77,7 @@ pub(crate) fn status(
             .filter(|task| task.status.state == TaskState::Running && !draft.is_stopped(task))
             .count(),
         containers,
+        container_services,
         volumes: volumes(draft, &data),
         risks,
         lacks_managers: managers.filter(|node| !is_gone(draft, &node.id)).count() < SAFE_MANAGERS,
@@ -93,6 +92,7 @@ fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
         is_replicated: false,
         is_lost: local.lost_copy(draft).is_some(),
         last_backup: local.last_backup.clone(),
+        second_backup: local.second_backup.clone(),
     });
     let replicated = data.replicated.iter().map(|volume| AppVolume {
         name: volume.spec.name.clone(),
@@ -102,6 +102,7 @@ fn volumes(draft: &Draft<'_>, data: &AppData) -> Vec<AppVolume> {
         is_replicated: true,
         is_lost: volume.epoch > 0 && complete_copies(volume).all(|node| is_gone(draft, node)),
         last_backup: volume.last_backup.clone(),
+        second_backup: volume.second_backup.clone(),
     });
     let mut all: Vec<AppVolume> = local.chain(replicated).collect();
     all.sort_by(|a, b| a.name.cmp(&b.name));

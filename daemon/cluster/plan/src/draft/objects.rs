@@ -38,8 +38,8 @@ pub struct Draft<'a> {
     rng: &'a mut dyn Rng,
     /// The objects.
     cache: PlanCache,
-    /// The secret of backups, once its labels were changed.
-    backup_secret: Option<model::Secret>,
+    /// The secrets of backups whose labels were changed.
+    backup_secrets: BTreeMap<model::BackupPlace, model::Secret>,
     /// Made in this plan, by service.
     new_tasks: BTreeMap<ServiceId, usize>,
     /// Their sum.
@@ -88,7 +88,7 @@ impl<'a> Draft<'a> {
             view,
             rng,
             cache,
-            backup_secret: None,
+            backup_secrets: BTreeMap::new(),
             new_tasks: BTreeMap::new(),
             all_new_tasks: 0,
             edits: 0,
@@ -239,6 +239,11 @@ impl<'a> Draft<'a> {
     /// The replicated volume of this name.
     pub fn volume_named(&self, name: &str) -> Option<&Arc<ReplicatedVolume>> {
         self.volumes().find(|volume| volume.spec.name == name)
+    }
+
+    /// The image that a user has given this name.
+    pub fn image_name(&self, name: &str) -> Option<&'a Arc<model::ImageName>> {
+        self.view.image_name(name)
     }
 
     /// The task as the store has it: its status before what its node reported last.

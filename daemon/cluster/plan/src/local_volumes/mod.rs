@@ -10,12 +10,10 @@
 mod binding;
 mod copies;
 mod data_disks;
-mod fire;
 mod users;
 mod waiting;
 
 pub(crate) use binding::{Anchor, Binding, is_misplaced};
-pub use fire::{after_fire, saved_volumes};
 pub(crate) use users::{Sharing, sharing, user};
 pub(crate) use waiting::wait;
 pub use waiting::{DataWait, data_waits};

@@ -5,18 +5,22 @@
 
 mod apps;
 pub(crate) mod automatic;
-mod backup_schedule;
 mod backups;
+mod fire;
 mod followers;
+mod lost_volumes;
 mod moves;
 mod opening;
+mod rehearsals;
 mod replicate;
 mod replicated_moves;
 mod restores;
 mod updates;
 
 pub use backups::volumes_saved_by;
+pub use fire::{Fire, after_fire, place_volumes};
 pub(crate) use opening::opens;
+pub use rehearsals::{RehearsalCopy, rehearsal_copy};
 pub(crate) use updates::hold::holds;
 pub use updates::image_updates;
 
@@ -58,8 +62,11 @@ fn next(draft: &mut Draft<'_>, operation: &mut Operation, outcome: Option<Outcom
         OperationSpec::Move(spec) => moves::next(draft, operation, &spec, outcome),
         OperationSpec::MoveReplicated(spec) => replicated_moves::next(draft, operation, &spec, outcome),
         OperationSpec::Replicate(spec) => replicate::next(draft, operation, &spec, outcome),
-        OperationSpec::Backup(spec) => backups::next(draft, operation, &spec, outcome),
-        OperationSpec::CheckBackups => backups::next_of_check(draft, operation, outcome),
+        OperationSpec::Backup(spec) => backups::next_of_apps(draft, operation, spec, outcome),
+        OperationSpec::CheckBackups => backups::checks::next(draft, operation, outcome),
+        OperationSpec::Rehearse(spec) => rehearsals::next(draft, operation, &spec, outcome),
+        OperationSpec::RestoreLost(spec) => lost_volumes::next(draft, operation, &spec, outcome),
+        OperationSpec::RestoreCluster(spec) => Ok(fire::next(draft, operation, &spec, outcome)),
         OperationSpec::Restore(spec) => restores::next(draft, operation, &spec, outcome),
         OperationSpec::UpdateApp(spec) => updates::update::next(draft, operation, &spec, outcome),
         OperationSpec::RestoreApp(spec) => updates::restore::next(draft, operation, &spec, outcome),
@@ -76,10 +83,16 @@ fn undo(draft: &mut Draft<'_>, operation: &mut Operation) -> Vec<Step> {
         OperationSpec::MoveReplicated(spec) => replicated_moves::undo(draft, spec),
         OperationSpec::Replicate(spec) => replicate::undo(operation, spec),
         OperationSpec::Backup(_) | OperationSpec::CheckBackups => {
-            backup_schedule::record_failure(draft, operation);
+            backups::schedule::record_failure(draft, operation);
             Vec::new()
         }
         OperationSpec::Restore(_) => restores::settle(operation, false),
+        OperationSpec::Rehearse(spec) => rehearsals::undo(draft, operation, spec),
+        OperationSpec::RestoreLost(_) => lost_volumes::undo(operation),
+        OperationSpec::RestoreCluster(_) => {
+            fire::undo(draft, operation);
+            Vec::new()
+        }
         OperationSpec::UpdateApp(spec) => {
             updates::update::undo(draft, operation, spec);
             Vec::new()
@@ -118,7 +131,14 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
         OperationSpec::MoveReplicated(spec) => replicated_moves::check(draft, spec),
         OperationSpec::Replicate(spec) => replicate::check(draft, spec),
         OperationSpec::Backup(spec) => backups::check(draft, spec),
-        OperationSpec::CheckBackups => backups::check_set_up(draft).map(|()| "backup check".to_owned()),
+        OperationSpec::CheckBackups => {
+            backups::check_set_up(draft, model::BackupPlace::First).map(|()| "backup check".to_owned())
+        }
+        OperationSpec::Rehearse(spec) => rehearsals::check(draft, spec),
+        OperationSpec::RestoreLost(spec) => lost_volumes::check(draft, spec),
+        OperationSpec::RestoreCluster(_) => {
+            Err("a cluster is restored by bramble restore --cluster".to_owned())
+        }
         OperationSpec::Restore(spec) => restores::check(draft, spec),
         OperationSpec::UpdateApp(spec) => updates::update::check(draft, spec),
         OperationSpec::RestoreApp(spec) => updates::restore::check(draft, spec),
@@ -129,6 +149,7 @@ fn check_spec(draft: &Draft<'_>, spec: &OperationSpec) -> Result<String, String>
 }
 
 pub(crate) fn apply(draft: &mut Draft<'_>) {
+    fire::boards::welcome(draft);
     let is_open = |operation: &&Arc<Operation>| !is_history(operation);
     for old in draft.operations().filter(is_open).cloned().collect::<Vec<_>>() {
         // Steps wait for all kinds of things.
@@ -143,7 +164,9 @@ pub(crate) fn apply(draft: &mut Draft<'_>) {
         draft.set_operation(operation);
     }
     automatic::apply(draft);
-    backup_schedule::apply(draft);
+    backups::records::apply(draft);
+    backups::schedule::apply(draft);
+    rehearsals::schedule::apply(draft);
     updates::apply(draft);
     let ended = draft.operations().filter(|operation| is_history(operation));
     let mut ended: Vec<_> = ended.map(|one| (one.meta.updated_at, one.id.clone())).collect();
@@ -265,7 +288,11 @@ fn finish(draft: &mut Draft<'_>, operation: &mut Operation) {
             && followers::mounts_any(task, operation.spec.volumes())
     };
     // The services of an app that is recovered may wait for its other volumes.
-    let is_of_recovery = operation.parent.is_some() && matches!(operation.spec, OperationSpec::Restore(_));
+    let is_of_recovery = operation.parent.is_some()
+        && matches!(
+            operation.spec,
+            OperationSpec::Restore(_) | OperationSpec::RestoreLost(_)
+        );
     let starting = draft
         .mounting_tasks()
         .find(is_starting)

@@ -258,9 +258,6 @@ fn commit(
 /// True if a clean-up step has to wait. Containers start once they are prepared, or after a timeout. The old board releases the
 /// volumes' names only after its tasks have stopped: a task that is unaware of the move would start with empty volumes.
 pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is_patient: bool) -> bool {
-    let OperationSpec::Move(spec) = spec else {
-        return false;
-    };
     if let Action::Start(containers) = &step.action {
         let is_prepared = |id| {
             draft.service(id).is_none()
@@ -270,6 +267,9 @@ pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is
         };
         return is_patient && !containers.iter().all(is_prepared);
     }
+    let OperationSpec::Move(spec) = spec else {
+        return false;
+    };
     let has_to_end = |task: &Task| {
         let stays = task.is_standalone() && draft.service(&task.service_id).is_some() || task.slot.is_none();
         followers::is_on(task, &spec.from)
@@ -283,7 +283,7 @@ pub(super) fn must_wait(draft: &Draft<'_>, spec: &OperationSpec, step: &Step, is
 }
 
 /// Replaces a standalone container by one with the same name and settings on the new board.
-fn recreate(draft: &mut Draft<'_>, id: &ServiceId, from: &Node, to: &Node) -> Option<ServiceId> {
+pub(super) fn recreate(draft: &mut Draft<'_>, id: &ServiceId, from: &Node, to: &Node) -> Option<ServiceId> {
     let mut service = (**draft.service(id)?).clone();
     let placement = &mut service.spec.task_template.placement;
     retarget(placement, &|board| names(board, from), Some(to));

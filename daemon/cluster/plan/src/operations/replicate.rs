@@ -21,7 +21,7 @@ const GIB: u64 = 1 << 30;
 /// The timeout for the board to open or close the new volume.
 const DEVICE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
-fn volume_id(operation: &Operation) -> VolumeId {
+pub(super) fn volume_id(operation: &Operation) -> VolumeId {
     operation.id.as_str().into()
 }
 
@@ -81,15 +81,16 @@ pub(super) fn check(draft: &Draft<'_>, spec: &Replicate) -> Result<String, Strin
 
 /// The board that is to have the volume open, if it is the operation's new one.
 pub(super) fn opens(operation: &Operation, volume: &ReplicatedVolume) -> Option<NodeId> {
-    let OperationSpec::Replicate(spec) = &operation.spec else {
+    let (OperationSpec::Replicate(Replicate { node, .. })
+    | OperationSpec::RestoreLost(model::RestoreLost { node, .. })) = &operation.spec
+    else {
         return None;
     };
     let is_filled = matches!(
         operation.status.phase,
-        Phase::Opening | Phase::Copying | Phase::Queued | Phase::Stopping | Phase::Syncing
+        Phase::Opening | Phase::Copying | Phase::Queued | Phase::Stopping | Phase::Syncing | Phase::Restoring
     );
-    (is_filled && volume.id == volume_id(operation) && volume.is_in_step_on(&spec.node))
-        .then(|| spec.node.clone())
+    (is_filled && volume.id == volume_id(operation) && volume.is_in_step_on(node)).then(|| node.clone())
 }
 
 pub(super) fn next(
@@ -110,7 +111,7 @@ pub(super) fn next(
     let here = |action| Some(Step::on(&spec.node, action));
     Ok(match (operation.status.phase, outcome.transpose()?) {
         (Phase::Pending, _) => Next::Phase(Phase::Measuring, here(Action::Measure(transfer.volumes))),
-        (Phase::Opening, _) => match open(draft, operation, spec)? {
+        (Phase::Opening, _) => match open(draft, operation, &spec.node)? {
             true => Next::Phase(Phase::Copying, here(Action::Copy(transfer))),
             false => Next::Wait,
         },
@@ -135,7 +136,7 @@ pub(super) fn next(
     })
 }
 
-fn new_volume(draft: &Draft<'_>, operation: &Operation) -> Result<Arc<ReplicatedVolume>, String> {
+pub(super) fn new_volume(draft: &Draft<'_>, operation: &Operation) -> Result<Arc<ReplicatedVolume>, String> {
     let found = draft.volumes().find(|volume| volume.id == volume_id(operation));
     found
         .cloned()
@@ -143,10 +144,10 @@ fn new_volume(draft: &Draft<'_>, operation: &Operation) -> Result<Arc<Replicated
 }
 
 /// Waits for the board's device, and fails with the board's reason if that takes too long.
-fn wait_for_device(
+pub(super) fn wait_for_device(
     draft: &mut Draft<'_>,
     operation: &Operation,
-    spec: &Replicate,
+    node: &NodeId,
     verb: &str,
 ) -> Result<(), String> {
     if let Some(deadline) = draft.deadline(operation.meta.updated_at, DEVICE_TIMEOUT) {
@@ -154,8 +155,8 @@ fn wait_for_device(
         return Ok(());
     }
     let volume = new_volume(draft, operation)?;
-    let error = volumes::report(draft, &volume, &spec.node).and_then(|report| report.error.as_deref());
-    let board = draft.node_name(&spec.node);
+    let error = volumes::report(draft, &volume, node).and_then(|report| report.error.as_deref());
+    let board = draft.node_name(node);
     Err(format!(
         "{board} failed to {verb} the new volume: {}",
         error.unwrap_or("see that board's log")
@@ -163,27 +164,27 @@ fn wait_for_device(
 }
 
 /// Gives the board a copy of the new volume; true once it has opened that.
-fn open(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Result<bool, String> {
+pub(super) fn open(draft: &mut Draft<'_>, operation: &Operation, node: &NodeId) -> Result<bool, String> {
     let old = new_volume(draft, operation)?;
-    if old.epoch == 0 && old.copy_on(&spec.node).is_none() {
-        let room = draft.reports.volumes.get(&spec.node).map(|volumes| volumes.room);
-        if draft.is_drained(&spec.node) || room.is_some_and(|room| room < old.spec.size) {
-            let (board, size) = (draft.node_name(&spec.node), old.spec.size / 1_000_000);
+    if old.epoch == 0 && old.copy_on(node).is_none() {
+        let room = draft.reports.volumes.get(node).map(|volumes| volumes.room);
+        if draft.is_drained(node) || room.is_some_and(|room| room < old.spec.size) {
+            let (board, size) = (draft.node_name(node), old.spec.size / 1_000_000);
             return Err(format!(
                 "{board} is drained, or has no room for a replicated volume of {size} MB"
             ));
         }
         let mut volume = (*old).clone();
         volume.copies = vec![VolumeCopy {
-            node: spec.node.clone(),
+            node: node.clone(),
             state: CopyState::InStep,
             ..VolumeCopy::default()
         }];
         volumes::put(draft, &old, volume);
     }
-    let is_open = old.writer.as_ref() == Some(&spec.node) && !old.is_new;
+    let is_open = old.writer.as_ref() == Some(node) && !old.is_new;
     if !is_open {
-        wait_for_device(draft, operation, spec, "open")?;
+        wait_for_device(draft, operation, node, "open")?;
     }
     Ok(is_open)
 }
@@ -192,7 +193,7 @@ fn open(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Resul
 fn commit(draft: &mut Draft<'_>, operation: &Operation, spec: &Replicate) -> Result<Next, String> {
     let old = new_volume(draft, operation)?;
     if old.writer.is_some() || old.closing.is_some() {
-        return wait_for_device(draft, operation, spec, "close").map(|()| Next::Wait);
+        return wait_for_device(draft, operation, &spec.node, "close").map(|()| Next::Wait);
     }
     if draft.volume_named(&spec.volume).is_some() {
         return Err(format!(

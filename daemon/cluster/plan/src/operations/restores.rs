@@ -12,11 +12,9 @@ use model::{Action, BackupStep, Contents, LocalCopy, Operation, Phase, Restore, 
 
 /// Returns the title.
 pub(super) fn check(draft: &Draft<'_>, spec: &Restore) -> Result<String, String> {
-    backups::check_set_up(draft)?;
+    backups::check_set_up(draft, spec.place)?;
     model::check_volume_name(&spec.source)?;
-    if spec.snapshot.len() != 64 || !spec.snapshot.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return Err("a snapshot ID must have 64 hexadecimal digits".to_owned());
-    }
+    backups::check_snapshot_id(&spec.snapshot)?;
     let node = present(draft, &spec.node)?;
     if !backups::is_trusted(draft, node) {
         return Err(format!(
@@ -62,7 +60,13 @@ pub(super) fn next(
     }
     if draft.volume_named(&spec.volume).is_none() {
         let replaced = replaced_copy(draft, spec).cloned();
-        if let Some(copy) = replaced.as_ref().filter(|copy| copy.node != spec.node) {
+        // The restore of a cluster rewrites constraints itself, as it has to remember the boards that they named.
+        let parent = operation.parent.as_ref().and_then(|id| draft.operation(id));
+        let is_of_cluster = parent.is_some_and(|parent| parent.status.recovery.is_some());
+        if let Some(copy) = replaced
+            .as_ref()
+            .filter(|copy| copy.node != spec.node && !is_of_cluster)
+        {
             retarget_users(draft, spec, copy);
         }
         let from = replaced.map(|copy| copy.node);
@@ -102,6 +106,8 @@ fn step(draft: &Draft<'_>, spec: &Restore) -> Step {
     {
         (restore.replace, restore.partial) = (true, true);
     }
+    // Neither does the link to a missing disk: that disk keeps its files.
+    restore.replace |= there.is_some_and(|copy| copy.is_offline);
     Step::on(
         &spec.node,
         Action::Backup(BackupStep::Restore { restore, staged }),

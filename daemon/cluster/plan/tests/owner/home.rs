@@ -40,6 +40,10 @@ pub struct Home {
     /// The volume whose restore fails.
     pub unreadable: Option<&'static str>,
     snapshots: Vec<Snapshot>,
+    /// The same, as the repository lists them.
+    listing: Vec<model::Snapshot>,
+    /// The store in the last backup of the cluster.
+    saved_store: Option<state::View>,
 }
 
 pub fn digest(release: u32) -> String {
@@ -55,6 +59,10 @@ impl Home {
         labels.insert(TRUSTED_WORKERS.to_owned(), TrustedWorkers::All.to_string());
         let mut secret = Secret::default();
         backup_secret::NAME.clone_into(&mut secret.spec.name);
+        cluster.keys = Some(ClusterKeys::default());
+        cluster.default_addr_pool = Some(vec!["10.0.0.0/8".to_owned()]);
+        cluster.subnet_size = 24;
+        simulated.disks.room = 1 << 30;
         simulated.commit(Transaction::new().update(cluster).create(secret));
         simulated.disks.acknowledged = VOLUMES.map(|name| (name.to_owned(), 0)).into();
         let mut home = Self {
@@ -66,6 +74,8 @@ impl Home {
             restored: Vec::new(),
             unreadable: None,
             snapshots: Vec::new(),
+            listing: Vec::new(),
+            saved_store: None,
         };
         home.install(board.map(|number| format!("board-{number}")).as_deref());
         home
@@ -136,7 +146,7 @@ impl Home {
 
     fn answer(&mut self, operation: &Operation) {
         let Some(Step {
-            node: Some(node),
+            node,
             action: Action::Backup(step),
         }) = &operation.status.step
         else {
@@ -144,11 +154,16 @@ impl Home {
         };
         let mut output = StepOutput::default();
         let event = match step {
-            BackupStep::Save { volumes, .. } => {
-                output.backup.volumes = volumes
-                    .iter()
-                    .filter_map(|name| Some((name.clone(), Some(self.save(node, name)?))))
-                    .collect();
+            BackupStep::Save(share) => {
+                output.backup.volumes = self.save_shares(&[(node.clone().unwrap(), share.clone())]);
+                StepEvent::Done(output)
+            }
+            BackupStep::SaveTogether(shares) => {
+                output.backup.volumes = self.save_shares(shares);
+                StepEvent::Done(output)
+            }
+            BackupStep::SaveCluster => {
+                self.saved_store = Some(self.simulated.view.clone());
                 StepEvent::Done(output)
             }
             BackupStep::Restore { restore, .. } if self.unreadable == Some(&restore.volume) => {
@@ -164,9 +179,48 @@ impl Home {
         steps.insert(operation.id.clone(), StepReport { number, event });
     }
 
-    /// A board saves its volumes one after another, and programs write meanwhile.
-    fn save(&mut self, node: &NodeId, name: &str) -> Option<String> {
+    /// The volumes of one step are saved at one moment. Programs write between two steps.
+    fn save_shares(&mut self, shares: &[(NodeId, Save)]) -> Vec<SavedVolume> {
         disks::step(&mut self.simulated);
+        let (moment, mut saved) = (SnapshotTag::Moment.with(self.snapshots.len()), Vec::new());
+        for (node, share) in shares {
+            let names = VOLUMES
+                .map(str::to_owned)
+                .into_iter()
+                .filter(|name| !share.done.contains(name));
+            for name in names.filter(|name| share.volumes.is_empty() || share.volumes.contains(name)) {
+                let Some(id) = self.save(node, &name) else {
+                    continue;
+                };
+                let incomplete = share.apps.iter().any(|app| app.is_partial);
+                self.listing.push(model::Snapshot {
+                    id: id.clone(),
+                    path: format!("{VOLUMES_PATH}{name}"),
+                    host: self
+                        .simulated
+                        .view
+                        .node(node)
+                        .unwrap()
+                        .description
+                        .hostname
+                        .clone(),
+                    tags: vec![moment.clone()],
+                    twin: share.twins.contains(&name),
+                    incomplete,
+                    ..Default::default()
+                });
+                saved.push(SavedVolume {
+                    name,
+                    node: node.clone(),
+                    snapshot: (!incomplete).then_some(id),
+                    bytes: 1,
+                });
+            }
+        }
+        saved
+    }
+
+    fn save(&mut self, node: &NodeId, name: &str) -> Option<String> {
         let (view, disks) = (&self.simulated.view, &self.simulated.disks);
         let is_open = view
             .volumes()
@@ -200,7 +254,10 @@ impl Home {
             disks
                 .rows
                 .insert((restore.node.clone(), name.clone()), snapshot.records);
-            disks.acknowledged.insert(name.clone(), snapshot.records);
+            disks
+                .acknowledged
+                .entry(name.clone())
+                .and_modify(|records| *records = snapshot.records);
         }
         match snapshot.is_migrated {
             true => self.migrated.insert(name.clone()),
@@ -361,6 +418,64 @@ impl Home {
         .unwrap();
     }
 
+    /// Checks that both volumes were restored since the last check, from one moment.
+    #[track_caller]
+    pub fn check_one_moment(&mut self) {
+        let restored = std::mem::take(&mut self.restored);
+        assert!(
+            matches!(restored[..], [one, other] if one.moment == other.moment),
+            "{restored:?}"
+        );
+    }
+
+    /// Saves everything.
+    pub fn back_up_all(&mut self) {
+        self.carry_out(&OperationSpec::Backup(Backup::default())).unwrap();
+    }
+
+    /// Destroys all boards, and begins the restore of the last backup on two new ones.
+    pub fn burn_down(&mut self, names: [&str; 2]) -> OperationId {
+        let (me, id) = (
+            self.simulated.boards()[0],
+            OperationId::generate(&mut self.simulated.rng),
+        );
+        let spec = RestoreCluster {
+            boards: names.map(str::to_owned).into(),
+            ..RestoreCluster::default()
+        };
+        let fire = bramble_plan::Fire {
+            operation: (id.clone(), spec),
+            me: node_id(me),
+            board: names[0].to_owned(),
+            snapshots: self.listing.clone(),
+            ..Default::default()
+        };
+        let simulated = &mut self.simulated;
+        simulated.start_from(self.saved_store.clone().unwrap());
+        let changes =
+            bramble_plan::after_fire(&simulated.view, &fire, simulated.now, &mut simulated.rng).unwrap();
+        simulated.commit(&changes);
+        for node in simulated.view.nodes() {
+            let report = bramble_plan::NodeReport {
+                state: NodeState::Down,
+                ..Default::default()
+            };
+            simulated.reports.nodes.insert(node.id.clone(), report);
+        }
+        *simulated.disks.cards.entry(node_id(me)).or_default() += 1;
+        simulated.board_is(me, NodeState::Ready);
+        self.add_board(names[1]);
+        id
+    }
+
+    /// Switches on a new board, and returns its number.
+    pub fn add_board(&mut self, name: &str) -> usize {
+        let number = self.simulated.join_next();
+        self.simulated
+            .edit_node(number, |node| name.clone_into(&mut node.description.hostname));
+        number
+    }
+
     /// Moves the tags of these repositories, and returns the operation that updates the app.
     pub fn publish(&mut self, repositories: &[&str]) -> OperationSpec {
         for repository in repositories {
@@ -384,6 +499,7 @@ impl Home {
             service,
             volumes: failure.volumes(),
             digest: failure.digest,
+            ..RestoreApp::default()
         })
     }
 
@@ -411,6 +527,13 @@ pub fn move_to(board: usize) -> OperationSpec {
         app: APP.to_owned(),
         to: node_id(board),
         ..MoveApp::default()
+    })
+}
+
+pub fn rehearsal() -> OperationSpec {
+    OperationSpec::Rehearse(Rehearse {
+        app: APP.to_owned(),
+        ..Rehearse::default()
     })
 }
 

@@ -1,7 +1,7 @@
 //! A seeded owner does to an app what owners do, in any order. After each step:
 //!
 //! - no program has run without its records, unless the owner agreed to a restore;
-//! - data that an update has restored is of one moment, and from before that update;
+//! - restored data is of one moment, and after a failed update from before that update;
 //! - whatever was wrong had a condition, and its remedy has brought the app back.
 //!
 //! `OWNER_SEEDS=100..200` runs other seeds.
@@ -20,7 +20,7 @@ const STEPS_PER_SEED: usize = 10;
 
 type Step = fn(&mut Home, &mut StdRng);
 
-const STEPS: [(&str, Step); 13] = [
+const STEPS: [(&str, Step); 16] = [
     ("edit, and roll back", edit),
     ("rename a volume", rename),
     ("update", update),
@@ -33,6 +33,9 @@ const STEPS: [(&str, Step); 13] = [
     ("lose a board", lose_board),
     ("lose a card", lose_card),
     ("protect", protect),
+    ("back up, and restore", restore),
+    ("rehearse", rehearse),
+    ("lose all", lose_all),
     ("change the leader", |home, _| home.simulated.new_leader()),
 ];
 
@@ -119,13 +122,7 @@ fn update_badly(home: &mut Home, rng: &mut StdRng) {
     assert!(home.is_told("bramble app restore"));
     home.restored.clear();
     home.carry_out(&home.offered_restore()).unwrap();
-    assert!(
-        home.restored
-            .iter()
-            .all(|one| one.moment == home.restored[0].moment),
-        "{:?}",
-        home.restored
-    );
+    home.check_one_moment();
     // The publisher withdraws the release.
     (home.bad_release, home.releases) = (None, [("db", before[0]), ("web", before[2])].into());
 }
@@ -238,4 +235,57 @@ fn protect(home: &mut Home, _: &mut StdRng) {
     home.carry_out(&protection())
         .unwrap_or_else(|error| panic!("{error}: {:?}", disks::show(&home.simulated)));
     assert_eq!(home.status().risks, [""; 0]);
+}
+
+/// The owner names one volume, and gets the app.
+fn restore(home: &mut Home, rng: &mut StdRng) {
+    let named = Backup {
+        volumes: vec![(*home::VOLUMES.choose(rng).unwrap()).to_owned()],
+        ..Backup::default()
+    };
+    home.carry_out(&OperationSpec::Backup(named)).unwrap();
+    home.pass(rng.random_range(0..10));
+    let snapshots = home.status().volumes.into_iter().map(|volume| AppSnapshot {
+        node: Node::named(
+            &Vec::from_iter(home.simulated.view.nodes().map(|node| (**node).clone())),
+            &volume.boards[0],
+        )
+        .unwrap()
+        .id
+        .clone(),
+        snapshot: volume.last_backup.unwrap().snapshot,
+        time: home.simulated.now,
+        volume: volume.name,
+    });
+    let spec = RestoreApp {
+        service: "shop_db".into(),
+        volumes: home::VOLUMES.map(str::to_owned).into(),
+        snapshots: snapshots.collect(),
+        ..RestoreApp::default()
+    };
+    home.restored.clear();
+    home.carry_out(&OperationSpec::RestoreApp(spec)).unwrap();
+    home.check_one_moment();
+}
+
+fn rehearse(home: &mut Home, _: &mut StdRng) {
+    home.back_up();
+    let tasks = home::SERVICES.map(|name| home.running(name)[0].id.clone());
+    home.restored.clear();
+    home.carry_out(&home::rehearsal()).unwrap();
+    home.check_one_moment();
+    assert_eq!(home::SERVICES.map(|name| home.running(name)[0].id.clone()), tasks);
+    assert_eq!(home.simulated.view.services().count(), home::SERVICES.len());
+}
+
+fn lose_all(home: &mut Home, _: &mut StdRng) {
+    home.back_up_all();
+    home.restored.clear();
+    let first = home.simulated.boards()[0];
+    let next = home.simulated.boards().last().unwrap() + 1;
+    let id = home.burn_down([&format!("board-{first}"), &format!("board-{next}")]);
+    home.follow(&id).unwrap();
+    home.check_one_moment();
+    assert_eq!(home.simulated.view.nodes().count(), 2);
+    home.simulated.join_next();
 }

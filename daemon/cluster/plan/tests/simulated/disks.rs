@@ -21,6 +21,8 @@ pub struct Disks {
     pub held: BTreeMap<Place, (OperationId, bool)>,
     /// Boards without room for another volume.
     pub full: BTreeSet<NodeId>,
+    /// The room that the other boards report.
+    pub room: u64,
     /// The phase whose step does not end.
     pub stalled: Option<Phase>,
     /// The number of cards that each board has had before this one.
@@ -203,9 +205,40 @@ fn act(simulated: &mut SimulatedCluster, id: &OperationId, node: &NodeId, action
                 simulated.commit(Transaction::new().remove((*volume).clone()));
             }
         }
+        Action::Measure(_) if !simulated.disks.full.contains(node) => {
+            return StepEvent::Done(StepOutput {
+                room: simulated.disks.room,
+                memory: 1 << 30,
+                ..StepOutput::default()
+            });
+        }
+        Action::RemoveVolumes(names) => simulated
+            .disks
+            .rows
+            .retain(|(on, name), _| on != node || !names.contains(name)),
+        Action::StartRehearsal | Action::EndRehearsal | Action::RemoveNodes(_) => {
+            act_as_leader(simulated, id, action)
+        }
         _ => {}
     }
     StepEvent::Done(StepOutput::default())
+}
+
+fn act_as_leader(simulated: &mut SimulatedCluster, id: &OperationId, action: &Action) {
+    let cluster = controlapi::ClusterView {
+        view: simulated.view.clone(),
+        reports: Arc::new(simulated.reports.clone()),
+        now: simulated.now,
+        ..Default::default()
+    };
+    for one in
+        controlapi::leader_steps::requests(&cluster, cluster.view.operation(id).unwrap(), action).unwrap()
+    {
+        request(simulated, |all| {
+            one.decide(&all.view, &all.reports, all.now, &mut all.rng)
+        })
+        .unwrap();
+    }
 }
 
 fn report(simulated: &mut SimulatedCluster) {

@@ -193,8 +193,13 @@ fn one_owner(simulated: &SimulatedCluster) {
 /// A task is placed only on a board that is well and takes tasks, and when all that its service waits for runs. `next`: the view with all that was
 /// planned, as a service that goes back to its spec before no longer waits for what that does not name.
 pub fn placed(simulated: &SimulatedCluster, next: &View, task: &str, board: &str) {
-    let id = NodeId::from(board.replace("board-", "n").as_str());
-    let report = &simulated.reports.nodes[&id];
+    // After the restore of a cluster, an old node and a newer one have the same name.
+    let named = simulated
+        .view
+        .nodes()
+        .filter(|node| node.description.hostname == board);
+    let node = named.max_by_key(|node| node.meta.created_at).expect("the board");
+    let report = &simulated.reports.nodes[&node.id];
     // A task with local data has no other board.
     if simulated.view.local_volumes().next().is_none() {
         assert_eq!(
@@ -203,7 +208,6 @@ pub fn placed(simulated: &SimulatedCluster, next: &View, task: &str, board: &str
             simulated.now
         );
     }
-    let node = simulated.view.node(&id).expect("the board");
     assert_eq!(
         node.spec.availability,
         Availability::Active,

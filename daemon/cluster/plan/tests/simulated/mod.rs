@@ -119,6 +119,28 @@ impl SimulatedCluster {
         self.joined = self.joined.max(number);
     }
 
+    /// Adds a board with a number that no board has had, and returns the number.
+    pub fn join_next(&mut self) -> usize {
+        self.join(self.joined + 1);
+        self.joined
+    }
+
+    /// Goes on with a saved store, and with nothing that any board had.
+    pub fn start_from(&mut self, saved: View) {
+        let mut disks = disks::Disks::default();
+        (disks.room, disks.acknowledged) = (self.disks.room, std::mem::take(&mut self.disks.acknowledged));
+        disks.cards = std::mem::take(&mut self.disks.cards);
+        *self = Self {
+            view: saved,
+            now: self.now,
+            rng: StdRng::seed_from_u64(self.commits),
+            joined: self.joined,
+            disks,
+            ..Self::new(0, 0)
+        };
+        self.reports.steady_since = self.now;
+    }
+
     /// The numbers of the boards, which begin with 1 to as many as there are and grow when one is replaced.
     pub fn boards(&self) -> Vec<usize> {
         let ids = self.view.nodes().map(|node| node.id.as_str());

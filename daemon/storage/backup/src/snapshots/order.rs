@@ -3,7 +3,7 @@
 //! Their times alone don't tell it: the clock of a board may have been a year ahead for a night, or behind. But a new snapshot has the last one by
 //! time among its parents ([`parents`]), and its parents were there before it.
 
-use super::Snapshot;
+use model::Snapshot;
 use std::collections::HashMap;
 
 /// Sorts snapshots, the oldest first. `now` is a time like theirs.

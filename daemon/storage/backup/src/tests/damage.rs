@@ -27,7 +27,7 @@ fn check(board: &Board) -> Checked {
 /// Makes a night's backup, after which nothing may be wrong.
 fn assert_healed_by_next_backup(board: &Board) {
     board.save();
-    board.open().forget(14, &[]).unwrap();
+    board.open().forget_later(14, &[]).unwrap();
     let checked = check(board);
     assert_eq!((checked.damage, checked.last_damaged), (vec![], vec![]));
     assert_eq!(board.restore("healed"), Restored::default());
@@ -138,7 +138,7 @@ fn files_that_no_backup_can_heal_are_written_off_so_that_pruning_goes_on() {
         flip(&board.files(Kind::Pack)[pack], at);
         // The volume is gone, so its last backup stays for ever.
         check(&board);
-        board.open().forget(1, &[]).unwrap();
+        board.open().forget_later(1, &[]).unwrap();
         let checked = check(&board);
         assert_eq!(
             (checked.damage.len(), checked.written_off.len()),
@@ -172,7 +172,7 @@ fn a_file_with_the_id_of_an_empty_folder_survives_saving_and_pruning() {
         true => Err(ErrorKind::StorageFull.into()),
         false => Ok(()),
     };
-    board.open_with(full).forget(1, &[]).unwrap();
+    board.open_with(full).forget_later(1, &[]).unwrap();
     assert_eq!(board.open().empty_tree_types().unwrap().len(), 2);
     assert_eq!(board.restore("back"), Restored::default());
     assert_eq!(fs::read(board.path("back/_data/a.json")).unwrap(), EMPTY_TREE);

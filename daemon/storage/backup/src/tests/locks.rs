@@ -32,7 +32,7 @@ fn prune_leaves_a_running_backup_alone() {
     let saving = board.saving();
     let saver = std::thread::spawn(move || held.save(&saving));
     has_arrived.recv().unwrap();
-    let holder = board.open().forget(1, &[]).unwrap().locked_by.unwrap();
+    let holder = board.open().forget_later(1, &[]).unwrap().locked_by.unwrap();
     assert!(holder.starts_with("a backup job on "), "{holder}");
     let refused = board.run_restic("prune").unwrap_err();
     assert!(refused.contains("already locked"), "{refused}");
@@ -86,7 +86,7 @@ fn restics_locks_are_honoured() {
         .spawn()
         .unwrap();
     wait_for_a_lock(&board);
-    let holder = board.open().forget(1, &[]).unwrap().locked_by.unwrap();
+    let holder = board.open().forget_later(1, &[]).unwrap().locked_by.unwrap();
     assert!(holder.starts_with("restic ("), "{holder}");
     board.save();
     backup.stdin.take().unwrap().write_all(b"a laptop").unwrap();
@@ -127,7 +127,7 @@ fn stale_locks_are_ignored_and_brambles_own_removed() {
     };
     opened.add_json(Kind::Lock, &killed).unwrap();
     let stays = opened.add_json(Kind::Lock, &of_restic).unwrap();
-    assert_eq!(opened.forget(1, &[]).unwrap(), Forgotten::default());
+    assert_eq!(opened.forget_later(1, &[]).unwrap(), Forgotten::default());
     assert_eq!(
         board.files(Kind::Lock),
         [board.path("disk").join(folder::layout(Kind::Lock, &stays))]

@@ -122,7 +122,7 @@ fn a_server_takes_backups_by_sftp_also_if_the_connection_breaks() {
         server
             .open(CLUSTER, SERVER)
             .unwrap()
-            .forget(1, &[])
+            .forget_later(1, &[])
             .unwrap()
             .removed,
         1

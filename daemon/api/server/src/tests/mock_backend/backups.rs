@@ -21,6 +21,18 @@ impl Backups for MockBackend {
         } = request;
         Ok(said(format!("{action:?} at {repository}")))
     }
+    async fn restore_cluster(
+        &self,
+        request: model::RestoreClusterRequest,
+    ) -> Result<model::OperationId, Error> {
+        Err(Error::Invalid(format!(
+            "there is no snapshot {}",
+            request.snapshot
+        )))
+    }
+
+    fn rejoin(&self, _: model::NodeId) {}
+
     async fn serve_repository(
         &self,
         folder: &str,

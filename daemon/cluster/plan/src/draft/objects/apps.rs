@@ -56,7 +56,9 @@ impl Draft<'_> {
     pub fn set_app(&mut self, app: App) {
         debug_assert!(matches!(self.planner, Planner::Apps | Planner::Operations));
         let name = app.name.clone();
-        let new = Some(app).filter(|app| app.deployed.is_some() || app.spec != AppSpec::default());
+        let new = Some(app).filter(|app| {
+            app.deployed.is_some() || app.spec != AppSpec::default() || app.rehearsals.is_some()
+        });
         if new.as_ref() != self.cache.apps.get(&name).map(AsRef::as_ref) {
             self.cache.put_app(&name, new.map(Arc::new));
             self.edits += 1;

@@ -1,41 +1,33 @@
-//! The labels of the secret of backups, in which the plan notes the state of the schedule.
+//! The secrets of the places of backups, in whose labels the plan notes each place's state.
 
 use super::Draft;
 use crate::draft::writers::Planner;
-use model::{Secret, backup_secret};
+use model::{BackupPlace, Secret, backup_secret};
 use state::Transaction;
 
 impl Draft<'_> {
-    /// The secret of backups, if they are set up.
-    pub fn backup_secret(&self) -> Option<&Secret> {
+    /// The secret of a place, if the place is set up.
+    pub fn backup_secret(&self, place: BackupPlace) -> Option<&Secret> {
         let stored = || {
             self.view
                 .secrets()
-                .find(|secret| secret.spec.name == backup_secret::NAME)
+                .find(|secret| secret.spec.name == place.secret())
         };
-        self.backup_secret
-            .as_ref()
+        self.backup_secrets
+            .get(&place)
             .or_else(|| stored().map(|secret| &**secret))
     }
 
     /// One of its labels.
-    pub fn backup_label(&self, name: &str) -> Option<&str> {
-        self.backup_secret()?
-            .spec
-            .labels
-            .as_ref()?
-            .get(name)
-            .map(String::as_str)
+    pub fn backup_label(&self, place: BackupPlace, name: &str) -> Option<&str> {
+        backup_secret::label(self.backup_secret(place)?, name)
     }
 
     /// Sets or removes one of its labels.
-    pub fn set_backup_label(&mut self, name: &str, value: Option<&str>) {
+    pub fn set_backup_label(&mut self, place: BackupPlace, name: &str, value: Option<&str>) {
         debug_assert_eq!(self.planner, Planner::Operations);
-        let Some(mut secret) = self
-            .backup_secret()
-            .filter(|_| self.backup_label(name) != value)
-            .cloned()
-        else {
+        let differs = self.backup_label(place, name) != value;
+        let Some(mut secret) = self.backup_secret(place).filter(|_| differs).cloned() else {
             return;
         };
         let labels = secret.spec.labels.get_or_insert_default();
@@ -44,12 +36,12 @@ impl Draft<'_> {
             None => labels.remove(name),
         };
         secret.meta.updated_at = self.now;
-        self.backup_secret = Some(secret);
+        self.backup_secrets.insert(place, secret);
         self.edits += 1;
     }
 
-    pub(super) fn finish_backup_secret(&self, changes: &mut Transaction) {
-        if let Some(secret) = &self.backup_secret {
+    pub(super) fn finish_backup_secrets(&self, changes: &mut Transaction) {
+        for secret in self.backup_secrets.values() {
             changes.update(secret.clone());
         }
     }

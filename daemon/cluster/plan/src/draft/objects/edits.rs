@@ -146,6 +146,17 @@ impl Draft<'_> {
         self.put_node(id, node);
     }
 
+    /// Gives a node the labels that it lacks of these.
+    pub fn add_node_labels(&mut self, id: &NodeId, labels: &model::Labels) {
+        debug_assert_eq!(self.planner, Planner::Operations);
+        let Some(mut node) = self.node(id).map(|node| Node::clone(node)) else {
+            return;
+        };
+        let own = std::mem::replace(&mut node.spec.labels, labels.clone());
+        node.spec.labels.extend(own);
+        self.put_node(id, node);
+    }
+
     fn put_node(&mut self, id: &NodeId, node: Node) {
         self.cache.put_node(id, Some(Arc::new(node)));
         self.cache.edited_nodes.insert(id.clone());
@@ -156,6 +167,13 @@ impl Draft<'_> {
     pub fn set_volume(&mut self, volume: ReplicatedVolume) {
         debug_assert!(matches!(self.planner, Planner::Volumes | Planner::Operations));
         self.cache.volumes.insert(volume.id.clone(), Arc::new(volume));
+        self.note_volumes_edit();
+    }
+
+    /// Removes a replicated volume without noting the removal: a board that returns keeps its files.
+    pub fn forget_volume(&mut self, id: &model::VolumeId) {
+        debug_assert_eq!(self.planner, Planner::Operations);
+        self.cache.volumes.remove(id);
         self.note_volumes_edit();
     }
 

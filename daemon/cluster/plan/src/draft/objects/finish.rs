@@ -15,7 +15,7 @@ impl Draft<'_> {
         self.finish_services(&mut changes);
         let mut unstored = Transaction::new();
         self.finish_later_kinds(&mut changes, &mut unstored);
-        self.finish_backup_secret(&mut changes);
+        self.finish_backup_secrets(&mut changes);
         changes.add_difference::<Network>(Network::table(self.view), &self.cache.networks, self.now);
         changes.add_difference::<App>(App::table(self.view), &self.cache.apps, self.now);
         self.finish_nodes(&mut changes);
@@ -75,9 +75,12 @@ impl Draft<'_> {
             let Some(old) = self.view.node(&node.id) else {
                 continue;
             };
-            if (old.spec.role, &old.places) != (node.spec.role, &node.places) {
+            if (old.spec.role, &old.spec.labels, &old.places)
+                != (node.spec.role, &node.spec.labels, &node.places)
+            {
                 let mut next = (**old).clone();
                 next.spec.role = node.spec.role;
+                next.spec.labels.clone_from(&node.spec.labels);
                 next.places.clone_from(&node.places);
                 next.meta.updated_at = self.now;
                 changes.update(next);

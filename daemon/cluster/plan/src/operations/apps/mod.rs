@@ -102,7 +102,7 @@ pub(super) fn next(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<N
     }
 }
 
-fn enter(operation: &Operation, phase: Phase) -> Next {
+pub(super) fn enter(operation: &Operation, phase: Phase) -> Next {
     match operation.status.phase == phase {
         true => Next::Wait,
         false => Next::Phase(phase, None),
@@ -150,11 +150,21 @@ fn run_parts(draft: &mut Draft<'_>, operation: &mut Operation) -> Result<Option<
         return Ok((!open.is_empty()).then_some(Phase::Stopping));
     }
     let spec = parts.remaining.remove(0);
+    begin_part(draft, operation, spec).map(|()| Some(Phase::Pending))
+}
+
+/// Begins an operation as the current part of another.
+pub(super) fn begin_part(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: OperationSpec,
+) -> Result<(), String> {
     let title = check_spec(draft, &spec)?;
     let mut part = Operation::new(draft.new_operation_id(), spec, title, draft.now);
-    (part.parent, parts.current) = (Some(operation.id.clone()), Some(part.id.clone()));
+    part.parent = Some(operation.id.clone());
+    operation.status.parts.get_or_insert_default().current = Some(part.id.clone());
     draft.set_operation(part);
-    Ok(Some(Phase::Pending))
+    Ok(())
 }
 
 /// True of a part whose operation has failed or was cancelled.

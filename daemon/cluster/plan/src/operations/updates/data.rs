@@ -126,7 +126,7 @@ fn without_tasks(draft: &Draft<'_>, service: &Service, used: &Copies) -> Copies 
 
 fn check_saveable(draft: &Draft<'_>, copies: &Copies) -> Result<(), String> {
     let waive = "To update without a backup, add the label bramble.update.backup=none";
-    if !copies.is_empty() && draft.backup_secret().is_none() {
+    if !copies.is_empty() && draft.backup_secret(model::BackupPlace::First).is_none() {
         return Err(format!(
             "no backups are set up to save {} first: run bramble backup init. {waive}",
             first_names(&names(copies))

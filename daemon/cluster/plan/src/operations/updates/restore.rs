@@ -1,4 +1,4 @@
-//! The return to the data from before a failed update. Only a user starts it, as it discards newer writes.
+//! The return of an app to the data from before a failed update, or of a chosen backup. Only a user starts it, as it discards newer writes.
 //!
 //! ```text
 //!  stopping → restoring, volume by volume → commit: the service gets new tasks
@@ -22,7 +22,10 @@ const TIMEOUT: SignedDuration = SignedDuration::from_mins(10);
 /// Returns the title.
 pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Result<String, String> {
     let snapshots = offered(draft, spec)?;
-    backups::check_set_up(draft)?;
+    backups::check_set_up(draft, spec.place)?;
+    if !spec.snapshots.is_empty() {
+        check_managers(draft, Format::Apps)?;
+    }
     apps::check_idle(
         draft,
         draft.service(&spec.service).map_or("", |service| service.app()),
@@ -34,13 +37,29 @@ pub(in crate::operations) fn check(draft: &Draft<'_>, spec: &RestoreApp) -> Resu
     {
         present(draft, &home(draft, snapshot))?;
     }
-    let name = draft
-        .service(&spec.service)
-        .map(|service| service.spec.name.as_str());
+    let name = draft.service(&spec.service).map(|service| {
+        if spec.snapshots.is_empty() {
+            service.spec.name.as_str()
+        } else {
+            service.app()
+        }
+    });
     Ok(format!("restore the data of {}", name.unwrap_or_default()))
 }
 
 fn offered(draft: &Draft<'_>, spec: &RestoreApp) -> Result<Vec<AppSnapshot>, String> {
+    if !spec.snapshots.is_empty() {
+        spec.snapshots
+            .iter()
+            .try_for_each(|one| backups::check_snapshot_id(&one.snapshot))?;
+        let is_locked = spec.snapshots.iter().map(|one| &one.volume).eq(&spec.volumes);
+        return match is_locked && draft.service(&spec.service).is_some() {
+            true => Ok(spec.snapshots.clone()),
+            false => Err(
+                "a restore needs a service of the app, and one snapshot for each of its volumes".to_owned(),
+            ),
+        };
+    }
     let failure = draft
         .service(&spec.service)
         .and_then(|service| record::failure(service));
@@ -90,7 +109,10 @@ pub(in crate::operations) fn next(
             Ok(Next::Phase(Phase::Restoring, None))
         }
         (false, _) => match board_for(draft, operation, &snapshot) {
-            Ok(node) => Ok(Next::Phase(Phase::Restoring, Some(step(snapshot, &node)))),
+            Ok(node) => Ok(Next::Phase(
+                Phase::Restoring,
+                Some(step(snapshot, &node, spec.place)),
+            )),
             Err(reason) => {
                 let deadline = draft.deadline(operation.meta.updated_at, TIMEOUT);
                 draft.wake(deadline.ok_or(reason)?);
@@ -112,13 +134,14 @@ fn board_for(draft: &Draft<'_>, operation: &Operation, snapshot: &AppSnapshot) -
     }
 }
 
-fn step(snapshot: AppSnapshot, node: &NodeId) -> Step {
+fn step(snapshot: AppSnapshot, node: &NodeId, place: model::BackupPlace) -> Step {
     let restore = Restore {
         snapshot: snapshot.snapshot,
         source: snapshot.volume.clone(),
         volume: snapshot.volume,
         node: node.clone(),
         replace: true,
+        place,
         ..Restore::default()
     };
     // A board stages only one volume for an operation. Each volume is still replaced atomically.
@@ -146,14 +169,25 @@ fn commit(draft: &mut Draft<'_>, spec: &RestoreApp) -> Next {
         .iter()
         .filter(|other| has_suffered(other))
         .map(|other| &other.id);
-    for id in others.chain([&spec.service]).collect::<Vec<_>>() {
+    let is_service = |id: &&model::ServiceId| {
+        draft
+            .service(id)
+            .is_some_and(|service| service.standalone.is_none())
+    };
+    for id in others
+        .chain([&spec.service])
+        .filter(is_service)
+        .collect::<Vec<_>>()
+    {
         draft.edit_service(id, |service| {
             let template = &mut service.spec.task_template;
             template.force_update = template.force_update.wrapping_add(1);
             bump_version(service);
         });
     }
-    record::edit(draft, &spec.service, |updates| updates.failure = None);
+    if spec.snapshots.is_empty() {
+        record::edit(draft, &spec.service, |updates| updates.failure = None);
+    }
     Next::Finish(Vec::new())
 }
 

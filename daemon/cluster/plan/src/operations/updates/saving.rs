@@ -13,7 +13,9 @@ use crate::draft::Draft;
 use crate::operations::{Next, Outcome, add_note, backups, opening};
 use crate::orchestrator::update::settings::start_limit;
 use jiff::SignedDuration;
-use model::{AppSnapshot, AppStop, Backup, Operation, OperationState, Phase, Service, short_digest};
+use model::{
+    AppSnapshot, AppStop, Backup, Operation, OperationState, Phase, SavedVolume, Service, short_digest,
+};
 
 /// The phases in which an app may be out of service.
 const DISRUPTIVE: [Phase; 4] = [
@@ -197,9 +199,14 @@ fn save(
     copies: &Copies,
     outcome: Option<Outcome>,
 ) -> Result<Option<Next>, String> {
-    let board = operation.status.step.as_ref().and_then(|step| step.node.clone());
-    if let (Some(node), Some(Ok(output))) = (board, &outcome) {
-        for (volume, snapshot) in output.backup.volumes.clone() {
+    if let Some(Ok(output)) = &outcome {
+        for SavedVolume {
+            name: volume,
+            node,
+            snapshot,
+            ..
+        } in output.backup.volumes.clone()
+        {
             let is_needed = copies.contains(&(volume.clone(), node.clone()));
             let snapshots = &mut progress(operation).snapshots;
             snapshots.retain(|old| (&old.volume, &old.node) != (&volume, &node));

@@ -1,0 +1,30 @@
+//! `bramble restore --app`: takes all volumes of an app back to one moment.
+
+use crate::operation::carry_out;
+use crate::question::confirm;
+use client::ApiClient;
+use model::{BackupPlace, OperationSpec, SnapshotTag};
+use workflows::backup::restore::plan_app;
+
+pub(super) async fn run(
+    api_client: &ApiClient,
+    app: &str,
+    (snapshot, place): (Option<&str>, BackupPlace),
+    is_confirmed: bool,
+) -> anyhow::Result<()> {
+    let (spec, saved) = plan_app(api_client, app, snapshot, place).await?;
+    let time = saved.timestamp().strftime("%Y-%m-%d %H:%M:%S UTC");
+    println!(
+        "{app} stops, and loses all changes since {time} in {}.",
+        spec.volumes.join(", ")
+    );
+    if let Some(version) = saved.tag(SnapshotTag::Version) {
+        println!("Its version {version} wrote these files. If it has an older image now, update it first.");
+    }
+    if !is_confirmed {
+        confirm("Restore this backup?")?;
+    }
+    carry_out(api_client, &OperationSpec::RestoreApp(spec))
+        .await
+        .map(drop)
+}

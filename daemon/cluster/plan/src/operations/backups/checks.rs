@@ -1,0 +1,59 @@
+//! Checks of the repositories.
+
+use super::{add_failure, on_leader, records};
+use crate::draft::Draft;
+use crate::operations::{Next, Outcome};
+use model::{Action, BackupOutput, BackupPlace, BackupStep, Operation, Phase, backup_secret, first_names};
+
+/// The rule of `bramble backup check`, which reads one place after the other.
+pub(in crate::operations) fn next(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    outcome: Option<Outcome>,
+) -> Result<Next, String> {
+    let check = |place| on_leader(Phase::Checking, BackupStep::Check { share: false, place });
+    let place = match operation.status.step.as_ref().map(|step| &step.action) {
+        Some(Action::Backup(BackupStep::Check { place, .. })) => *place,
+        _ => return Ok(check(BackupPlace::First)),
+    };
+    match outcome {
+        None => return Ok(Next::Wait),
+        Some(Err(error)) => add_failure(operation, error),
+        Some(Ok(output)) => {
+            record_damage(draft, place, &output.backup);
+            if !output.backup.failures.is_empty() {
+                let (at, found) = (place.suffix(), output.backup.failures.join("\n  "));
+                add_failure(
+                    operation,
+                    format!(
+                        "the repository{at} is damaged. Run bramble backup to save the volumes' current files again:\n  {found}"
+                    ),
+                );
+            }
+        }
+    }
+    if place.is_first() && super::check_set_up(draft, BackupPlace::Second).is_ok() {
+        return Ok(check(BackupPlace::Second));
+    }
+    match operation.status.backup.take().unwrap_or_default().failures {
+        failures if failures.is_empty() => Ok(Next::Finish(Vec::new())),
+        failures => Err(failures.join("\n")),
+    }
+}
+
+pub(super) fn record_damage(draft: &mut Draft<'_>, place: BackupPlace, checked: &BackupOutput) {
+    // Nothing can heal the last backup of a volume that is gone.
+    let exists = |name: &&String| draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
+    let damaged: Vec<String> = checked.damaged.iter().filter(exists).cloned().collect();
+    let summary = match damaged.is_empty() {
+        true => checked.failures.first().cloned(),
+        false => Some(format!(
+            "files are missing from the last backup of {}",
+            first_names(&damaged)
+        )),
+    };
+    draft.set_backup_label(place, backup_secret::DAMAGED, summary.as_deref());
+    for name in &damaged {
+        records::edit(draft, name, |records| records[place as usize] = None);
+    }
+}

@@ -1,0 +1,302 @@
+//! Backups.
+//!
+//! ```text
+//!  checking → saving: apps on several boards, then board by board → saving the cluster → pruning
+//!  (nightly)                                                        (without names)      (nightly)
+//! ```
+//! The check runs first, so that the same backup replaces damaged data. A failed step does not stop the others: the operation fails at
+//! the end, with all errors. There is nothing to undo, as snapshots are atomic.
+//!
+//! The repository contains all keys of the cluster, so untrusted workers get no step. That only fails a backup that names their
+//! volumes, as a scheduled backup would otherwise fail every night. The condition `backup-left-out` reports them instead.
+
+pub(super) mod apps;
+pub(super) mod checks;
+pub(super) mod records;
+pub(super) mod schedule;
+mod steps;
+mod unsaved;
+
+use super::{Next, Outcome, add_note, check_managers, opening};
+use crate::draft::Draft;
+use jiff::SignedDuration;
+use model::{
+    Action, Backup, BackupOutput, BackupPlace, BackupStatus, BackupStep, Contents, LocalCopy, LocalVolume,
+    Node, NodeId, Operation, OperationSpec, Phase, ReplicatedVolume, Step, first_names, is_being_filled,
+    is_of_rehearsal,
+};
+use state::Format;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Failures that an operation keeps.
+const MAX_FAILURES: usize = 50;
+/// Volumes that a backup may name.
+const MAX_VOLUMES: usize = 256;
+/// For boards to open the replicated volumes that no task uses. The backup then goes on without those that stay closed.
+const OPEN_TIMEOUT: SignedDuration = SignedDuration::from_mins(1);
+
+pub(super) fn check_set_up(draft: &Draft<'_>, place: BackupPlace) -> Result<(), String> {
+    match (draft.backup_secret(place), place) {
+        (None, _) => Err(place.missing().to_owned()),
+        (Some(_), BackupPlace::First) => Ok(()),
+        (Some(_), BackupPlace::Second) => check_managers(draft, Format::Apps),
+    }
+}
+
+pub(super) fn check_snapshot_id(id: &str) -> Result<(), String> {
+    match id.len() == 64 && id.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        true => Ok(()),
+        false => Err("a snapshot ID must have 64 hexadecimal digits".to_owned()),
+    }
+}
+
+pub(super) fn is_trusted(draft: &Draft<'_>, node: &Node) -> bool {
+    node.is_trusted_by(draft.cluster().map(|cluster| &**cluster))
+}
+
+fn is_saved(volume: &LocalVolume) -> bool {
+    !volume.is_folder() && !is_of_rehearsal(&volume.name)
+}
+
+/// The names of the volumes whose files only this board could save, sorted.
+pub fn volumes_saved_by<'a>(
+    node: &NodeId,
+    local: impl Iterator<Item = &'a Arc<LocalVolume>>,
+    replicated: impl Iterator<Item = &'a Arc<ReplicatedVolume>>,
+) -> Vec<String> {
+    let has_files = |copy: &LocalCopy| copy.contents == Contents::Files && !copy.is_superseded;
+    let local = local.filter(|volume| is_saved(volume) && volume.copy_on(node).is_some_and(has_files));
+    let replicated = replicated
+        .filter(|volume| volume.writer.as_ref() == Some(node) && !is_being_filled(&volume.spec.name));
+    let names = local
+        .map(|volume| &volume.name)
+        .chain(replicated.map(|volume| &volume.spec.name));
+    names.collect::<BTreeSet<_>>().into_iter().cloned().collect()
+}
+
+/// Returns the title.
+pub(super) fn check(draft: &Draft<'_>, spec: &Backup) -> Result<String, String> {
+    check_set_up(draft, spec.place)?;
+    if spec.volumes.len() > MAX_VOLUMES {
+        return Err(format!(
+            "specify at most {MAX_VOLUMES} volumes, or none to save all"
+        ));
+    }
+    spec.volumes
+        .iter()
+        .try_for_each(|name| model::check_volume_name(name))?;
+    let title = match (spec.volumes.is_empty(), spec.nightly) {
+        (true, true) => "scheduled backup".to_owned(),
+        (true, false) => "backup".to_owned(),
+        (false, _) => format!("backup of {}", first_names(&spec.volumes)),
+    };
+    Ok(title + spec.place.suffix())
+}
+
+fn on_leader(phase: Phase, step: BackupStep) -> Next {
+    Next::Phase(phase, Some(Step::on_leader(Action::Backup(step))))
+}
+
+/// The rule of a user's or the schedule's backup, which always has whole apps.
+pub(super) fn next_of_apps(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    mut spec: Backup,
+    outcome: Option<Outcome>,
+) -> Result<Next, String> {
+    if operation.status.phase == Phase::Pending && !spec.volumes.is_empty() {
+        spec.volumes = apps::with_their_apps(draft, &spec.volumes)?;
+        operation.spec = OperationSpec::Backup(spec.clone());
+    }
+    next(draft, operation, &spec, outcome)
+}
+
+pub(super) fn next(
+    draft: &mut Draft<'_>,
+    operation: &mut Operation,
+    spec: &Backup,
+    outcome: Option<Outcome>,
+) -> Result<Next, String> {
+    schedule::check_duration(draft, operation)?;
+    if let Some(step) = operation.status.step.clone() {
+        let Some(outcome) = outcome.or_else(|| steps::check_boards(draft, &step).err().map(Err)) else {
+            return Ok(Next::Wait);
+        };
+        if steps::is_to_be_repeated(draft, operation, spec, &step, &outcome) {
+            return Ok(Next::Phase(Phase::Saving, None));
+        }
+        absorb(draft, operation, spec, &step, outcome);
+    }
+    let (phase, place) = (operation.status.phase, spec.place);
+    if phase == Phase::Pending && spec.nightly {
+        return Ok(on_leader(
+            Phase::Checking,
+            BackupStep::Check { share: true, place },
+        ));
+    }
+    if matches!(phase, Phase::Pending | Phase::Checking | Phase::Saving) {
+        if let Some(next) = await_open(draft, operation, spec).or_else(|| steps::next(draft, operation, spec))
+        {
+            return Ok(next);
+        }
+        unsaved::report(draft, operation, spec);
+        if spec.volumes.is_empty() {
+            return Ok(on_leader(Phase::SavingCluster, BackupStep::SaveCluster));
+        }
+    }
+    let days = schedule::kept_days(draft).filter(|_| spec.nightly && phase != Phase::Pruning);
+    if let Some(days) = days {
+        return Ok(on_leader(Phase::Pruning, BackupStep::Forget(days)));
+    }
+    let failures = operation.status.backup.take().unwrap_or_default().failures;
+    if !failures.is_empty() {
+        return Err(format!("the backup is incomplete:\n  {}", failures.join("\n  ")));
+    }
+    if spec.volumes.is_empty() {
+        schedule::record_success(draft, operation);
+    }
+    Ok(Next::Finish(Vec::new()))
+}
+
+/// The line for a phase that failed as a whole.
+fn phase_failure(phase: Phase, error: &str) -> String {
+    format!("{phase}: {error}")
+}
+
+fn add_failure(operation: &mut Operation, failure: String) {
+    let failures = &mut operation.status.backup.get_or_insert_default().failures;
+    // If the repository is gone, the check fails first, and every later step for the same reason.
+    let of_check = phase_failure(Phase::Checking, "");
+    let cause = failures.first().and_then(|first| first.strip_prefix(&of_check));
+    let is_known = cause.is_some_and(|cause| failure.ends_with(cause)) || failures.contains(&failure);
+    if failures.len() < MAX_FAILURES && !is_known {
+        failures.push(failure);
+    }
+}
+
+/// Takes the outcome of a step into the operation and the volumes.
+fn absorb(draft: &mut Draft<'_>, operation: &mut Operation, spec: &Backup, step: &Step, outcome: Outcome) {
+    let shares = steps::shares(step);
+    let output = match outcome {
+        Ok(output) => output.backup,
+        Err(error) if shares.is_empty() => {
+            return add_failure(operation, phase_failure(operation.status.phase, &error));
+        }
+        Err(error) => {
+            let boards: Vec<String> = shares.iter().map(|(node, _)| draft.node_name(node)).collect();
+            return add_failure(
+                operation,
+                format!("the volumes of {} were not saved: {error}", boards.join(" and ")),
+            );
+        }
+    };
+    if operation.status.phase == Phase::Checking {
+        checks::record_damage(draft, spec.place, &output);
+        // Not a failure: this backup repairs the damage, and a retry would clear the label within the hour.
+        return output
+            .failures
+            .into_iter()
+            .for_each(|line| add_note(&mut operation.status, line));
+    }
+    records::note_repository(draft, spec.place, &output.repository);
+    let BackupOutput {
+        volumes, failures, ..
+    } = output;
+    failures
+        .into_iter()
+        .for_each(|failure| add_failure(operation, failure));
+    let status = operation.status.backup.get_or_insert_default();
+    for saved in volumes {
+        let Some((_, share)) = shares.iter().find(|(node, _)| **node == saved.node) else {
+            continue;
+        };
+        let name = &saved.name;
+        if step.node.is_none() {
+            status
+                .done
+                .entry(saved.node.clone())
+                .or_default()
+                .push(name.clone());
+        }
+        let is_tracked = draft.local_volume(name).is_some() || draft.volume_named(name).is_some();
+        if share.twins.contains(name) || !(is_tracked || share.volumes.contains(name)) {
+            continue;
+        }
+        // An update may leave out some volumes of an app. The recorded backups of an app have to be of one moment.
+        let mut siblings = share
+            .apps
+            .iter()
+            .filter(|app| app.volumes.contains(name))
+            .flat_map(|app| &app.volumes);
+        if spec.volumes.is_empty() || siblings.all(|sibling| spec.volumes.contains(sibling)) {
+            records::record(draft, spec.place, &saved);
+        }
+        status.attempted.insert(saved.name);
+    }
+}
+
+/// The board that has a volume's data.
+fn home(draft: &Draft<'_>, name: &str) -> Option<NodeId> {
+    match draft.volume_named(name) {
+        Some(replicated) => replicated.writer.clone(),
+        None => Some(draft.local_volume(name)?.primary()?.node.clone()),
+    }
+}
+
+/// The volumes that the backup is meant to have, and has not attempted.
+fn unattempted(draft: &Draft<'_>, spec: &Backup, status: &BackupStatus) -> Vec<String> {
+    let has_files = |copy: &LocalCopy| matches!(copy.contents, Contents::Files | Contents::Missing);
+    let local = draft
+        .local_volumes()
+        .filter(|volume| is_saved(volume) && volume.primary().is_some_and(has_files));
+    let replicated = draft
+        .volumes()
+        .map(|volume| &volume.spec.name)
+        .filter(|name| !is_being_filled(name));
+    let mut names: BTreeSet<&String> = spec.volumes.iter().collect();
+    if names.is_empty() {
+        names.extend(local.map(|volume| &volume.name).chain(replicated));
+    }
+    names
+        .into_iter()
+        .filter(|name| !status.attempted.contains(*name))
+        .cloned()
+        .collect()
+}
+
+/// True if the backup is to save a replicated volume. A volume that was never opened has no files.
+fn includes(spec: &Backup, volume: &ReplicatedVolume) -> bool {
+    let name = &volume.spec.name;
+    !volume.is_new && !is_being_filled(name) && (spec.volumes.is_empty() || spec.volumes.contains(name))
+}
+
+/// True if the operation is a backup that has yet to save the volume, such as that of a stopped app.
+pub(super) fn needs_open(operation: &Operation, volume: &ReplicatedVolume) -> bool {
+    let is_attempted = |status: &BackupStatus| status.attempted.contains(&volume.spec.name);
+    matches!(&operation.spec, OperationSpec::Backup(spec) if includes(spec, volume))
+        && operation.status.phase == Phase::Saving
+        && !operation.status.backup.as_ref().is_some_and(is_attempted)
+}
+
+/// Before the first board is asked, waits for the replicated volumes that a board can open.
+fn await_open(draft: &mut Draft<'_>, operation: &Operation, spec: &Backup) -> Option<Next> {
+    let has_begun = operation
+        .status
+        .backup
+        .as_ref()
+        .is_some_and(|status| !status.asked.is_empty() || !status.together.is_empty());
+    let is_awaited = |volume: &Arc<ReplicatedVolume>| {
+        includes(spec, volume)
+            && opening::open_on(draft, volume).is_err()
+            && opening::able_board(draft, volume).is_some()
+    };
+    if has_begun || !draft.volumes().any(is_awaited) {
+        return None;
+    }
+    if operation.status.phase != Phase::Saving {
+        return Some(Next::Phase(Phase::Saving, None));
+    }
+    draft.wake(draft.deadline(operation.meta.updated_at, OPEN_TIMEOUT)?);
+    Some(Next::Wait)
+}

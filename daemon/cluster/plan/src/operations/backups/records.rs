@@ -1,0 +1,119 @@
+//! The volumes' last backups. A record counts only while one of the places has the repository that it names.
+
+use super::home;
+use crate::draft::Draft;
+use model::{BackupPlace, ReplicatedVolume, SavedVolume, VolumeBackup, backup_secret};
+
+/// A volume's last backup at each place.
+type Records = [Option<VolumeBackup>; 2];
+
+fn all(draft: &Draft<'_>) -> Vec<(String, Records)> {
+    let local = draft
+        .local_volumes()
+        .map(|one| (&one.name, [&one.last_backup, &one.second_backup]));
+    let replicated = draft
+        .volumes()
+        .map(|one| (&one.spec.name, [&one.last_backup, &one.second_backup]));
+    let saved = local
+        .chain(replicated)
+        .filter(|(_, records)| records.iter().any(|record| record.is_some()));
+    saved
+        .map(|(name, records)| (name.clone(), records.map(Clone::clone)))
+        .collect()
+}
+
+/// A volume's last complete backup at a place.
+pub(in crate::operations) fn last(draft: &Draft<'_>, place: BackupPlace, name: &str) -> Option<VolumeBackup> {
+    let records = match draft.volume_named(name) {
+        Some(volume) => [&volume.last_backup, &volume.second_backup],
+        None => draft
+            .local_volume(name)
+            .map(|volume| [&volume.last_backup, &volume.second_backup])?,
+    };
+    records[place as usize].clone()
+}
+
+pub(in crate::operations) fn edit(draft: &mut Draft<'_>, name: &str, change: impl FnOnce(&mut Records)) {
+    let mut records = BackupPlace::ALL.map(|place| last(draft, place, name));
+    change(&mut records);
+    let [last_backup, second_backup] = records;
+    match draft.volume_named(name) {
+        Some(volume) => draft.set_volume(ReplicatedVolume {
+            last_backup,
+            second_backup,
+            ..(**volume).clone()
+        }),
+        None => draft.edit_local_volume(name, |_, volume| {
+            (volume.last_backup, volume.second_backup) = (last_backup, second_backup)
+        }),
+    }
+}
+
+/// The ID of a place's repository; empty until a board of this release has seen it.
+fn repository(draft: &Draft<'_>, place: BackupPlace) -> Option<String> {
+    draft.backup_secret(place)?;
+    Some(
+        draft
+            .backup_label(place, backup_secret::ID)
+            .unwrap_or_default()
+            .to_owned(),
+    )
+}
+
+/// Records a complete backup of a volume's primary copy.
+pub(super) fn record(draft: &mut Draft<'_>, place: BackupPlace, saved: &SavedVolume) {
+    let is_primary =
+        draft.volume_named(&saved.name).is_some() || home(draft, &saved.name).as_ref() == Some(&saved.node);
+    let Some(snapshot) = saved.snapshot.clone().filter(|_| is_primary) else {
+        return;
+    };
+    let backup = VolumeBackup {
+        time: draft.now,
+        snapshot,
+        bytes: saved.bytes,
+        repository: repository(draft, place).unwrap_or_default(),
+    };
+    edit(draft, &saved.name, |records| {
+        records[place as usize] = Some(backup)
+    });
+}
+
+/// Notes the repository that a board has found at a place. Another disk may be there than last night.
+pub(super) fn note_repository(draft: &mut Draft<'_>, place: BackupPlace, id: &str) {
+    if id.is_empty() {
+        return;
+    }
+    if draft.backup_label(place, backup_secret::ID).is_none() {
+        // The records of earlier releases are of this repository too.
+        for (name, _) in all(draft) {
+            edit(draft, &name, |records| {
+                records[place as usize]
+                    .iter_mut()
+                    .for_each(|record| id.clone_into(&mut record.repository))
+            });
+        }
+    }
+    draft.set_backup_label(place, backup_secret::ID, Some(id));
+    apply(draft);
+}
+
+/// Gives each place the records of its repository, and drops the others.
+pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
+    let saved = all(draft);
+    if saved.is_empty() {
+        return;
+    }
+    let repositories = BackupPlace::ALL.map(|place| repository(draft, place));
+    for (name, old) in saved {
+        let of = |id: &Option<String>| {
+            old.iter()
+                .flatten()
+                .find(|record| Some(&record.repository) == id.as_ref())
+                .cloned()
+        };
+        let new = repositories.each_ref().map(of);
+        if new != old {
+            edit(draft, &name, |records| *records = new);
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Scheduled backups: when the leader starts one, and what it records about them in the labels of each place's secret.
+
+use crate::draft::Draft;
+use crate::draft::time::{after, wait};
+use jiff::SignedDuration;
+use model::backup_secret::{FAILED, FAILURES, FOREIGN, KEEP, LAST, SCHEDULE, UNFINISHED};
+use model::{Backup, BackupPlace, Operation, OperationSpec};
+use spec::Schedule;
+use std::time::Duration;
+
+/// The backoff before retrying a failed backup: the server or disk may be back by then.
+const BACKOFF: [SignedDuration; 2] = [SignedDuration::from_hours(1), SignedDuration::from_hours(3)];
+/// The timeout of a backup: a disk may hang indefinitely, and the next backup is due an hour later.
+const MAX_DURATION: SignedDuration = SignedDuration::from_hours(23);
+/// The schedule is polled at this interval, as the clock may jump.
+const CHECK_INTERVAL: Duration = Duration::from_secs(300);
+/// Characters of a failure's reason that a label keeps.
+const MAX_REASON: usize = 1000;
+
+/// The days that are kept, if there is a schedule.
+pub(super) fn kept_days(draft: &Draft<'_>) -> Option<usize> {
+    let label = |name| draft.backup_label(BackupPlace::First, name);
+    label(SCHEDULE).and(label(KEEP))?.parse().ok()
+}
+
+/// Starts a scheduled backup that is due. The places take turns.
+pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
+    let text = draft.backup_label(BackupPlace::First, SCHEDULE);
+    if let Some(schedule) = text.and_then(|text| Schedule::parse(text).ok()) {
+        BackupPlace::ALL
+            .into_iter()
+            .for_each(|place| apply_to(draft, place, &schedule));
+    }
+}
+
+fn apply_to(draft: &mut Draft<'_>, place: BackupPlace, schedule: &Schedule) {
+    let Some(secret) = draft.backup_secret(place) else {
+        return;
+    };
+    // A cluster that is being restored is not worth saving yet.
+    let is_in_the_way = |one: &Operation| match one.spec {
+        OperationSpec::Backup(_) => one.is_automatic,
+        OperationSpec::RestoreCluster(_) => true,
+        _ => false,
+    };
+    if draft.backup_label(place, FOREIGN).is_some()
+        || draft
+            .operations()
+            .any(|one| is_in_the_way(one) && !one.status.state.has_ended())
+    {
+        return;
+    }
+    let (now, changed) = (draft.now, secret.meta.updated_at);
+    // Before the first backup, the labels' last change is when the schedule was set. The boards may be off at the scheduled time every
+    // night.
+    let last = draft
+        .backup_label(place, LAST)
+        .and_then(|last| last.parse().ok())
+        .unwrap_or(changed);
+    let backoff = failures(draft, place)
+        .checked_sub(1)
+        .and_then(|retry| BACKOFF.get(retry));
+    let retry_at = backoff.map(|backoff| wait(changed, *backoff, now));
+    if schedule.is_due(last, now, 2 * CHECK_INTERVAL) {
+        draft.set_backup_label(place, LAST, Some(&now.to_string()));
+        draft.set_backup_label(place, FAILURES, None);
+        return begin(draft, place, "started on schedule");
+    }
+    // Started by a leader of an earlier release, or by a leader that could not store the operation.
+    if draft.backup_label(place, UNFINISHED).is_some() {
+        return begin(draft, place, "restarted after an interruption");
+    }
+    if retry_at == Some(None) {
+        return begin(draft, place, "restarted after a failure");
+    }
+    let look = after(now, CHECK_INTERVAL.try_into().unwrap_or_default());
+    for time in [Some(look), schedule.after(now), retry_at.flatten()]
+        .into_iter()
+        .flatten()
+    {
+        draft.wake(time);
+    }
+}
+
+fn failures(draft: &Draft<'_>, place: BackupPlace) -> usize {
+    draft
+        .backup_label(place, FAILURES)
+        .and_then(|count| count.parse().ok())
+        .unwrap_or_default()
+}
+
+fn begin(draft: &mut Draft<'_>, place: BackupPlace, message: &str) {
+    let spec = Backup {
+        nightly: true,
+        place,
+        ..Backup::default()
+    };
+    let title = super::check(draft, &spec).unwrap_or_default();
+    crate::operations::begin_automatic(draft, OperationSpec::Backup(spec), title, message);
+    draft.set_backup_label(place, UNFINISHED, Some("true"));
+}
+
+/// Fails a scheduled backup whose time is over.
+pub(super) fn check_duration(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), String> {
+    if operation.is_automatic {
+        let end = draft.deadline(operation.meta.created_at, MAX_DURATION);
+        draft.wake(end.ok_or("timed out after 23 hours. The next backup reuses the data uploaded so far")?);
+    }
+    Ok(())
+}
+
+/// Notes that everything was saved, by the schedule or by a user.
+pub(super) fn record_success(draft: &mut Draft<'_>, operation: &Operation) {
+    let place = operation.spec.backup_place();
+    draft.set_backup_label(place, FOREIGN, None);
+    draft.set_backup_label(place, FAILED, None);
+    draft.set_backup_label(place, FAILURES, None);
+    if operation.is_automatic {
+        draft.set_backup_label(place, UNFINISHED, None);
+    }
+}
+
+/// Notes that a backup has failed or was cancelled.
+pub(in crate::operations) fn record_failure(draft: &mut Draft<'_>, operation: &Operation) {
+    if !operation.is_automatic {
+        return;
+    }
+    let (place, error) = (operation.spec.backup_place(), operation.status.error.as_deref());
+    let reason: String = error
+        .unwrap_or("cancelled by a user")
+        .chars()
+        .take(MAX_REASON)
+        .collect();
+    let failures = error.map(|_| (failures(draft, place) + 1).to_string());
+    draft.set_backup_label(place, FAILED, Some(&reason));
+    draft.set_backup_label(place, FAILURES, failures.as_deref());
+    draft.set_backup_label(place, UNFINISHED, None);
+}

@@ -1,0 +1,116 @@
+//! The reasons why a backup lacks volumes.
+
+use super::{add_failure, home, is_trusted, unattempted, volumes_saved_by};
+use crate::draft::Draft;
+use crate::operations::{add_note, present};
+use model::{Backup, Contents, LocalCopy, NodeState, Operation, first_names};
+use std::collections::BTreeSet;
+
+/// Says why volumes were not saved.
+pub(super) fn report(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) {
+    let is_named = !spec.volumes.is_empty();
+    let left_out = report_untrusted(draft, operation, spec);
+    let mut unsaved = unattempted(draft, spec, operation.status.backup.get_or_insert_default());
+    unsaved.retain(|name| !left_out.contains(name));
+    for name in unsaved {
+        let (reason, is_failure) = why_unsaved(draft, &name);
+        match is_failure || is_named {
+            true => add_failure(operation, reason),
+            false => add_note(&mut operation.status, reason),
+        }
+    }
+    for node in draft
+        .nodes()
+        .filter(|node| node.status.state == NodeState::Down && !is_named && is_trusted(draft, node))
+    {
+        let text = format!(
+            "{} does not answer: its volumes were not saved",
+            draft.node_name(&node.id)
+        );
+        // Twins, such as the volumes of a global service, and volumes without a name.
+        let has_tasks = draft.tasks_on(&node.id).any(|task| task.is_standalone());
+        let mut copies = draft
+            .local_volumes()
+            .filter(|volume| !volume.is_folder())
+            .filter_map(|volume| volume.copy_on(&node.id));
+        match has_tasks || copies.any(LocalCopy::has_data) {
+            true => add_failure(operation, text),
+            false => add_note(&mut operation.status, text),
+        }
+    }
+}
+
+/// Names the workers that were left out as they are not trusted, with their volumes. Returns those volumes.
+fn report_untrusted(draft: &Draft<'_>, operation: &mut Operation, spec: &Backup) -> Vec<String> {
+    let (is_named, mut left_out) = (!spec.volumes.is_empty(), Vec::new());
+    let unsaved = unattempted(draft, spec, operation.status.backup.get_or_insert_default());
+    for node in draft.nodes().filter(|node| !is_trusted(draft, node)) {
+        let mut names = volumes_saved_by(&node.id, draft.local_volumes(), draft.volumes());
+        if is_named {
+            names.retain(|name| spec.volumes.contains(name));
+            // Includes volumes without files, which have no other board either.
+            let homed = unsaved
+                .iter()
+                .filter(|name| home(draft, name).as_ref() == Some(&node.id));
+            names = Vec::from_iter(names.iter().chain(homed).cloned().collect::<BTreeSet<_>>());
+        }
+        let text = match names.is_empty() {
+            true if is_named => continue,
+            true => format!("skipped: {}", node.backup_refusal()),
+            false => format!("not saved: {}. {}", first_names(&names), node.backup_refusal()),
+        };
+        match is_named && names.iter().any(|name| unsaved.contains(name)) {
+            true => add_failure(operation, text),
+            false => add_note(&mut operation.status, text),
+        }
+        left_out.extend(names);
+    }
+    left_out
+}
+
+/// The reason why no board has attempted a volume, and whether that fails a backup of everything.
+fn why_unsaved(draft: &Draft<'_>, name: &str) -> (String, bool) {
+    let is_replicated = draft.volume_named(name).is_some();
+    let copies = draft
+        .local_volume(name)
+        .into_iter()
+        .flat_map(|volume| &volume.copies);
+    let has = |contents: Contents| copies.clone().any(|copy| copy.contents == contents);
+    match home(draft, name) {
+        None if draft.volume_named(name).is_some_and(|volume| volume.is_new) => (
+            format!("{name} was not saved: no container has used it yet"),
+            false,
+        ),
+        // A closed volume does not change, and failing would fail the backup every night.
+        None if is_replicated => (
+            format!("{name} was not saved: no board can open it (docker volume inspect {name})"),
+            false,
+        ),
+        _ if has(Contents::Device) || has(Contents::Remote) => (
+            format!(
+                "volume {name} stores its files externally (docker volume inspect {name}), so backups skip it"
+            ),
+            false,
+        ),
+        Some(node) if copies.clone().any(|copy| copy.node == node && copy.is_offline) => (
+            format!("{name} was not saved: its disk is missing (bramble disk ls)"),
+            true,
+        ),
+        Some(node) if draft.node(&node).is_none() || has(Contents::Missing) => (
+            format!("{name} was not saved: its files are lost. Its last backup is kept"),
+            false,
+        ),
+        Some(node) if present(draft, &node).is_err() => (
+            format!("{name} was not saved: {} does not answer", draft.node_name(&node)),
+            true,
+        ),
+        Some(node) if is_replicated => (
+            format!(
+                "{}: {name} was not saved: see docker volume inspect {name}",
+                draft.node_name(&node)
+            ),
+            true,
+        ),
+        _ => (format!("no board that answers has a volume {name}"), false),
+    }
+}

@@ -1,0 +1,143 @@
+//! The new boards that take the places of a restored cluster's old ones.
+
+use crate::apps::data::is_gone;
+use crate::board_constraints::{self, names, retarget_service};
+use crate::constraint_enforcer::can_hold;
+use crate::draft::{Draft, takes_tasks};
+use crate::operations::{backups, moves};
+use model::{Node, NodeId, NodeState, OldBoard, Operation, Recovery, RestartName, Service};
+use std::sync::Arc;
+
+/// The boards that can get volumes and containers.
+pub(super) fn usable<'d>(draft: &'d Draft<'_>) -> impl Iterator<Item = &'d Arc<Node>> {
+    draft
+        .nodes()
+        .filter(|node| takes_tasks(node) && backups::is_trusted(draft, node))
+}
+
+/// The new board that has an old board's name.
+pub(super) fn successor<'d>(draft: &'d Draft<'_>, old: &OldBoard) -> Option<&'d Arc<Node>> {
+    usable(draft)
+        .find(|node| node.id != old.node && node.description.hostname.eq_ignore_ascii_case(&old.name))
+}
+
+fn is_named(old: &OldBoard, board: &str) -> bool {
+    board.eq_ignore_ascii_case(&old.name) || board == old.node.as_str()
+}
+
+/// Gives each new board the labels and the services of the old board of its name, also long after the restore has ended.
+pub(in crate::operations) fn welcome(draft: &mut Draft<'_>) {
+    let awaits = |one: &&Arc<Operation>| {
+        one.status
+            .recovery
+            .as_ref()
+            .is_some_and(|recovery| recovery.boards.iter().any(|old| !old.is_replaced))
+    };
+    let Some(mut operation) = draft.operations().find(awaits).map(|one| Operation::clone(one)) else {
+        return;
+    };
+    let boards = &mut operation.status.recovery.get_or_insert_default().boards;
+    boards.retain(|old| {
+        draft
+            .node(&old.node)
+            .is_none_or(|node| node.status.state != NodeState::Ready)
+    });
+    for old in boards.iter_mut().filter(|old| !old.is_replaced) {
+        let Some(new) = successor(draft, old).cloned() else {
+            continue;
+        };
+        old.is_replaced = true;
+        draft.add_node_labels(&new.id, &old.labels);
+        for (service, stand_in) in std::mem::take(&mut old.services) {
+            if let Some(stand_in) = draft.node(&stand_in).cloned() {
+                retarget_service(draft, &service, &|board| names(board, &stand_in), Some(&new));
+            }
+        }
+    }
+    draft.set_operation(operation);
+}
+
+/// Lets an app run on the new boards: constraints that name lost boards follow its data, and its containers are created again.
+pub(super) fn release(draft: &mut Draft<'_>, recovery: &mut Recovery, name: &str) {
+    let members = draft.members_of(name);
+    for at in 0..recovery.boards.len() {
+        let old = recovery.boards[at].clone();
+        let home = recovery
+            .homes
+            .iter()
+            .find(|(app, from, _)| app == name && *from == old.node);
+        let to = home
+            .and_then(|(_, _, to)| draft.node(to))
+            .or_else(|| successor(draft, &old));
+        let least_busy = || usable(draft).min_by_key(|node| draft.tasks_on(&node.id).count());
+        let Some(to) = to
+            .or_else(least_busy)
+            .filter(|_| is_gone(draft, &old.node))
+            .cloned()
+        else {
+            continue;
+        };
+        for member in &members {
+            if member.standalone.is_some() {
+                recreate(draft, recovery, member, &old, &to);
+            } else if board_constraints::boards(member).any(|board| is_named(&old, board)) {
+                retarget_service(draft, &member.id, &|board| is_named(&old, board), Some(&to));
+                recovery.boards[at]
+                    .services
+                    .extend((!old.is_replaced).then(|| (member.id.clone(), to.id.clone())));
+            }
+        }
+    }
+    for member in draft
+        .members_of(name)
+        .iter()
+        .filter(|member| member.standalone.is_none())
+    {
+        if !usable(draft).any(|node| can_hold(draft, member, node)) {
+            recovery.missing.push(format!(
+                "service {}, as no board meets its constraints: it starts once a board does",
+                member.spec.name
+            ));
+        }
+    }
+    let mut app = draft.app(name);
+    app.spec.is_stopped &= !recovery.apps.iter().any(|waiting| waiting == name);
+    draft.set_app(app);
+}
+
+/// A container starts as it would after a reboot of its board.
+fn recreate(draft: &mut Draft<'_>, recovery: &mut Recovery, container: &Service, old: &OldBoard, to: &Node) {
+    let was_there = draft
+        .tasks_of(&container.id)
+        .any(|task| task.node_id.as_ref() == Some(&old.node));
+    let from = draft.node(&old.node).filter(|_| was_there).cloned();
+    let Some((from, settings)) = from.zip(
+        container
+            .standalone
+            .as_ref()
+            .filter(|settings| !settings.auto_remove),
+    ) else {
+        return;
+    };
+    let Some(id) = moves::recreate(draft, &container.id, &from, to) else {
+        return;
+    };
+    match matches!(
+        settings.restart.name,
+        RestartName::Always | RestartName::UnlessStopped
+    ) {
+        true => recovery.containers.push((to.id.clone(), id)),
+        false => recovery.missing.push(format!(
+            "the process of container {0}, which has no restart policy: docker start {0}",
+            container.spec.name
+        )),
+    }
+}
+
+/// The old nodes that have not returned.
+pub(super) fn lost_nodes(draft: &Draft<'_>, recovery: &Recovery) -> Vec<NodeId> {
+    let old = recovery.boards.iter().map(|old| &old.node);
+    old.filter(|node| draft.node(node).is_some() && is_gone(draft, node))
+        .cloned()
+        .collect()
+}

@@ -1,0 +1,124 @@
+//! The new boards for the volumes of a restored cluster.
+
+use model::{LostVolume, NodeId};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Gives each volume a board, and returns the names of those that don't fit. An app's volumes from one old board stay together.
+///
+/// `successor` names the new board that has an old board's name. It gets the volumes if it has room; otherwise the board that is most
+/// `suitable` does, and of those the one with the most room. A twin belongs to its board, so it only goes to the successor.
+pub fn place_volumes(
+    volumes: &mut [LostVolume],
+    mut rooms: BTreeMap<NodeId, u64>,
+    successor: &dyn Fn(&NodeId) -> Option<NodeId>,
+    suitable: &dyn Fn(&LostVolume, &NodeId) -> usize,
+) -> Vec<String> {
+    let mut units: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (index, volume) in volumes.iter().enumerate() {
+        let alone = volume.apps.is_empty().then(|| volume.name.clone());
+        units
+            .entry((volume.from.clone(), volume.apps.clone(), alone))
+            .or_default()
+            .push(index);
+    }
+    let size = |volumes: &[LostVolume], unit: &[usize]| {
+        unit.iter()
+            .map(|at| volumes[*at].backup.bytes)
+            .fold(0, u64::saturating_add)
+    };
+    let mut units: Vec<Vec<usize>> = units.into_values().collect();
+    units.sort_by_key(|unit| Reverse(size(volumes, unit)));
+    for is_last_resort in [false, true] {
+        units.retain(|unit| {
+            let (first, bytes) = (&volumes[unit[0]], size(volumes, unit));
+            let has_namesake = |node: &NodeId| {
+                let mut there = volumes.iter().filter(|other| other.to.as_ref() == Some(node));
+                there.any(|other| unit.iter().any(|at| volumes[*at].name == other.name))
+            };
+            let (own, is_movable) = (
+                successor(&first.from),
+                is_last_resort && unit.iter().any(|at| !volumes[*at].is_twin),
+            );
+            let fitting = rooms.iter_mut().filter(|(node, room)| {
+                **room >= bytes && (is_movable || own.as_ref() == Some(node)) && !has_namesake(node)
+            });
+            let Some((node, room)) = fitting.max_by_key(|(node, room)| (suitable(first, node), **room))
+            else {
+                return true;
+            };
+            *room -= bytes;
+            unit.iter().for_each(|at| volumes[*at].to = Some(node.clone()));
+            false
+        });
+    }
+    let left = units.concat().into_iter().map(|at| &volumes[at]);
+    // A global service has a copy on each board, so one of them is enough.
+    let is_back = |name: &str| {
+        volumes
+            .iter()
+            .any(|other| other.name == name && other.to.is_some())
+    };
+    left.filter(|volume| !is_back(&volume.name))
+        .map(|volume| volume.name.clone())
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Places volumes, each given as name, app, old board and size, on the boards `a` and `b`. The new board `a` has the name of the old one.
+    fn placed(volumes: &[(&str, &str, &str, u64)], rooms: [u64; 2]) -> (String, Vec<String>) {
+        let volume = |(name, app, from, bytes): &(&str, &str, &str, u64)| LostVolume {
+            name: (*name).to_owned(),
+            apps: vec![(*app).to_owned()],
+            from: (*from).into(),
+            backup: model::VolumeBackup {
+                bytes: *bytes,
+                ..Default::default()
+            },
+            ..LostVolume::default()
+        };
+        let mut volumes: Vec<LostVolume> = volumes.iter().map(volume).collect();
+        let rooms = [("a".into(), rooms[0]), ("b".into(), rooms[1])].into();
+        let left = place_volumes(
+            &mut volumes,
+            rooms,
+            &|old| (old.as_str() == "old-a").then(|| "a".into()),
+            &|_, _| 0,
+        );
+        (
+            volumes
+                .iter()
+                .map(|one| one.to.as_ref().map_or("-", NodeId::as_str))
+                .collect(),
+            left,
+        )
+    }
+
+    #[test]
+    fn volumes_go_to_their_boards_successor_or_where_there_is_room() {
+        let volumes = [
+            ("db", "shop", "old-a", 4),
+            ("log", "shop", "old-a", 4),
+            ("photos", "album", "old-c", 5),
+        ];
+        assert_eq!(placed(&volumes, [10, 9]), ("aab".to_owned(), vec![]));
+        assert_eq!(placed(&volumes, [7, 9]), ("bba".to_owned(), vec![]));
+        assert_eq!(
+            placed(&volumes, [10, 4]),
+            ("aa-".to_owned(), vec!["photos".to_owned()])
+        );
+    }
+
+    #[test]
+    fn a_board_gets_one_volume_of_each_name() {
+        let volumes = [
+            ("lists", "dns", "old-a", 1),
+            ("lists", "dns", "old-b", 1),
+            ("lists", "dns", "old-c", 1),
+        ];
+        assert_eq!(placed(&volumes, [100, 10]), ("ab-".to_owned(), vec![]));
+    }
+}

@@ -1,0 +1,72 @@
+//! Monthly rehearsals. They follow a scheduled backup, one app after the other.
+
+use super::copy;
+use crate::apps;
+use crate::draft::Draft;
+use crate::draft::time::after;
+use crate::operations::begin_automatic;
+use jiff::SignedDuration;
+use model::backup_secret::{FAILED, LAST, SCHEDULE, UNFINISHED};
+use model::{BackupPlace, OperationSpec, Rehearse, Service, Timestamp};
+use std::sync::Arc;
+
+/// The container label by which `false` leaves an app out.
+const LABEL: &str = "bramble.backup.rehearse";
+const INTERVAL: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// Rehearsals begin within this time after the start of a scheduled backup, so that they keep to the night.
+const WINDOW: (SignedDuration, SignedDuration) =
+    (SignedDuration::from_mins(30), SignedDuration::from_hours(4));
+
+/// Starts a rehearsal that is due.
+pub(in crate::operations) fn apply(draft: &mut Draft<'_>) {
+    let label = |name| draft.backup_label(BackupPlace::First, name);
+    let Some(last) = label(SCHEDULE)
+        .and(label(LAST))
+        .and_then(|last| last.parse::<Timestamp>().ok())
+    else {
+        return;
+    };
+    if label(UNFINISHED).or(label(FAILED)).is_some() || draft.now > after(last, WINDOW.1) {
+        return;
+    }
+    if draft.now < after(last, WINDOW.0) {
+        return draft.wake(after(last, WINDOW.0));
+    }
+    if draft.operations().any(|one| !one.status.state.has_ended()) {
+        return;
+    }
+    let due = apps::all(draft)
+        .into_keys()
+        .filter(|app| is_due(draft, app))
+        .find_map(|app| {
+            let spec = Rehearse {
+                app,
+                ..Rehearse::default()
+            };
+            Some((super::check(draft, &spec).ok()?, spec))
+        });
+    if let Some((title, spec)) = due {
+        begin_automatic(draft, OperationSpec::Rehearse(spec), title, "started on schedule");
+    }
+}
+
+/// An app that needs a device can't become healthy without it.
+fn is_due(draft: &Draft<'_>, app: &str) -> bool {
+    let opts_out = |member: &Arc<Service>| {
+        let labels = member
+            .spec
+            .task_template
+            .container_spec
+            .as_ref()
+            .and_then(|spec| spec.labels.as_ref());
+        labels
+            .and_then(|labels| labels.get(LABEL))
+            .is_some_and(|value| value == "false")
+            || !draft.label_options(&member.id).host.devices.is_empty()
+    };
+    let app = draft.app(app);
+    app.rehearsals
+        .is_none_or(|last| draft.now.duration_since(last.tried_at).abs() >= INTERVAL)
+        && !app.spec.is_stopped
+        && !copy::members(draft, &app.name).iter().any(opts_out)
+}

@@ -1,0 +1,215 @@
+//! The leader's reading of a board's answer to a step on the backup repository.
+
+use backup::{Checked, Forgotten, Restored, Saved};
+use futures::StreamExt as _;
+use model::{BackupStep, NodeId, Progress, SavedVolume, StepOutput, VOLUMES_PATH, size_in_words};
+use serde::Deserialize;
+use serde_json::Value;
+use server::Error;
+use server::backend::Stream;
+use server::backend::backups::Meeting;
+
+/// Characters of a note or failure that an operation keeps.
+const MAX_TEXT: usize = 2000;
+
+/// A line of a board's answer.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+struct Line {
+    /// The volume that it is about.
+    id: String,
+    error: Option<String>,
+    waiting: Option<String>,
+    progress_detail: Option<Bytes>,
+    #[serde(alias = "result")]
+    aux: Option<Value>,
+    paused_seconds: Option<f64>,
+    meeting: Option<Meeting>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Bytes {
+    current: u64,
+    total: u64,
+}
+
+/// A board's answer while it is read.
+pub(super) struct Answer<'a> {
+    lines: Stream<String>,
+    node: NodeId,
+    board: &'a str,
+    step: &'a BackupStep,
+    output: StepOutput,
+    /// False while a result is outstanding.
+    has_result: bool,
+}
+
+impl<'a> Answer<'a> {
+    pub fn new(lines: Stream<String>, (node, board): (NodeId, &'a str), step: &'a BackupStep) -> Self {
+        Self {
+            lines: Box::pin(lines.fuse()),
+            node,
+            board,
+            step,
+            output: StepOutput::default(),
+            has_result: false,
+        }
+    }
+
+    /// Reads on until the board has reached a meeting; none at the end of its answer.
+    pub async fn next_meeting(
+        &mut self,
+        report: &(impl Fn(Progress) + Sync),
+    ) -> Result<Option<Meeting>, Error> {
+        while let Some(line) = self.lines.next().await {
+            let line =
+                line.map_err(|_| Error::Unavailable(format!("the connection to {} was lost", self.board)))?;
+            let line: Line = serde_json::from_str(&line).unwrap_or_default();
+            match line.meeting {
+                Some(meeting) => return Ok(Some(meeting)),
+                None => self.add(line, report)?,
+            }
+        }
+        Ok(None)
+    }
+
+    fn add_volume(&mut self, name: &str, snapshot: Option<String>, bytes: u64) {
+        self.output.backup.volumes.push(SavedVolume {
+            name: name.to_owned(),
+            node: self.node.clone(),
+            snapshot,
+            bytes,
+        });
+    }
+
+    fn add_saved(&mut self, id: &str, saved: Saved, pause: Option<f64>) {
+        let (board, StepOutput { notes, backup, .. }) = (self.board, &mut self.output);
+        let (bytes, added) = (size_in_words(saved.bytes), size_in_words(saved.added));
+        let pause = pause
+            .map(|seconds| format!(", writers paused for {seconds:.2} s"))
+            .unwrap_or_default();
+        if !saved.id.is_empty() {
+            notes.push(format!(
+                "{board}: {id} saved, {bytes} in {} files, {added} new{pause}",
+                saved.files
+            ));
+            backup.repository = saved.repository;
+        }
+        backup.failures.extend(
+            saved
+                .problems
+                .iter()
+                .map(|problem| format!("{board}: {id}: {problem}")),
+        );
+        self.add_volume(id, saved.problems.is_empty().then_some(saved.id), saved.bytes);
+    }
+
+    fn add(&mut self, line: Line, report: impl Fn(Progress)) -> Result<(), Error> {
+        let (board, id) = (self.board, &line.id);
+        match (line.error, line.aux) {
+            (Some(error), _) if !id.is_empty() => {
+                self.add_volume(id, None, 0);
+                self.output
+                    .backup
+                    .failures
+                    .push(format!("{board}: {id}: {error}"));
+            }
+            // The list of lost files once more, for clients of earlier releases.
+            (Some(_), _) if self.has_result && matches!(self.step, BackupStep::Restore { .. }) => {}
+            (Some(error), _) => return Err(Error::Invalid(error)),
+            (None, Some(result)) => self
+                .add_result(id, result, line.paused_seconds)
+                .map_err(Error::internal)?,
+            (None, None) => {
+                let Bytes { current, total } = line.progress_detail.unwrap_or_default();
+                let subject = if id.is_empty() {
+                    board.to_owned()
+                } else {
+                    format!("{id} on {board}")
+                };
+                report(Progress {
+                    message: line.waiting.unwrap_or(subject),
+                    current,
+                    total,
+                });
+                self.has_result = false;
+                return Ok(());
+            }
+        }
+        self.has_result = true;
+        Ok(())
+    }
+
+    fn add_result(&mut self, id: &str, result: Value, pause: Option<f64>) -> serde_json::Result<()> {
+        let StepOutput { notes, backup, .. } = &mut self.output;
+        match self.step {
+            BackupStep::Save(_) | BackupStep::SaveTogether(_) | BackupStep::SaveCluster => {
+                self.add_saved(id, Saved::deserialize(result)?, pause)
+            }
+            BackupStep::LoadImage(..) => {}
+            BackupStep::Check { .. } => {
+                let checked = Checked::deserialize(result)?;
+                notes.push(format!(
+                    "{} of {} read back",
+                    size_in_words(checked.read),
+                    size_in_words(checked.total)
+                ));
+                notes.extend(
+                    checked
+                        .written_off
+                        .iter()
+                        .map(|line| format!("as reported earlier: {line}")),
+                );
+                backup.failures = checked.damage;
+                let volumes = checked
+                    .last_damaged
+                    .iter()
+                    .filter_map(|path| path.strip_prefix(VOLUMES_PATH));
+                backup.damaged = volumes.map(str::to_owned).collect();
+            }
+            BackupStep::Forget(_) => {
+                let holder = Forgotten::deserialize(result)?.locked_by;
+                notes.extend(holder.map(|holder| {
+                    format!("old backups are kept until the next scheduled backup: the repository is in use by {holder}")
+                }));
+            }
+            BackupStep::Restore { .. } => {
+                let restored = Restored::deserialize(result)?;
+                notes.extend(
+                    restored
+                        .problems
+                        .iter()
+                        .map(|problem| format!("not set: {problem}")),
+                );
+                notes.extend(
+                    restored
+                        .lost
+                        .iter()
+                        .map(|path| format!("lost, as the backup is damaged: {path}")),
+                );
+                backup.failures = restored.lost;
+            }
+        }
+        Ok(())
+    }
+
+    pub fn finish(mut self) -> Result<StepOutput, Error> {
+        // A board without volumes says nothing. If one ends early between two volumes, the plan asks for the rest.
+        if !self.has_result && !matches!(self.step, BackupStep::Save(_) | BackupStep::SaveTogether(_)) {
+            return Err(Error::Unavailable(format!(
+                "the job on {} ended without a result",
+                self.board
+            )));
+        }
+        for text in self
+            .output
+            .notes
+            .iter_mut()
+            .chain(&mut self.output.backup.failures)
+        {
+            *text = text.chars().take(MAX_TEXT).collect();
+        }
+        Ok(self.output)
+    }
+}

@@ -1,0 +1,186 @@
+//! Saving a group of volumes at one moment, in step with the other boards of their app.
+//!
+//! ```text
+//!  all files ─┬─ pre hooks ─┬─ the changes ─┬─ pause ─┬─ the last changes ─ resume ─┬─ post hooks ─ the snapshots
+//! ```
+//! Boards wait for each other at each `┬`. All writers are paused at the fourth, which is the moment.
+
+use super::meetings::Party;
+use super::pause::Users;
+use super::process::Process;
+use crate::lines::Lines;
+use backup::Saved;
+use backup::job::{Order, Standing};
+use model::VOLUMES_PATH;
+use serde::de::DeserializeOwned;
+use server::backend::backups::Meeting;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::{Instant, timeout};
+
+/// Labels of containers with commands that run in them before and after their volumes are saved.
+const BEFORE: &str = "bramble.backup.pre";
+const AFTER: &str = "bramble.backup.post";
+/// Containers are paused for so long at most: the disk of the backups may be on a board that has just been switched off.
+const MAX_PAUSE: Duration = Duration::from_secs(120);
+/// The time for which paused containers wait for the other boards to pause theirs.
+const MEETING_TIMEOUT: Duration = Duration::from_secs(10);
+/// A container that starts during a pause is paused in the next.
+const MAX_PAUSES: usize = 3;
+
+/// A job that saves volumes, and all that it is kept in step with.
+pub(super) struct Moment<'a> {
+    pub process: Process,
+    pub party: Party,
+    pub users: &'a Users,
+    pub lines: &'a Lines,
+    pub volumes: &'a [String],
+    /// False if no container is to be paused.
+    pub may_pause: bool,
+    /// The reasons why the snapshots will be marked as incomplete.
+    pub reasons: Vec<String>,
+}
+
+/// The outcome of a moment.
+pub(super) struct Outcome {
+    /// In the order of the volumes.
+    pub saved: Result<Vec<Saved>, String>,
+    /// The post hooks that failed. The snapshots are complete all the same.
+    pub failed_hooks: Vec<String>,
+    /// The longest pause.
+    pub pause: Option<Duration>,
+}
+
+impl Moment<'_> {
+    /// Leads the job to its end.
+    pub async fn run(mut self) -> Outcome {
+        let (mut failed_hooks, mut pause) = (Vec::new(), None);
+        let saved = async {
+            let _: Standing = self.process.result("", self.lines).await?;
+            self.meet(false).await?;
+            self.users.resume_left().await;
+            self.reasons.extend(self.users.run(BEFORE, self.volumes).await);
+            let read = self.read_changes(&mut pause).await;
+            failed_hooks = self.users.run(AFTER, self.volumes).await;
+            self.finish(read?).await
+        };
+        let saved = Box::pin(saved).await;
+        self.process.kill().await;
+        Outcome {
+            saved,
+            failed_hooks,
+            pause,
+        }
+    }
+
+    async fn send(&mut self, order: &Order) -> Result<(), String> {
+        self.process
+            .send(&serde_json::to_vec(order).map_err(|error| error.to_string())?)
+            .await
+    }
+
+    async fn ask<T: DeserializeOwned>(&mut self, order: &Order) -> Result<T, String> {
+        self.send(order).await?;
+        self.process.result("", self.lines).await
+    }
+
+    /// True if files have changed on any board.
+    async fn meet(&mut self, has_changed: bool) -> Result<bool, String> {
+        let own = Meeting {
+            has_changed,
+            ..Meeting::default()
+        };
+        Ok(self.party.meet(own, self.lines).await?.has_changed)
+    }
+
+    /// Reads the changes since the first pass. True if a volume could not be read completely.
+    async fn read_changes(&mut self, longest: &mut Option<Duration>) -> Result<bool, String> {
+        // A hook on one board may write to a volume on another.
+        self.meet(false).await?;
+        for round in 1..=MAX_PAUSES {
+            let standing: Standing = self.ask(&Order::CatchUp).await?;
+            // Boards that are quiet at different times have no moment in common.
+            if !self.may_pause || self.party.is_alone() && standing.changed.is_empty() {
+                return Ok(standing.falls_short);
+            }
+            let _: Standing = self.ask(&Order::Prepare).await?;
+            let (standing, took) = self.read_paused().await?;
+            *longest = took.max(*longest);
+            if took.is_some_and(|took| took >= MAX_PAUSE) {
+                self.reasons.push(different_times(&format!(
+                    "saving the changes took longer than the {} s for which containers may be paused",
+                    MAX_PAUSE.as_secs()
+                )));
+            }
+            if !self
+                .meet(!standing.changed.is_empty() && self.reasons.is_empty())
+                .await?
+            {
+                return Ok(standing.falls_short);
+            }
+            if round == MAX_PAUSES {
+                self.reasons.push(different_times(
+                    "they kept changing while its containers were paused",
+                ));
+            }
+        }
+        Ok(false)
+    }
+
+    /// The pass with paused writers, and the time for which they were paused. Also if there is none: a writer may have ended during the pass before.
+    async fn read_paused(&mut self) -> Result<(Standing, Option<Duration>), String> {
+        self.meet(false).await?;
+        let writers = self.users.writers(self.volumes).await?;
+        let (has_writers, paused) = (
+            !writers.to_pause.is_empty(),
+            self.users.pause(writers.to_pause).await?,
+        );
+        let (begun, mut pass) = (
+            Instant::now(),
+            Box::pin(self.pass_at_moment(&writers.live_volumes)),
+        );
+        let in_time = timeout(MAX_PAUSE, &mut pass).await;
+        paused.resume().await;
+        let took = begun.elapsed();
+        let standing = match in_time {
+            Ok(standing) => standing,
+            Err(_) => pass.await,
+        };
+        Ok((standing?, has_writers.then_some(took)))
+    }
+
+    async fn pass_at_moment(&mut self, live_volumes: &BTreeSet<String>) -> Result<Standing, String> {
+        let Ok(met) = timeout(MEETING_TIMEOUT, self.meet(false)).await else {
+            return Ok(Standing {
+                changed: self.volumes.to_vec(),
+                ..Standing::default()
+            });
+        };
+        met?;
+        let mut standing: Standing = self.ask(&Order::ReadPaused).await?;
+        standing.changed.retain(|path| {
+            path.strip_prefix(VOLUMES_PATH)
+                .is_none_or(|name| !live_volumes.contains(name))
+        });
+        Ok(standing)
+    }
+
+    /// If any volume falls short, all are marked: restored together, they would be of different moments.
+    async fn finish(&mut self, has_unreadable: bool) -> Result<Vec<Saved>, String> {
+        let own = Meeting {
+            falls_short: has_unreadable || !self.reasons.is_empty(),
+            ..Meeting::default()
+        };
+        let mut reasons = std::mem::take(&mut self.reasons);
+        if self.party.meet(own, self.lines).await?.falls_short && reasons.is_empty() {
+            reasons.push("another volume of its app was not saved completely".to_owned());
+        }
+        self.ask(&Order::Finish(reasons)).await
+    }
+}
+
+fn different_times(reason: &str) -> String {
+    format!(
+        "the files in this backup are from different points in time: {reason}. Have the program write a dump first ({BEFORE})"
+    )
+}
